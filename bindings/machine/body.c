@@ -43,7 +43,7 @@ void machine_set_slot (lua_State *L, int slot) {
 
 /* Appends the value on top of the stack to the answer. Raises an error if it
 ** cannot be encoded, and halts the machine if memory runs out. */
-static void encode_top (lua_State *L, struct machine_job *job) {
+void machine_encode_top (lua_State *L, struct machine_job *job) {
   struct raft_detail detail = { "" };
   struct raft_buffer *bytes = &job->request->bytes;
   int status;
@@ -63,7 +63,7 @@ static void encode_top (lua_State *L, struct machine_job *job) {
 static void encode_answer (lua_State *L, struct machine_job *job) {
   struct raft_buffer *bytes = &job->request->bytes;
   size_t size;
-  encode_top (L, job);
+  machine_encode_top (L, job);
   size = bytes->size - job->offset;
   if (size > MACHINE_RESULT_MAX) {
     bytes->size = job->offset;
@@ -86,7 +86,7 @@ static void decode (lua_State *L, const struct machine_entry *entry) {
 
 /* Pushes a method and the instance. Returns false, and pushes nothing, if
 ** there is no such method. */
-static bool push_method (lua_State *L, const char *name) {
+bool machine_push_method (lua_State *L, const char *name) {
   lua_getfield (L, MACHINE_SLOT_INSTANCE, name);
   if (lua_isnil (L, -1)) {
     lua_pop (L, 1);
@@ -116,7 +116,7 @@ void machine_body_message (lua_State *L, struct machine_job *job) {
       && lua_rawlen (L, -1) > MACHINE_RESULT_MAX / 2) {
     lua_pushliteral (L, "an error with a text that is too long");
   }
-  encode_top (L, job);
+  machine_encode_top (L, job);
 }
 
 /* Ends traversals with next() that an earlier request has begun. */
@@ -133,7 +133,7 @@ void machine_body_apply (lua_State *L, struct machine_job *job) {
   begin (L);
   self->random = entry->random;
   self->drawn = 0;
-  (void)push_method (L, "apply");
+  (void)machine_push_method (L, "apply");
   decode (L, entry);
   lua_createtable (L, 0, 3);
   set_number (L, "index", entry->index);
@@ -159,65 +159,13 @@ void machine_body_check_metatables (lua_State *L, struct machine_job *job) {
 
 void machine_body_query (lua_State *L, struct machine_job *job) {
   begin (L);
-  if (!push_method (L, "query")) {
+  if (!machine_push_method (L, "query")) {
     (void)luaL_error (L, "the machine answers no questions: it has no method "
                          "'query'");
   }
   decode (L, &job->request->entries[job->position]);
   lua_call (L, 2, 1);
   encode_answer (L, job);
-}
-
-void machine_body_digest (lua_State *L, struct machine_job *job) {
-  if (!push_method (L, "digest") && !push_method (L, "snapshot")) {
-    (void)luaL_error (L, "the machine has no method 'digest' or 'snapshot'");
-  }
-  lua_call (L, 1, 1);
-  encode_top (L, job);
-}
-
-static void encode_image (lua_State *L, struct lua_machine *self) {
-  struct raft_detail detail = { "" };
-  int status
-    = binding_value_encode (L, lua_gettop (L), &self->image, &detail);
-  if (status == RAFT_ENOMEM) {
-    machine_halt (self, RAFT_ENOMEM, raft_error_text (status));
-  }
-  if (status != RAFT_OK) {
-    (void)luaL_error (L, "the machine's snapshot cannot be encoded: %s",
-                      detail.text);
-  }
-}
-
-void machine_body_snapshot (lua_State *L, struct machine_job *job) {
-  if (!push_method (L, "restore") || !push_method (L, "snapshot")) {
-    job->position = MACHINE_NO_METHOD;
-    return;
-  }
-  lua_call (L, 1, 1);
-  if (lua_isfunction (L, -1)) {
-    machine_set_slot (L, MACHINE_SLOT_IMAGE);
-  } else {
-    encode_image (L, job->self);
-  }
-}
-
-void machine_body_pull (lua_State *L, struct machine_job *job) {
-  size_t size;
-  const char *piece;
-  lua_pushvalue (L, MACHINE_SLOT_IMAGE);
-  lua_call (L, 0, 1);
-  if (lua_isnil (L, -1)) {
-    return;
-  }
-  if (lua_type (L, -1) != LUA_TSTRING) {
-    (void)luaL_error (L, "expected a string from the function that snapshot() "
-                         "returned, got a %s", luaL_typename (L, -1));
-  }
-  piece = lua_tolstring (L, -1, &size);
-  if (raft_buffer_append (&job->request->bytes, piece, size) != RAFT_OK) {
-    machine_halt (job->self, RAFT_ENOMEM, raft_error_text (RAFT_ENOMEM));
-  }
 }
 
 /* The function that restore() gets for a snapshot in pieces: returns the next
@@ -237,7 +185,7 @@ static int next_piece (lua_State *L) {
 
 void machine_body_close (lua_State *L, struct machine_job *job) {
   (void)job;
-  if (push_method (L, "close")) {
+  if (machine_push_method (L, "close")) {
     lua_call (L, 1, 0);
   }
 }
@@ -254,7 +202,7 @@ void machine_body_new (lua_State *L, struct machine_job *job) {
 void machine_body_restore (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   struct raft_detail detail = { "" };
-  if (!push_method (L, "restore")) {
+  if (!machine_push_method (L, "restore")) {
     (void)luaL_error (L, "the machine cannot be restored: it has no method "
                          "'restore'");
   }
@@ -313,7 +261,7 @@ static void read_vm (lua_State *L, struct machine_request *request) {
 
 static void read_held_index (lua_State *L, struct machine_request *request) {
   lua_Number index;
-  if (!push_method (L, "opened")) {
+  if (!machine_push_method (L, "opened")) {
     return;
   }
   lua_call (L, 1, 1);

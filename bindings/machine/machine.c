@@ -172,6 +172,7 @@ static void fetch_slots (struct lua_machine *self) {
 }
 
 static void close_state (struct lua_machine *self) {
+  machine_snapshot_free (self);
   if (self->L != NULL) {
     self->limit = UINT64_MAX;
     lua_close (self->L);
@@ -321,23 +322,6 @@ static void perform_entries (struct lua_machine *self,
   }
 }
 
-static void perform_digest (struct lua_machine *self,
-                            struct machine_request *request) {
-  struct machine_job job = { .self = self, .request = request };
-  size_t start = request->bytes.size;
-  int status = machine_protected_call (&job, machine_body_digest);
-  if (status == RAFT_OK) {
-    request->hash = raft_checksum (request->bytes.data + job.offset,
-                                   request->bytes.size - job.offset, 0);
-  } else if (status == RAFT_EAPPLY_FAILED) {
-    machine_report_error (self, request);
-    request->status = RAFT_EAPPLY_FAILED;
-  } else {
-    machine_report_halt (self, request);
-  }
-  request->bytes.size = start;
-}
-
 static void perform_opened (struct lua_machine *self,
                             struct machine_request *request) {
   struct machine_job job = { .self = self, .request = request };
@@ -349,7 +333,7 @@ static void perform_opened (struct lua_machine *self,
     case MACHINE_QUERY:
       perform_entries (self, request, machine_body_query);
       break;
-    case MACHINE_DIGEST: perform_digest (self, request); break;
+    case MACHINE_DIGEST:
     case MACHINE_SNAPSHOT:
     case MACHINE_PULL:
     case MACHINE_DROP:

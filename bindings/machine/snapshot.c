@@ -13,11 +13,88 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/checksum.h"
 #include "bindings/machine/state.h"
+#include "bindings/value/value.h"
 
-static void drop_snapshot (struct lua_machine *self) {
+static void machine_body_digest (lua_State *L, struct machine_job *job) {
+  if (!machine_push_method (L, "digest")
+      && !machine_push_method (L, "snapshot")) {
+    (void)luaL_error (L, "the machine has no method 'digest' or 'snapshot'");
+  }
+  lua_call (L, 1, 1);
+  machine_encode_top (L, job);
+}
+
+static void encode_image (lua_State *L, struct lua_machine *self) {
+  struct raft_detail detail = { "" };
+  int status
+    = binding_value_encode (L, lua_gettop (L), &self->image, &detail);
+  if (status == RAFT_ENOMEM) {
+    machine_halt (self, RAFT_ENOMEM, raft_error_text (status));
+  }
+  if (status != RAFT_OK) {
+    (void)luaL_error (L, "the machine's snapshot cannot be encoded: %s",
+                      detail.text);
+  }
+}
+
+static void machine_body_snapshot (lua_State *L, struct machine_job *job) {
+  if (!machine_push_method (L, "restore")
+      || !machine_push_method (L, "snapshot")) {
+    job->position = MACHINE_NO_METHOD;
+    return;
+  }
+  lua_call (L, 1, 1);
+  if (lua_isfunction (L, -1)) {
+    machine_set_slot (L, MACHINE_SLOT_IMAGE);
+  } else {
+    encode_image (L, job->self);
+  }
+}
+
+static void machine_body_pull (lua_State *L, struct machine_job *job) {
+  size_t size;
+  const char *piece;
+  lua_pushvalue (L, MACHINE_SLOT_IMAGE);
+  lua_call (L, 0, 1);
+  if (lua_isnil (L, -1)) {
+    return;
+  }
+  if (lua_type (L, -1) != LUA_TSTRING) {
+    (void)luaL_error (L, "expected a string from the function that snapshot() "
+                         "returned, got a %s", luaL_typename (L, -1));
+  }
+  piece = lua_tolstring (L, -1, &size);
+  if (raft_buffer_append (&job->request->bytes, piece, size) != RAFT_OK) {
+    machine_halt (job->self, RAFT_ENOMEM, raft_error_text (RAFT_ENOMEM));
+  }
+}
+
+static void perform_digest (struct lua_machine *self,
+                            struct machine_request *request) {
+  struct machine_job job = { .self = self, .request = request };
+  size_t start = request->bytes.size;
+  int status = machine_protected_call (&job, machine_body_digest);
+  if (status == RAFT_OK) {
+    request->hash = raft_checksum (request->bytes.data + job.offset,
+                                   request->bytes.size - job.offset, 0);
+  } else if (status == RAFT_EAPPLY_FAILED) {
+    machine_report_error (self, request);
+    request->status = RAFT_EAPPLY_FAILED;
+  } else {
+    machine_report_halt (self, request);
+  }
+  request->bytes.size = start;
+}
+
+void machine_snapshot_free (struct lua_machine *self) {
   raft_buffer_free (&self->image);
   self->image_at = 0;
+}
+
+static void drop_snapshot (struct lua_machine *self) {
+  machine_snapshot_free (self);
   if (self->L != NULL) {
     lua_pushnil (self->L);
     lua_replace (self->L, MACHINE_SLOT_IMAGE);
@@ -165,6 +242,7 @@ static void restored (struct lua_machine *self,
 void machine_perform_snapshot (struct lua_machine *self,
                                struct machine_request *request) {
   switch (request->operation) {
+    case MACHINE_DIGEST: perform_digest (self, request); break;
     case MACHINE_SNAPSHOT: take (self, request); break;
     case MACHINE_PULL: pull (self, request); break;
     case MACHINE_DROP: drop_snapshot (self); break;

@@ -54,6 +54,7 @@ struct lua_machine {
   uint64_t spent; /* the largest number of a request, until it is queried */
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;        /* bytes read so far */
+  struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
   bool in_apply;          /* random numbers may be drawn */
   uint64_t random;        /* of the entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */
@@ -93,13 +94,7 @@ void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
 void machine_body_open (lua_State *L, struct machine_job *job);
 void machine_body_apply (lua_State *L, struct machine_job *job);
 void machine_body_query (lua_State *L, struct machine_job *job);
-void machine_body_digest (lua_State *L, struct machine_job *job);
 void machine_body_close (lua_State *L, struct machine_job *job);
-/* Stores the state as a value in 'image', or as a function in slot IMAGE. */
-void machine_body_snapshot (lua_State *L, struct machine_job *job);
-/* Appends the next piece of that function to the answer; nothing at the
-** end. */
-void machine_body_pull (lua_State *L, struct machine_job *job);
 /* Stores a new instance in the table of slots. */
 void machine_body_new (lua_State *L, struct machine_job *job);
 /* Restores the state from 'image'. */
@@ -110,7 +105,14 @@ void machine_body_check_metatables (lua_State *L, struct machine_job *job);
 /* Appends the last error as an encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job);
 
-/* Performs the requests for snapshots (snapshot.c). */
+/* Pushes a method and the instance; false, and nothing, without the method. */
+bool machine_push_method (lua_State *L, const char *name);
+/* Appends the value on top of the stack to the bytes of the request. */
+void machine_encode_top (lua_State *L, struct machine_job *job);
+
+/* Frees the snapshot that is being taken or restored. Does not use Lua. */
+void machine_snapshot_free (struct lua_machine *self);
+/* Performs the requests for snapshots and state hashes (snapshot.c). */
 void machine_perform_snapshot (struct lua_machine *self,
                                struct machine_request *request);
 
