@@ -35,7 +35,7 @@ void binding_node_read_limits (lua_State *L, int index,
 #define NODE_KEYS                                                          \
   "dir listen addresses insecure hold_unsynced is_controlled mixed_vm "    \
   "heartbeat election_timeout election_spread check_quorum limits levels " \
-  "machine "
+  "format machine "
 
 static void copy_text (lua_State *L, const char *what, const char *text,
                        char *to, size_t size) {
@@ -89,6 +89,7 @@ void binding_node_read_options (lua_State *L, int index,
   options->hold_unsynced = field_boolean (&table, "hold_unsynced");
   options->is_controlled = field_boolean (&table, "is_controlled");
   options->mixed_vm = field_boolean (&table, "mixed_vm");
+  options->format = field_number (&table, "format", 2, 2);
   options->heartbeat_us
     = field_number (&table, "heartbeat", 0, RAFT_TIME_MAX / 4);
   options->election_us

@@ -10,11 +10,18 @@
 #include "session/contents.h"
 #include "wal/snapshot/format.h"
 #include "wire/value.h"
+#include "wire/version.h"
+
+/* All before the sessions. The machine's version fits an entry. */
+static uint64_t head_max (const struct session_table *like) {
+  return 2 * RAFT_MIB + like->bounds.result_max;
+}
 
 /* Sessions, their stored results, and one batch of results above the limit. A
 ** member with these limits cannot write more. */
 static uint64_t meta_max (const struct session_table *like) {
-  return RAFT_MIB + like->bounds.sessions_max * 64 + like->bounds.bytes_max
+  return head_max (like) + like->bounds.sessions_max * 64
+         + like->bounds.bytes_max
          + (uint64_t)SESSION_TRIM_ENTRIES * MACHINE_RESULT_MAX;
 }
 
@@ -22,7 +29,12 @@ void replica_meta_init (struct replica_meta *meta) {
   memset (meta, 0, sizeof *meta);
 }
 
+uint32_t replica_meta_format (const struct replica_meta *meta) {
+  return (meta->agreed & WIRE_FEATURE_FORMAT_2) != 0 ? 2 : 1;
+}
+
 void replica_meta_free (struct replica_meta *meta) {
+  raft_slice_release (&meta->machine);
   raft_slice_release (&meta->first);
   if (meta->sessions.memory != NULL) {
     replica_session_table_free (&meta->sessions);
@@ -59,9 +71,10 @@ static int put_configuration (struct raft_buffer *out,
 
 static int put_meta (struct raft_buffer *out,
                      const struct replica_meta *meta) {
-  int status = wire_value_array (out, 8);
+  uint32_t format = replica_meta_format (meta);
+  int status = wire_value_array (out, format == 1 ? 8 : 9);
   if (status == RAFT_OK) {
-    status = wire_value_unsigned (out, SNAPSHOT_META_VERSION);
+    status = wire_value_unsigned (out, format);
   }
   if (status == RAFT_OK) {
     status = wire_value_binary (out, meta->first.data, meta->first.size);
@@ -80,6 +93,9 @@ static int put_meta (struct raft_buffer *out,
   }
   if (status == RAFT_OK) {
     status = wire_value_unsigned (out, meta->agreed);
+  }
+  if (status == RAFT_OK && format == 2) {
+    status = wire_value_binary (out, meta->machine.data, meta->machine.size);
   }
   return status;
 }
@@ -246,15 +262,26 @@ static int get_first (struct wire_cursor *cursor, uint64_t cluster,
                           &meta->first);
 }
 
+static int get_machine (struct wire_cursor *cursor, struct replica_meta *meta) {
+  struct wire_view machine;
+  if (wire_cursor_string (cursor, &machine) != RAFT_OK) {
+    return RAFT_EMALFORMED;
+  }
+  return machine.size == 0
+           ? RAFT_OK
+           : raft_slice_copy (meta->sessions.memory, machine.data,
+                              machine.size, &meta->machine);
+}
+
 static int get_meta (struct wire_cursor *cursor, uint64_t cluster,
                      struct replica_meta *meta) {
   struct wire_view payload;
   uint64_t version;
   uint32_t count;
   int status;
-  if (wire_cursor_array (cursor, &count) != RAFT_OK || count != 8
+  if (wire_cursor_array (cursor, &count) != RAFT_OK
       || wire_cursor_unsigned (cursor, UINT32_MAX, &version) != RAFT_OK
-      || version != SNAPSHOT_META_VERSION) {
+      || count != (version == 1 ? 8 : 9)) {
     return RAFT_EMALFORMED;
   }
   status = get_first (cursor, cluster, meta);
@@ -269,10 +296,11 @@ static int get_meta (struct wire_cursor *cursor, uint64_t cluster,
       || wire_cursor_unsigned (cursor, UINT64_MAX, &meta->hash) != RAFT_OK
       || wire_cursor_boolean (cursor, &meta->is_blind) != RAFT_OK
       || wire_cursor_unsigned (cursor, UINT64_MAX, &meta->agreed)
-           != RAFT_OK) {
+           != RAFT_OK
+      || version != replica_meta_format (meta)) {
     return RAFT_EMALFORMED;
   }
-  return RAFT_OK;
+  return version == 1 ? RAFT_OK : get_machine (cursor, meta);
 }
 
 static int get_head (struct replica_meta_reader *reader,
@@ -285,7 +313,7 @@ static int get_head (struct replica_meta_reader *reader,
   status = get_meta (cursor, cluster, meta);
   reader->has_head = status == RAFT_OK;
   if (status == RAFT_EMALFORMED
-      && replica_session_may_grow (cursor->size, reader->left > 0)) {
+      && reader->left > 0 && cursor->size < head_max (like)) {
     replica_meta_free (meta);
     cursor->at = 0;
     return RAFT_OK;

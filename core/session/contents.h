@@ -15,6 +15,9 @@
 **                     [[id, first_unacknowledged, used,
 **                       [[sequence, -status, size, result or nil], …]], …]]
 **
+** Once the agreed features contain FORMAT_2, the first number is 2, and the
+** machine's version follows the features, as a string of bytes.
+**
 ** 'first' is entry 1, which identifies the cluster. Members that join get it
 ** from any member, even if the log was compacted. Sessions are sorted by last
 ** use, the oldest first; records in the order in which they were applied. */
@@ -28,7 +31,6 @@
 #include "wire/rpc.h"
 #include "wire/value.h"
 
-#define SNAPSHOT_META_VERSION 1
 #define SNAPSHOT_PREFIX 8     /* bytes: the size of the metadata */
 /* What one loop iteration encodes: bytes; sessions and records. */
 #define SNAPSHOT_PART ((size_t)256 * 1024)
@@ -46,6 +48,7 @@ struct replica_meta {
   bool is_blind;
   uint64_t agreed;            /* features in use
                                  (replica/members/features.c) */
+  struct raft_slice machine;  /* the version in force, encoded; may be empty */
   struct session_table sessions;
 };
 
@@ -97,6 +100,8 @@ RAFT_HIDDEN_BEGIN
 /* ---- contents.c --------------------------------------------------- */
 
 void replica_meta_init (struct replica_meta *meta);
+/* The format in which it is stored: 1 or 2. */
+uint32_t replica_meta_format (const struct replica_meta *meta);
 void replica_meta_free (struct replica_meta *meta);
 /* Frees a part of it. True: all is freed. */
 bool replica_meta_free_some (struct replica_meta *meta);

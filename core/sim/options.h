@@ -165,6 +165,7 @@
     "drawn before")                                                            \
   X(starts, 1, "yes or no", "whether all members start at the beginning")      \
   X(keep_traces, 0, "records", "records to keep; 0: only their hash")          \
+  X(format, 1, "1 or 2", "the newest stored format that members announce")     \
   X(features, 0, "set of bits",                                                \
     "features that members announce in addition to their own")                 \
   X(older, 0, "set of bits",                                                   \

@@ -441,6 +441,7 @@ static void fill_options (struct real_server *server,
   options->check_quorum_us = given->check_quorum_us;
   options->limits = given->limits;
   options->mixed_vm = given->mixed_vm;
+  options->version = wire_version_of_format (given->format);
   options->owner = server;
   options->opened = on_opened;
   options->stopped = on_stopped;

@@ -14,6 +14,14 @@ struct wire_version wire_version_own (void) {
   return own;
 }
 
+struct wire_version wire_version_of_format (uint64_t format) {
+  struct wire_version version = wire_version_own ();
+  if (format < 2) {
+    version.features &= WIRE_FEATURES_PAIRWISE;
+  }
+  return version;
+}
+
 static uint32_t lesser (uint32_t a, uint32_t b) {
   return a < b ? a : b;
 }

@@ -24,7 +24,8 @@
   X(AGREE, 0, "log entries of kind RAFT_ENTRY_AGREED")           \
   X(READ, 1, "read index requests from followers")               \
   X(SNAPSHOT_REQUEST, 2, "snapshot requests from followers")     \
-  X(POSITION, 3, "positions of logs in greetings and messages")
+  X(POSITION, 3, "positions of logs in greetings and messages")  \
+  X(FORMAT_2, 4, "format 2 of log entries and snapshots")
 
 enum wire_feature {
 #define X(symbol, bit, meaning) WIRE_FEATURE_##symbol = 1 << (bit),
@@ -49,6 +50,8 @@ RAFT_HIDDEN_BEGIN
 
 /* Returns the protocol versions and features of this build. */
 struct wire_version wire_version_own (void);
+/* The same for a member that may store data up to this format, 1 or 2. */
+struct wire_version wire_version_of_format (uint64_t format);
 
 /* Sets *both to the versions and features that 'own' and 'theirs' share.
 ** Errors: RAFT_EUNSUPPORTED with an explanation in *detail if there is no

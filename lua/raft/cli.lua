@@ -109,6 +109,7 @@ function commands.serve(raft, console, given)
   local node, message, code = raft.node {
     dir = given.dir, machine = given.machine, listen = given.listen,
     addresses = given.addresses and members_by_id(given.addresses),
+    format = tonumber(given.format),
     insecure = given.insecure or nil, memory = given.memory,
     sandbox = not given.no_sandbox,
     machine_options = given.machine_options and given.machine_options.value,

@@ -64,6 +64,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field on_log fun(record: raft.node.Record)?
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info" (default), "debug" or "wire"
+---@field format integer? 1 keeps the cluster at stored format 1, which older
+--- builds can read; default 2
 ---@field mixed_vm boolean? allows members that run on different Lua versions
 ---@field hold_unsynced boolean? for tests of power loss
 ---@field bug string? in a build with bugs: the bug to switch on
@@ -77,6 +79,7 @@ local NODE = {
   dir = { "path", required = true },
   election_spread = bounds.TIMINGS.election_spread,
   election_timeout = bounds.TIMINGS.election_timeout,
+  format = { "whole", min = 1, max = 2 },
   heartbeat = bounds.TIMINGS.heartbeat,
   hold_unsynced = { "boolean", inner = true },
   insecure = { "boolean" },
@@ -128,7 +131,7 @@ function node.start(given)
   local handle, message, code = core.node_start {
     addresses = o.addresses,
     check_quorum = o.check_quorum, dir = o.dir,
-    election_spread = o.election_spread,
+    election_spread = o.election_spread, format = o.format,
     election_timeout = o.election_timeout, heartbeat = o.heartbeat,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
     is_controlled = o.is_controlled,

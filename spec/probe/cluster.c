@@ -291,7 +291,8 @@ void cluster_start (struct cluster *cluster, raft_id id) {
   options.tracer = cluster->tracer.levels != 0 ? &cluster->tracer : NULL;
   options.limits = cluster->limits;
   options.hash_interval = cluster->hash_interval;
-  options.version = member->version;
+  options.version = member->version.protocol != 0
+                      ? member->version : wire_version_of_format (1);
   options.owner = member;
   options.opened = on_opened;
   options.stopped = on_stopped;

@@ -257,6 +257,7 @@ void replica_restore_adopt (struct replica *replica,
   struct replica_meta *meta = &replica->snapshots->restore.meta;
   replica_machine_adopt (replica, meta, old);
   replica_members_restore (replica, meta->first, meta->agreed);
+  raft_slice_release (&meta->machine);
   replica_meta_init (meta);
 }
 

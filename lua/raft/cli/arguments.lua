@@ -49,6 +49,9 @@ local function add_serve(parser)
     :args(1):argname("MEMBERS"):convert(named("--addresses", address.members))
   command:flag("--insecure", "Allow an address that other computers can"
     .. " reach, although there is no authentication.")
+  command:option("--format", "1 keeps the cluster at stored format 1, which"
+    .. " older builds can read. Default: 2.")
+    :args(1):argname("N"):convert(named("--format", one_of { "1", "2" }))
   command:option("--memory", "Memory limit for the machine: 64MiB.")
     :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
   command:option("--log", "Format of the log on stderr: text or json.")
