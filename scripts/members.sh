@@ -14,7 +14,7 @@ members_end() {
   if [ -n "${runner:-}" ]; then
     kill "$runner" 2> /dev/null || true
   fi
-  for file in "$work"/*.pid "$work"/hosts/*.pid; do
+  for file in "$work"/*.pid "$work"/*/*.pid; do
     if [ -e "$file" ]; then
       kill -KILL "$(cat "$file")" 2> /dev/null || true
     fi

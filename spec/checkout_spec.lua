@@ -105,7 +105,8 @@ describe("a checkout #once", function ()
   end)
 
   it("refuses a group that it does not know", function ()
-    assert.same({ 2, "usage: scripts/setup [--check] [demo|build|test]\n" },
+    assert.same(
+      { 2, "usage: scripts/setup [--check] [demo|build|test|bench]\n" },
       { sh "scripts/setup --check tests" })
   end)
 

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- bench_check.lua DIR... - measures how long it takes to check recorded
--- histories for linearizability.
+-- check.lua [DIR...] - how long it takes to check recorded histories.
 --
 -- DIR/EXPECTED lists the histories, with "linearizable" or another result for
 -- each. Each history is checked with one search per key, and with one search
@@ -90,7 +89,8 @@ local function bench_directory(path)
 end
 
 local ok = true
-for _, path in ipairs(arg) do
+local paths = arg[2] and { select(2, ...) } or { "spec/fixture/histories" }
+for _, path in ipairs(paths) do
   ok = bench_directory(path) and ok
 end
 os.exit(ok and 0 or 1)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- bench_sim.lua - measures the speed of the simulator, for scripts/bench sim.
+-- sim.lua - the speed of the simulator.
 --
 -- "dense" has five members, heartbeats every 50 ms, 20 operations and more than
 -- one fault per simulated second, and all checks. "quiet" has no operations and

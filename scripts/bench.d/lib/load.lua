@@ -1,0 +1,105 @@
+-- SPDX-License-Identifier: MIT
+--
+-- load.lua - starts a cluster of raft.kv and keeps requests under way to it.
+
+local Cluster = require("cluster")
+local shell = require("raft.support.shell")
+
+local now = Cluster.now
+
+local load = {}
+
+load.KEYS = 10000
+load.BYTES = 256 -- of key and value
+
+---@class bench.Figures
+---@field rate number answers per second
+---@field p50 number milliseconds
+---@field p99 number
+---@field count integer? answers
+---@field processor number? seconds that the client used
+
+--- The value below which this share of a list lies. Sorts the list.
+---@param list number[]
+---@param share number 0.5 is the median
+---@return number
+function load.percentile(list, share)
+  table.sort(list)
+  return list[math.max(1, math.ceil(#list * share))]
+end
+
+--- Starts members, and waits for their leader.
+---@param given table as for Cluster.new
+---@return scripts.Cluster
+function load.cluster(given)
+  assert(shell.run("mkdir -p -- %s", given.dir))
+  local cluster = Cluster.new(given)
+  for id in ipairs(cluster.addresses) do
+    cluster:start(id)
+  end
+  for id in ipairs(cluster.addresses) do
+    cluster:restart(id)
+  end
+  cluster:wait_leader()
+  return cluster
+end
+
+-- The requests are made beforehand, as the load generators of the peers do.
+local requests = { propose = {}, query = {} }
+for number = 1, load.KEYS do
+  local key = ("key-%08d"):format(number)
+  requests.propose[number] = { "set", key, ("x"):rep(load.BYTES - #key) }
+  requests.query[number] = { "get", key }
+end
+
+--- Sends requests for some seconds. Each answer starts the next request.
+---@param client raft.Client
+---@param method "propose"|"query" puts, or linear reads
+---@param outstanding integer requests that are under way at a time
+---@param seconds number
+---@return bench.Figures
+function load.run(client, method, outstanding, seconds)
+  local list, send = requests[method], client[method]
+  local latencies, count, sent = {}, 0, 0
+  local started, processor = now(), os.clock()
+  for _ = 1, outstanding do
+    local sent_at = started
+    local function on_answer(ok, message)
+      assert(ok, message)
+      local at = now()
+      count = count + 1
+      latencies[count], sent_at = at - sent_at, at
+      if at < started + seconds then
+        sent = sent % #list + 1
+        send(client, list[sent], on_answer)
+      end
+    end
+    sent = sent % #list + 1
+    send(client, list[sent], on_answer)
+  end
+  client:run()
+  return { count = count, rate = count / (now() - started),
+    processor = os.clock() - processor,
+    p50 = load.percentile(latencies, 0.5) * 1000,
+    p99 = load.percentile(latencies, 0.99) * 1000 }
+end
+
+--- The processor time that the threads of all members have used, in seconds.
+---@param cluster scripts.Cluster
+---@return number
+function load.processor_time(cluster)
+  local ticks = 0
+  for _, pid in pairs(cluster.pids) do
+    local file = assert(io.open("/proc/" .. pid .. "/stat"))
+    -- Fields 14 to 17 of proc(5): the process, and children that have ended.
+    local times = file:read("*a")
+      :match("%) " .. ("%S+ "):rep(11) .. "(%d+ %d+ %d+ %d+)")
+    file:close()
+    for time in times:gmatch("%d+") do
+      ticks = ticks + tonumber(time)
+    end
+  end
+  return ticks / 100 -- USER_HZ
+end
+
+return load

@@ -1,0 +1,132 @@
+-- SPDX-License-Identifier: MIT
+--
+-- peers.lua - starts other systems on this computer and puts load on them.
+--
+-- Each function takes a bench.Place and returns a bench.Load. The ids of the
+-- processes are in files DIR/*.pid, for scripts/members.sh.
+
+local load = require("lib.load")
+local shell = require("raft.support.shell")
+
+local peers = {}
+
+local SOURCES = "scripts/bench.d/lib/"
+
+---@class bench.Place
+---@field dir string for the files of the system
+---@field cluster scripts.Cluster the system listens at its loopback address
+
+--- Like load.run, but returns nothing for requests that are not measured.
+---@alias bench.Load fun(method: string, outstanding: integer,
+--- seconds: integer): bench.Figures?
+
+local function host_of(place)
+  return place.cluster.addresses[1]:match("^[^:]+")
+end
+
+local function start(place, name, words)
+  local path = place.dir .. "/" .. name
+  assert(shell.run("%s > %s.log 2>&1 < /dev/null & echo $! > %s.pid", words,
+    path, path))
+end
+
+-- Reads "rate p50 p99" from the results of shell.finish.
+local function figures_of(_, text)
+  local rate, p50, p99 = text:match("^(%S+) (%S+) (%S+)")
+  assert(tonumber(rate), "expected three numbers, got: " .. text)
+  return { rate = tonumber(rate), p50 = tonumber(p50), p99 = tonumber(p99) }
+end
+
+--- Three members of etcd with its defaults.
+---@param place bench.Place
+---@return bench.Load
+function peers.etcd(place)
+  local program, members, clients = place.dir .. "/etcd_load", {}, {}
+  assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
+    .. " -o %s %s", program, SOURCES .. "etcd_load.go"))
+  for id = 1, 3 do
+    members[id] = ("%d=http://%s:%d"):format(id, host_of(place), 7200 + id)
+    clients[id] = ("http://%s:%d"):format(host_of(place), 7210 + id)
+  end
+  for id, member in ipairs(members) do
+    local name, url = member:match("^(%d)=(.*)$")
+    start(place, "etcd" .. id, { "etcd", "--name", name,
+      "--data-dir", place.dir .. "/etcd" .. id,
+      "--listen-peer-urls", url, "--initial-advertise-peer-urls", url,
+      "--listen-client-urls", clients[id],
+      "--advertise-client-urls", clients[id],
+      "--initial-cluster", table.concat(members, ",") })
+  end
+  return function(method, outstanding, seconds)
+    return figures_of(shell.finish("%s %s %s %d %d %d %d", program,
+      table.concat(clients, ","), method, outstanding, seconds, load.KEYS,
+      load.BYTES))
+  end
+end
+
+-- 'shape' returns the flags of redis-benchmark for a number of requests.
+local function redis(place, port, shape)
+  local at = { "-h", host_of(place), "-p", port }
+  start(place, "redis" .. port, { "redis-server", "--bind", host_of(place),
+    "--port", port, "--dir", place.dir, "--save", "", "--appendonly", "yes",
+    "--appenddirname", "redis" .. port, "--appendfsync", "always" })
+  place.cluster:wait("Redis", function()
+    return shell.run("redis-cli %s ping > /dev/null 2>&1", at)
+  end)
+  local function run(outstanding, count)
+    -- Its keys have 16 bytes. The columns are rate, median and 99th percentile.
+    return figures_of(shell.finish("redis-benchmark %s %s -t set -n %d -r %d"
+      .. " -d %d --csv | awk -F '\"' 'NR == 2 { print $4, $10, $14 }'", at,
+      shape(tostring(outstanding)), count, load.KEYS, load.BYTES - 16))
+  end
+  return function(method, outstanding, seconds)
+    if method == "propose" then
+      -- redis-benchmark takes a count, and no duration.
+      local rate = run(outstanding, 100 * outstanding).rate
+      return run(outstanding, math.ceil(rate * seconds))
+    end
+  end
+end
+
+--- One Redis that syncs before it answers; one connection per request.
+---@param place bench.Place
+---@return bench.Load
+function peers.redis(place)
+  return redis(place, "7301", function(count) return { "-c", count } end)
+end
+
+--- The same, with all requests on one connection.
+---@param place bench.Place
+---@return bench.Load
+function peers.redis_pipelined(place)
+  return redis(place, "7302", function(count)
+    return { "-c", "1", "-P", count }
+  end)
+end
+
+--- Three members that use libraft, started anew for each measurement.
+---@param place bench.Place
+---@return bench.Load
+function peers.libraft(place)
+  local program, path = place.dir .. "/member", place.dir .. "/libraft"
+  assert(shell.run("gcc -O2 -Wall -Wextra -o %s %s -lraft -luv", program,
+    SOURCES .. "libraft_member.c"))
+  return function(method, outstanding, seconds)
+    if method ~= "propose" then
+      return nil
+    end
+    for id = 1, 3 do
+      assert(shell.run("mkdir %s", path .. id))
+      start(place, "libraft" .. id, { program, tostring(id), path .. id,
+        host_of(place), tostring(outstanding), tostring(seconds) })
+    end
+    place.cluster:wait("libraft", function()
+      return shell.run("sleep 0.3; grep -q . %s?.log", path)
+    end)
+    local figures = figures_of(shell.finish("cat %s?.log", path))
+    shell.run("kill -KILL $(cat %s?.pid) 2> /dev/null; rm -r %s?*", path, path)
+    return figures
+  end
+end
+
+return peers

@@ -1,0 +1,67 @@
+-- SPDX-License-Identifier: MIT
+--
+-- peers.lua [ROUNDS] - luaraft beside etcd, Redis and libraft, as ratios.
+--
+-- The systems take turns within each round, so that a computer that becomes
+-- slower for a while changes the ratios little. docs/performance.md says what
+-- each system does for a request.
+
+local load = require("lib.load")
+local peers = require("lib.peers")
+local shell = require("raft.support.shell")
+
+local SECONDS = 2 -- of one turn
+local SYSTEMS = { "luaraft", "etcd", "redis", "redis_pipelined", "libraft" }
+local CASES = {
+  { title = "puts", method = "propose", outstanding = 1 },
+  { title = "puts", method = "propose", outstanding = 64 },
+  { title = "puts", method = "propose", outstanding = 256 },
+  { title = "linear reads", method = "query", outstanding = 64 },
+}
+
+local function print_row(name, rounds, ours)
+  local rates, p99s, ratios = {}, {}, {}
+  for i, figures in ipairs(rounds) do
+    rates[i], p99s[i] = figures.rate, figures.p99
+    ratios[i] = ours[i].rate / figures.rate
+  end
+  local ratio = ("  %6.2f (%.2f to %.2f)"):format(load.percentile(ratios, 0.5),
+    load.percentile(ratios, 0), load.percentile(ratios, 1))
+  print(("  %-28s %10.0f %8.2f%s"):format(name, load.percentile(rates, 0.5),
+    load.percentile(p99s, 0.5), rounds == ours and "" or ratio))
+end
+
+local function measure(loads, case, round_count)
+  local rounds = {}
+  for round = 1, round_count do
+    for _, name in ipairs(SYSTEMS) do
+      rounds[name] = rounds[name] or {}
+      rounds[name][round] = loads[name](case.method, case.outstanding, SECONDS)
+    end
+  end
+  print(("%-30s per second   p99 ms  luaraft / this"):format(
+    ("%s, %d under way"):format(case.title, case.outstanding)))
+  for _, name in ipairs(SYSTEMS) do
+    if #rounds[name] > 0 then
+      print_row(name, rounds[name], rounds.luaraft)
+    end
+  end
+  io.flush()
+end
+
+local round_count = assert(tonumber(arg[2] or 3), "expected a number of rounds")
+assert(shell.run("scripts/setup bench"))
+local cluster = load.cluster { dir = arg[1] }
+local client = cluster:client("10s")
+local loads = { luaraft = function(...) return load.run(client, ...) end }
+for _, name in ipairs(SYSTEMS) do
+  loads[name] = loads[name] or peers[name] { dir = arg[1], cluster = cluster }
+  loads[name]("propose", 256, 1) -- warms up
+end
+print(("medians of %d rounds of %d s, with the least and greatest ratio")
+  :format(round_count, SECONDS))
+for _, case in ipairs(CASES) do
+  measure(loads, case, round_count)
+end
+client:close()
+cluster:stop()
