@@ -24,6 +24,7 @@ set (RAFT_JOINED OFF CACHE BOOL "several files are compiled as one")
 # ---- sources: one file per line, sorted -----------------------------------
 
 set (base_sources
+  core/base/access.c
   core/base/buffer.c
   core/base/checksum.c
   core/base/chunk.c
@@ -130,6 +131,7 @@ set (replica_sources
   core/replica/message.c
   core/replica/open.c
   core/replica/replica.c
+  core/replica/requests/access.c
   core/replica/requests/keep_alive.c
   core/replica/requests/methods.c
   core/replica/requests/pending.c

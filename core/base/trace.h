@@ -64,7 +64,8 @@ enum raft_trace_level {
   X(STAYS, "raft.stays", WARN, "reason:w")                                    \
   X(SNAPSHOT_AWAITED, "replica.snapshot_awaited", WARN, "from:n last:n")      \
   X(UNREACHABLE, "replica.unreachable", WARN, "peer:m reason:w address:s")  \
-  X(WARNING, "server.warning", WARN, "why:s")
+  X(WARNING, "server.warning", WARN, "why:s")                                 \
+  X(DENIED, "server.denied", WARN, "why:s")
 
 /* Events of the simulator itself. They are not part of the trace hash, which
 ** covers the member events that result from them. Each simulated message has a
@@ -144,7 +145,8 @@ enum raft_trace_kind {
   X(NO_NAME, "the name does not resolve")                                    \
   X(NO_ROUTE, "no route to the host")                                        \
   X(NO_GREETING, "no member of luaraft answers there")                       \
-  X(WRONG_CLUSTER, "a member of another cluster answers there")
+  X(WRONG_CLUSTER, "a member of another cluster answers there")               \
+  X(TLS, "TLS failed")
 
 enum raft_reason {
 #define X(symbol, text) RAFT_REASON_##symbol,

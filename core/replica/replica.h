@@ -20,6 +20,7 @@
 #ifndef RAFT_REPLICA_REPLICA_H
 #define RAFT_REPLICA_REPLICA_H
 
+#include "base/access.h"
 #include "base/error.h"
 #include "base/limit.h"
 #include "base/memory.h"
@@ -155,6 +156,9 @@ void replica_on_unreachable (struct replica *replica, raft_id member,
 /* Traces a warning of the runtime, which the status then shows as the last
 ** error. */
 void replica_warn (struct replica *replica, const char *why);
+/* Counts and traces a connection or request that the runtime has refused
+** because of its identity, or of a limit before authentication. */
+void replica_deny (struct replica *replica, const char *why);
 
 /* A complete MessagePack object from another member. Errors, after which the
 ** runtime closes the connection: RAFT_EMALFORMED, RAFT_ECORRUPT,
@@ -169,6 +173,10 @@ void replica_on_malformed (struct replica *replica, raft_id from);
 ** the runtime gives each connection: never 0, never reused. The answer goes to
 ** port_net.reply. Errors, after which the runtime closes the connection:
 ** RAFT_EMALFORMED and others. */
+int replica_on_client (struct replica *replica, uint64_t connection,
+                       const struct raft_client *client, const uint8_t *data,
+                       size_t size);
+/* The same for a client of a member without TLS. */
 int replica_on_request (struct replica *replica, uint64_t connection,
                         const uint8_t *data, size_t size);
 /* The same for an operator, who connects from the same host or through the

@@ -10,11 +10,20 @@
 #include "replica/requests/requests.h"
 #include "replica/requests/retries.h"
 
+/* See access.c. */
+struct replica_denials {
+  uint64_t count;
+  raft_time period_end;
+  uint32_t traced;    /* in this period */
+  uint64_t last_hash; /* of the text that was traced last */
+};
+
 /* All state of this directory. */
 struct replica_requests {
   struct replica_calls calls;
   struct replica_commands commands;
   struct replica_reads reads;
+  struct replica_denials denials;
   struct raft_buffer value;  /* the answer being encoded */
   uint64_t *ids;             /* of the reads being stepped */
   size_t id_capacity;
@@ -25,6 +34,13 @@ struct replica_requests {
 };
 
 RAFT_HIDDEN_BEGIN
+
+/* ---- access.c --------------------------------------------------------- */
+/* Answers and traces a call of a client that lacks 'right'. */
+void replica_answer_denied (struct replica *replica,
+                            const struct replica_caller *caller,
+                            const struct raft_client *client,
+                            const char *method, enum raft_right right);
 
 /* ---- query.c ---------------------------------------------------------- */
 void replica_fail_reads (struct replica *replica, int status);

@@ -11,7 +11,7 @@
 **   status         [] or ["state_hash"]
 **   first_entry    []                  -> entry 1, for members that join
 **
-** Only for operators, who connect from the same host or through the socket in
+** Only for operators, who have the role admin or connect through the socket in
 ** the member's directory:
 **
 **   members        []
@@ -324,6 +324,7 @@ static void serve_first_entry (struct replica *replica,
 
 struct service_method {
   const char *name;
+  enum raft_right right;
   void (*serve) (struct replica *replica, struct service_request *request);
   void (*administer) (struct replica *replica,
                       const struct replica_caller *caller,
@@ -331,17 +332,17 @@ struct service_method {
 };
 
 static const struct service_method methods[] = {
-  { "propose", serve_propose, NULL },
-  { "query", serve_query, NULL },
-  { "open_session", serve_open_session, NULL },
-  { "close_session", serve_close_session, NULL },
-  { "status", serve_status, NULL },
-  { "first_entry", serve_first_entry, NULL },
-  { "members", NULL, replica_admin_members },
-  { "set_members", NULL, replica_admin_set },
-  { "transfer", NULL, replica_admin_transfer },
-  { "step_down", NULL, replica_admin_step_down },
-  { "snapshot", NULL, replica_admin_snapshot },
+  { "propose", RAFT_RIGHT_WRITE, serve_propose, NULL },
+  { "query", RAFT_RIGHT_READ, serve_query, NULL },
+  { "open_session", RAFT_RIGHT_WRITE, serve_open_session, NULL },
+  { "close_session", RAFT_RIGHT_WRITE, serve_close_session, NULL },
+  { "status", RAFT_RIGHT_STATUS, serve_status, NULL },
+  { "first_entry", RAFT_RIGHT_STATUS, serve_first_entry, NULL },
+  { "members", RAFT_RIGHT_ADMIN, NULL, replica_admin_members },
+  { "set_members", RAFT_RIGHT_ADMIN, NULL, replica_admin_set },
+  { "transfer", RAFT_RIGHT_ADMIN, NULL, replica_admin_transfer },
+  { "step_down", RAFT_RIGHT_ADMIN, NULL, replica_admin_step_down },
+  { "snapshot", RAFT_RIGHT_ADMIN, NULL, replica_admin_snapshot },
 };
 
 static const struct service_method *find_method (struct wire_view name) {
@@ -370,6 +371,9 @@ static void serve_request (struct replica *replica,
   request.size = (uint32_t)size;
   if (method == NULL) {
     replica_answer_error (replica, &request.caller, RAFT_ENO_METHOD, NULL);
+  } else if (!raft_access_allows (connection->client.access, method->right)) {
+    replica_answer_denied (replica, &request.caller, &connection->client,
+                           method->name, method->right);
   } else if (size > UINT32_MAX) {
     replica_answer_error (replica, &request.caller, RAFT_ETOO_LARGE, NULL);
   } else if (connection->requests >= limits->connection_requests
@@ -378,12 +382,8 @@ static void serve_request (struct replica *replica,
     replica_answer_error (replica, &request.caller, RAFT_EOVERLOADED, NULL);
   } else if (method->serve != NULL) {
     method->serve (replica, &request);
-  } else if (connection->is_admin) {
-    method->administer (replica, &request.caller, request.params);
   } else {
-    replica_answer_error (replica, &request.caller, RAFT_EDENIED,
-                          "expected a connection through admin.sock in the "
-                          "member's directory");
+    method->administer (replica, &request.caller, request.params);
   }
 }
 
@@ -426,7 +426,8 @@ static void refuse_malformed (struct replica *replica,
 }
 
 static int serve (struct replica *replica, uint64_t number,
-                  const struct wire_view *bytes, bool is_admin) {
+                  const struct wire_view *bytes,
+                  const struct raft_client *client) {
   struct replica_connection *connection;
   struct raft_detail why;
   struct wire_rpc rpc;
@@ -447,7 +448,7 @@ static int serve (struct replica *replica, uint64_t number,
   if (connection == NULL) {
     return RAFT_ENOMEM;
   }
-  connection->is_admin = is_admin;
+  connection->client = *client;
   if (is_malformed) {
     refuse_malformed (replica, connection, id, &why);
   } else if (rpc.type == WIRE_REQUEST) {
@@ -458,12 +459,14 @@ static int serve (struct replica *replica, uint64_t number,
   return RAFT_OK;
 }
 
-static int on_request (struct replica *replica, uint64_t connection,
-                       const struct wire_view *bytes, bool is_admin) {
+int replica_on_client (struct replica *replica, uint64_t connection,
+                       const struct raft_client *client, const uint8_t *data,
+                       size_t size) {
+  struct wire_view bytes = { data, size };
   int status = RAFT_ECLOSED;
   replica_enter (replica);
   if (replica->state == REPLICA_OPEN) {
-    status = serve (replica, connection, bytes, is_admin);
+    status = serve (replica, connection, &bytes, client);
   }
   if (status != RAFT_OK) {
     replica_connection_remove (&replica->requests->calls, connection);
@@ -474,14 +477,14 @@ static int on_request (struct replica *replica, uint64_t connection,
 
 int replica_on_request (struct replica *replica, uint64_t connection,
                         const uint8_t *data, size_t size) {
-  struct wire_view bytes = { data, size };
-  return on_request (replica, connection, &bytes, false);
+  static const struct raft_client anybody = { RAFT_ACCESS_OPEN, "" };
+  return replica_on_client (replica, connection, &anybody, data, size);
 }
 
 int replica_on_admin (struct replica *replica, uint64_t connection,
                       const uint8_t *data, size_t size) {
-  struct wire_view bytes = { data, size };
-  return on_request (replica, connection, &bytes, true);
+  static const struct raft_client local = { RAFT_ACCESS_ADMIN, "" };
+  return replica_on_client (replica, connection, &local, data, size);
 }
 
 void replica_on_disconnect (struct replica *replica, uint64_t connection) {

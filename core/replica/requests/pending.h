@@ -8,6 +8,7 @@
 #ifndef RAFT_REPLICA_REQUESTS_PENDING_H
 #define RAFT_REPLICA_REQUESTS_PENDING_H
 
+#include "base/access.h"
 #include "base/buffer.h"
 #include "base/memory.h"
 #include "base/types.h"
@@ -24,7 +25,7 @@ struct replica_connection {
   bool greeted;      /* errors have details */
   bool text_errors;  /* errors are plain strings */
   bool busy_errors;  /* repeats requests after the error 'busy' */
-  bool is_admin;     /* may send admin requests */
+  struct raft_client client; /* of the request that is being served */
 };
 
 /* A proposal of this loop iteration. */

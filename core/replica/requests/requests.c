@@ -75,6 +75,7 @@ void replica_requests_map (const struct replica *replica,
   const struct replica_calls *calls = &replica->requests->calls;
   const struct replica_reads *reads = &replica->requests->reads;
   map_number (map, "connections", calls->connection_count);
+  map_number (map, "denied", replica->requests->denials.count);
   map_number (map, "pending_proposals",
               calls->proposal_count - calls->proposal_next
                 + calls->waiting_count);

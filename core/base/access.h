@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT
+**
+** access.h - who a client is, and what its role allows. */
+
+#ifndef RAFT_BASE_ACCESS_H
+#define RAFT_BASE_ACCESS_H
+
+#include "base/types.h"
+
+#define RAFT_CLIENT_NAME_MAX 64 /* including the final zero */
+
+/* What a call needs. */
+enum raft_right {
+  RAFT_RIGHT_STATUS = 1, /* the status, and entry 1 for members that join */
+  RAFT_RIGHT_READ = 2,
+  RAFT_RIGHT_WRITE = 4,
+  RAFT_RIGHT_BACKUP = 8,
+  RAFT_RIGHT_ADMIN = 16
+};
+
+/* The role of a client. */
+enum raft_access {
+  RAFT_ACCESS_NONE,   /* no certificate, although the member requires one */
+  RAFT_ACCESS_READ,
+  RAFT_ACCESS_WRITE,
+  RAFT_ACCESS_BACKUP,
+  RAFT_ACCESS_ADMIN,
+  RAFT_ACCESS_MEMBER, /* a member's certificate, used for calls */
+  RAFT_ACCESS_OPEN    /* any client of a member without TLS */
+};
+
+struct raft_client {
+  enum raft_access access;
+  char name[RAFT_CLIENT_NAME_MAX]; /* from its certificate; empty: none */
+};
+
+RAFT_HIDDEN_BEGIN
+
+bool raft_access_allows (enum raft_access access, enum raft_right right);
+
+/* Returns the name of a role, such as "read". */
+const char *raft_access_name (enum raft_access access);
+
+/* Returns the roles that have a right, for messages: "write or admin". */
+const char *raft_right_roles (enum raft_right right);
+
+RAFT_HIDDEN_END
+
+#endif
