@@ -67,6 +67,7 @@ set (wire_sources
   core/wire/entry.c
   core/wire/greeting.c
   core/wire/head.c
+  core/wire/machine_version.c
   core/wire/message_decode.c
   core/wire/message_encode.c
   core/wire/params.c

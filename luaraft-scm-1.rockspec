@@ -550,6 +550,7 @@ build = {
         "core/wire/entry.c",
         "core/wire/greeting.c",
         "core/wire/head.c",
+        "core/wire/machine_version.c",
         "core/wire/message_decode.c",
         "core/wire/message_encode.c",
         "core/wire/params.c",

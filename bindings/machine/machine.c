@@ -340,6 +340,9 @@ static void perform_opened (struct lua_machine *self,
     case MACHINE_RESTORE:
     case MACHINE_PUSH:
     case MACHINE_RESTORED: machine_perform_snapshot (self, request); break;
+    case MACHINE_PREPARE:
+    case MACHINE_SWITCH:
+    case MACHINE_DISCARD: request->status = RAFT_ENO_METHOD; break;
     case MACHINE_CLOSE:
       (void)machine_protected_call (&job, machine_body_close);
       close_state (self);

@@ -11,7 +11,12 @@
 ** Requests are performed in the order of submission. Each 'done' is called
 ** exactly once, on the member's thread, and never from inside submit(). At
 ** most one MACHINE_APPLY is pending at a time. The machine receives log
-** entries in order and without gaps. */
+** entries in order and without gaps.
+**
+** The log says which code a machine runs (wire/machine_version.h). An upgrade
+** is MACHINE_PREPARE, then MACHINE_SWITCH or MACHINE_DISCARD. In between there
+** is no frozen or partly restored state, and no entry is applied. Queries and
+** digests go to the old state, if it is still open. */
 
 #ifndef RAFT_PORT_MACHINE_H
 #define RAFT_PORT_MACHINE_H
@@ -52,8 +57,22 @@ struct machine_result {
   struct raft_block *separate_block;
 };
 
+/* One version of a machine's code. */
+struct machine_version {
+  uint64_t number;     /* from 1; 0: none, the member's own file runs */
+  uint64_t hash;       /* XXH3-64 of 'code' */
+  const uint8_t *code; /* a canonical map; valid during the call */
+  size_t code_size;
+};
+
 enum machine_operation {
-  MACHINE_OPEN,   /* create the machine; sets held_index, hash, vm */
+  /* Create the machine with the code of 'version', after closing any states
+  ** that it has. Sets held_index, held_version, hash and vm. Without a version
+  ** it also appends the code of its own file to 'bytes', or nothing if it has
+  ** no versions. A second map may follow: the code to store instead if the log
+  ** has no command yet. RAFT_ENOT_FOUND without a version: no file was given;
+  ** 'vm' is set, and the member waits for a version. */
+  MACHINE_OPEN,
   MACHINE_APPLY,  /* apply 'entries'; sets results and bytes */
   MACHINE_QUERY,  /* answer a query; sets one result and bytes */
   MACHINE_DIGEST, /* compute a hash of the current state */
@@ -69,6 +88,16 @@ enum machine_operation {
   /* Finish restoring and switch to the restored state. After a failure there
   ** is no usable state until another restore succeeds. */
   MACHINE_RESTORED,
+  /* Convert the state to the code of 'version', and set 'hash' to a hash of
+  ** the state that is equal on all members. entries[0] is the entry of the
+  ** version, without payload. Without 'closes_first' the old state stays
+  ** usable, also after an error. Errors: RAFT_EAPPLY_FAILED (the code does not
+  ** load, or raises an error), RAFT_EBUSY (nothing was done: this conversion
+  ** needs 'closes_first'), RAFT_ECANCELLED, and what this member lacks:
+  ** RAFT_ENOMEM, RAFT_ENOT_FOUND (a file), RAFT_EMACHINE. */
+  MACHINE_PREPARE,
+  MACHINE_SWITCH,  /* continue with the converted state; sets 'hash' as OPEN */
+  MACHINE_DISCARD, /* release the converted state, if there is one */
   MACHINE_CLOSE
 };
 
@@ -84,6 +113,14 @@ struct machine_request {
   struct machine_result *results;
   struct raft_buffer bytes; /* must use raft_memory_plain */
   raft_index held_index;    /* OPEN: index up to which the machine has state */
+  uint64_t held_version;    /* OPEN: version of that state; 0 means 1 */
+  struct machine_version version; /* OPEN, PREPARE */
+  /* PREPARE: close the old state before the new one is built, or change the
+  ** machine's own files. The way back is OPEN and a snapshot. */
+  bool closes_first;
+  /* PREPARE: set by the member's thread while the request is performed. The
+  ** machine then gives up soon, also in an endless loop. */
+  _Atomic bool is_cancelled;
   uint64_t hash;            /* OPEN: hash of the source; DIGEST: of the state */
   char vm[16];              /* OPEN: "Lua 5.4", "LuaJIT", "C" */
   char message[256];        /* explains 'status' if that is not 0 */

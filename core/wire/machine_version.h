@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: MIT
+**
+** machine_version.h - the encoding of a version of the machine's code.
+**
+** The *code* is a canonical map that the machine makes and reads:
+**
+**   { name = "shop.lua", options = …, sandbox = true, semantics = 1,
+**     sources = { [module] = text or hash } }
+**
+** Its XXH3-64 is the hash of the version. The payload of a VERSION entry adds
+** what the leader decides:
+**
+**   [replaces, closes first, vm, sessions, session_bytes, session_expire_us,
+**    code]
+**
+** The payload of a SWITCH entry is true or false. Readers skip unknown keys,
+** and elements at the end of the array. */
+
+#ifndef RAFT_WIRE_MACHINE_VERSION_H
+#define RAFT_WIRE_MACHINE_VERSION_H
+
+#include "wire/rpc.h"
+
+/* The highest 'semantics' that this build runs: the rules of the sandbox. */
+#define WIRE_SEMANTICS 1
+/* Upper bound of what a VERSION entry's payload adds to the code, in bytes. */
+#define WIRE_VERSION_ENVELOPE 64
+
+/* The limits that decide answers (base/limit.h). */
+struct wire_session_limits {
+  uint64_t sessions;
+  uint64_t session_bytes;
+  uint64_t session_expire_us;
+};
+
+struct wire_machine_version {
+  uint64_t replaces; /* its own number is one more */
+  bool closes_first;
+  char vm[16];       /* of the leader that proposed it */
+  struct wire_session_limits limits;
+  struct wire_view code;
+};
+
+/* What members read of the code. */
+struct wire_code {
+  uint64_t hash;
+  struct wire_view name;
+  uint64_t semantics;
+  uint64_t options_hash; /* 0: there are none */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Appends the payload of a VERSION entry. Errors: RAFT_ENOMEM. */
+int wire_machine_version_encode (struct raft_buffer *out,
+                                 const struct wire_machine_version *version);
+/* The views point into the input. Errors: RAFT_EMALFORMED. */
+int wire_machine_version_decode (struct wire_view payload,
+                                 struct wire_machine_version *version);
+int wire_code_decode (struct wire_view bytes, struct wire_code *code);
+
+/* Whether the payload of a SWITCH entry activates the version before it. */
+bool wire_switch_is_yes (struct wire_view payload);
+
+RAFT_HIDDEN_END
+
+#endif
