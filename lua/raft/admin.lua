@@ -45,6 +45,7 @@ local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 --- leadership moves to the voter with the highest priority, 0 to 1000; members
 --- that are not in the list keep theirs, which is 100 at first
 ---@field timeout string? how long to wait for the change
+
 local SET = {
   expected = { "whole", min = 1 },
   learners = { "list" },
@@ -61,6 +62,7 @@ local SET = {
 ---@field dir string a directory that is empty or does not exist
 ---@field to string[] addresses of members of the cluster
 ---@field limits table<string, string|integer>? as for raft.node
+
 local JOIN = {
   dir = { "path", required = true },
   id = { "id", required = true },
@@ -173,7 +175,7 @@ end
 -- repeated: it continues the change.
 ---@param given raft.admin.Change
 ---@return true?
----@return table|string result { index = 9 }, the log entry with the new
+---@return table|string? result { index = 9 }, the log entry with the new
 --- configuration; or the error message
 ---@return string? code
 ---@return table? detail
@@ -264,6 +266,7 @@ function admin.join(given)
   local o = options.check("raft.join", given, JOIN)
   local limits = bounds.limits("raft.join", o.limits, 2)
   local to, problem = list.read(o.to, ADDRESSES)
+  ---@type string?, string?
   local message, code = problem
     or "expected the address of a member, got none", "invalid"
   for _, at in ipairs(to or {}) do

@@ -38,6 +38,7 @@ local SEGMENT_BYTES = 512 * 1024
 ---@field watch function? see RunOptions of lua/raft/scenario.lua
 ---@field progress fun(result: SimResult)? called five times a second with what
 --- has happened so far
+
 local RUN = {
   bug = { "string" },
   dir = { "path", required = true },
@@ -115,6 +116,7 @@ local function limits_of(given)
 end
 
 local function member_of(given, machine, asked)
+  ---@type table<string, any>
   local member = { limits = limits_of(given), bug = asked.bug,
     insecure = asked.namespaces,
     level = asked.level, machine = machine.machine,

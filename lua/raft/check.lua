@@ -24,6 +24,7 @@ local check = {}
 ---@field states integer? limit of states for one search; default: 20000000
 ---@field bytes string? limit of memory for one search; default: "1GiB"
 ---@field time string? limit of processor time for all; default: none
+
 local SCHEMA = {
   model = { "any" },
   partition = { "boolean", default = true },
@@ -78,7 +79,7 @@ local function built_in(name)
 end
 
 --- Finds a model.
----@param given string|table a name, the path of a Lua file, or a table
+---@param given string|table?a name, the path of a Lua file, or a table
 ---  (check/user.lua)
 ---@param history History? which is checked; nil: there is none yet
 ---@return table? model
@@ -212,7 +213,7 @@ function check.try(history, o)
     return nil, message
   end
   local own = history:bytes()
-  local report = o.progress or function () end
+  local report = o.progress or function (_, _, _) end
   local parts, culprit
   parts, message, culprit = check_parts.divide(history, model,
     not o.partition, function (count, bytes)

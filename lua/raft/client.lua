@@ -28,7 +28,7 @@ local messages = require("raft.support.messages")
 
 --- A client of one cluster.
 ---@class raft.Client
----@field handle userdata the client in C
+---@field handle raft.core.Client
 ---@field addresses string[] of the members
 ---@field deadline integer microseconds; of requests that set none
 ---@field calls table<integer, raft.Call> calls that have not ended, by number
@@ -47,6 +47,7 @@ Client.__index = Client
 ---@field retry string? pause between two attempts; default "10ms"
 ---@field session boolean? default true; false: a command that is sent again
 --- may be applied twice
+
 local OPTIONS = {
   deadline = { alias = "timeout" },
   retry = { "duration", default = "10ms", min = 1 },
@@ -56,6 +57,7 @@ local OPTIONS = {
 
 ---@class raft.client.ProposeOptions
 ---@field timeout string? how long the command may take: "5s"
+
 local PROPOSE = {
   deadline = { alias = "timeout" },
   timeout = { "duration", min = 1 },
@@ -67,6 +69,7 @@ local PROPOSE = {
 --- docs/reads.md
 ---@field max_age string? with "stale": the state must not be older than this
 ---@field index integer? with "stale": the log entry that must be applied
+
 local QUERY = {
   deadline = { alias = "timeout" },
   read = { "one_of", words = { "linear", "lease", "follower", "stale" },
@@ -79,6 +82,7 @@ local QUERY = {
 ---@class raft.client.StatusOptions
 ---@field timeout string?
 ---@field state_hash boolean? adds a hash of the machine's state
+
 local STATUS = {
   deadline = { alias = "timeout" },
   state_hash = { "boolean" },
@@ -358,11 +362,12 @@ function client.new(given, level)
   if not handle then
     return nil, message, code
   end
-  return setmetatable({
+  local self = setmetatable({
     handle = handle, addresses = list, deadline = read.timeout,
     calls = {}, count = 0, refused = {}, ready = {}, tasks = {},
     task_count = 0,
   }, Client)
+  return self
 end
 
 return setmetatable(client, {

@@ -26,6 +26,12 @@ local messages = require "raft.support.messages"
 ---@class History
 ---@field model string|table|nil
 ---@field operations table[] by number
+---@field list table[] the events, in order
+---@field running table<any, table> the unfinished operation of each process
+---@field initial any the first state
+---@field known table? see check.known
+---@field no_model string? of a file: why no model fits its operations
+---@field notes string[]? of a file: warnings for the user
 local History = {}
 History.__index = History
 
@@ -34,6 +40,7 @@ local history = { History = History }
 ---@class HistoryOptions
 ---@field model string|table|nil for check(); see check.model
 ---@field initial any the first state; default: that of the model
+
 local SCHEMA = {
   model = { "any" },
   initial = { "any" },
@@ -201,13 +208,13 @@ end
 
 --- Returns the memory that the history needs outside of Lua, in bytes.
 ---@return integer
-function History.bytes()
+function History.bytes(_)
   return 0
 end
 
 --- Iterates over all operations. Their tables may have no times and positions,
 --- and are valid until the next step.
----@return fun(): integer?, table? number, operation
+---@return fun(): (integer?, table?) next returns a number and its operation
 function History:each()
   local number = 0
   return function ()

@@ -27,7 +27,7 @@ local inspect = {}
 ---@field snapshots table[] { name = "…", index = 9, term = 2, time = 0, … }
 ---@field leftovers string[] unfinished files: "log-new", "snapshot-new"
 ---@field problems { message: string, code: string }[]
----@field survey userdata? the reader in C
+---@field survey raft.core.Survey?
 ---@field readable integer? position of the first damaged segment
 local Directory = {}
 Directory.__index = Directory
@@ -317,7 +317,7 @@ function Directory:each(given, fn)
     to = { "whole", min = 1 }, all = { "boolean" } })
   local now, last, why = up_to_date(self)
   if not now then
-    return nil, last, why
+    return nil, last --[[@as string]], why
   end
   for i = 1, last do
     local ok, message, code = now.survey:look(now.segments[i].number)

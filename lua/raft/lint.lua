@@ -26,6 +26,7 @@ local lint = {}
 ---@field seed integer? default 1
 ---@field time string? processor time for all tests; default "10s"
 ---@field sandbox boolean? default true
+
 local SCHEMA = {
   machine = { "string", required = true },
   commands = { "whole", min = 1, default = 500 },

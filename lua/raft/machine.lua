@@ -150,7 +150,7 @@ local function load_file(loader, path, module_name)
   local source, why = read_file(path)
   if not source then
     refuse("machine: cannot read ", why)
-  end
+  end ---@cast source string
   loader.sources[module_name] = source
   if string_sub(source, 1, 3) == "\239\187\191" then
     source = string_sub(source, 4) -- the byte order mark of some editors
@@ -255,6 +255,7 @@ local function name_modules()
     end
     return chunk, path
   end
+  ---@diagnostic disable-next-line: deprecated
   local searchers = package.searchers or package.loaders
   for i = #searchers, 2, -1 do
     searchers[i + 1] = searchers[i]
@@ -299,6 +300,7 @@ end
 
 -- A machine that does not apply commands but generates them, for luaraft lint:
 -- its results are what the function commands(random) of 'class' returns.
+---@return table class
 local function generator_of(class)
   local function apply(_, _, entry)
     return { class.commands(entry.random) }

@@ -302,8 +302,8 @@ local function set_of(names)
 end
 
 --- Mixes all faults, with up to three at a time.
----@param given { every: string|string[]?, lasts: string|string[]?, without:
----  string[]? }? without: names of faults to leave out
+---@param given { every: string|string[]?, lasts: string|string[]?,
+---  without: string[]? }? without: names of faults to leave out
 ---@return Nemesis
 function nemesis.everything(given)
   local where = "nemesis.everything"

@@ -15,7 +15,7 @@ local node = {}
 
 --- A running member.
 ---@class raft.Node
----@field handle userdata? the member in C; nil: the node is closed
+---@field handle raft.core.Node? nil: the node is closed
 ---@field on_log fun(record: raft.node.Record)?
 local Node = {}
 Node.__index = Node
@@ -72,6 +72,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field is_controlled boolean? raft.chaos controls the member through stdin
 ---@field addresses string|table? where members are now, if the addresses in
 --- the log are outdated: "2=host:port"
+
 local NODE = {
   addresses = { "members" },
   bug = { "string", inner = true },
@@ -105,6 +106,7 @@ local NODE = {
 --- { [1] = "host:port", [2] = "host:port" }; the same for every member
 ---@field name string? of the cluster, the same for every member; default "raft"
 ---@field limits table<string, string|integer>? as for raft.node
+
 local INIT = {
   dir = { "path", required = true },
   id = { "id", required = true },
@@ -146,7 +148,8 @@ function node.start(given)
   if not handle then
     return nil, message, code
   end
-  return setmetatable({ handle = handle, on_log = o.on_log }, Node)
+  local self = setmetatable({ handle = handle, on_log = o.on_log }, Node)
+  return self
 end
 
 --- raft.init: makes the directory of a member, once, before its first start.

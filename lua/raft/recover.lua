@@ -30,6 +30,7 @@ local recover = {}
 ---@field accept_second boolean? makes a new cluster although one was already
 --- made from another member
 ---@field limits table? as for raft.node
+
 local RECOVER = {
   accept_loss = { "boolean" },
   accept_second = { "boolean" },
@@ -209,7 +210,7 @@ end
 --
 ---@param given raft.recover.Options
 ---@return true?
----@return raft.recover.Found|string found or the error message
+---@return raft.recover.Found|string? found or the error message
 ---@return string? code "exists": 'into' exists, or a lost member answers, or a
 --- cluster that was recovered earlier answers; "locked": a member runs in a
 --- given directory; "not_initialised": a directory has no log, or an unfinished

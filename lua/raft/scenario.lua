@@ -38,8 +38,9 @@ local user_line = require "raft.support.user_line"
 ---@field observe (fun(self, f: string, result: any): any)? what the history
 --- takes from an answer, see scenario/recorder.lua
 ---@field model string|table|nil checks the history, see check.lua
+---@field initial any the first state of the model
 
----@class Nemesis an object that causes faults
+---@class ScenarioNemesis an object that causes faults
 ---@field run fun(self, cluster: Cluster) runs as a process until the duration
 --- is over; then cluster:heal_all() ends all faults
 
@@ -63,6 +64,8 @@ Scenario.__index = Scenario
 ---@field bug string? a known bug to switch on
 ---@field watch function? is called with the cluster's handle, the result and
 --- the cluster before the run is freed
+---@field world function? raft.chaos: makes real members instead of simulated
+
 local RUN = {
   seed = { "whole" },
   members = { "whole", min = 1, max = 15 },
@@ -228,7 +231,7 @@ function scenario.new(given)
   end
   return setmetatable({ options = read, place = place, depth = 1,
     given = scenario_options.internal(given),
-    name = read.name or "scenario at " .. place:gsub(": $", "") },
+    name = read.name or ("scenario at " .. place:gsub(": $", "")) },
     Scenario)
 end
 

@@ -88,6 +88,13 @@ local source = require "raft.schedule.source"
 ---@field redraw boolean? true: repeats only the actions, and makes the random
 --- decisions anew with the fault rates in 'weather'
 ---@field weather table<string, number>? the fault rates of the recorded run
+---@field name string? this and the following: see ScenarioOptions
+---@field machine string?
+---@field of string?
+---@field live boolean?
+---@field duration string?
+---@field concurrency integer?
+---@field bug string?
 
 local schedule = {}
 
@@ -231,7 +238,7 @@ local function set_end(options, rows, result, start)
 end
 
 --- Returns the schedule of a run.
----@param world userdata a world of raft.core, with record = 1
+---@param world raft.core.Sim with record = 1
 ---@param read table the options that it was created with
 ---@return Schedule
 function schedule.of(world, read)

@@ -33,6 +33,8 @@ local shrink = {}
 ---@field runs integer
 ---@field events integer
 ---@field cost integer events of the best run
+---@field budget integer limit of runs
+---@field events_budget integer limit of events
 local Shrinker = {}
 Shrinker.__index = Shrinker
 

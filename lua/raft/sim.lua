@@ -26,6 +26,17 @@ local user_line = require "raft.support.user_line"
 ---@field violation { name: string, text: string, time: integer }? the check
 --- that failed
 ---@field schedule Schedule? with record = 1: the run, recorded
+---@field seed integer
+---@field nodes integer? how many members there were
+---@field not_applicable string? why the scenario cannot run here
+---@field unknown string? why the run has no verdict
+---@field traceback string? of an error in the scenario
+---@field check CheckResult? of the history
+---@field detail table? from the workload's judge()
+---@field verbs table<string, integer>? faults by method of the cluster
+---@field nemeses { name: string, count: integer }[]?
+---@field notes table[]? from cluster:note
+---@field history History? what the clients recorded
 
 local sim = { profiles = require "raft.sim.profiles" }
 
@@ -64,15 +75,17 @@ end
 --- the simulator's own register
 ---@param place string? "file.lua:12: ", put before the error; default: the
 --- user's line
----@return userdata handle
+---@return raft.core.Sim handle
 function sim.open(flat, machine, place)
   local ok, world = pcall(bug.set, flat.bug)
   if ok then
     ok, world = pcall(core.sim_new, flat, machine)
     bug.set(nil)
   end
-  return ok and world
-    or error((place or user_line.place() or "") .. world, 0)
+  if not ok then
+    error((place or user_line.place() or "") .. world, 0)
+  end
+  return world --[[@as raft.core.Sim]]
 end
 
 --- Raises an error if a world with these options fails before its first event.
@@ -134,7 +147,7 @@ function sim.new(given)
 end
 
 --- Wraps a world of raft.core in the methods of a SimWorld.
----@param handle userdata
+---@param handle raft.core.Sim
 ---@param members integer
 ---@return SimWorld
 function sim.of(handle, members)

@@ -28,6 +28,7 @@ local textbook = {}
 ---@field term integer
 ---@field vote integer
 ---@field entries table[]
+---@field members integer[]
 local Storage = {}
 Storage.__index = Storage
 
@@ -76,6 +77,9 @@ end
 -- ---- the node -------------------------------------------------------------
 
 ---@class TextbookNode
+---@field engine raft.core.Engine
+---@field entries table[] the log, including entries that are not stored yet
+---@field tick_us integer
 local Node = {}
 Node.__index = Node
 
@@ -94,12 +98,13 @@ function textbook.node(options)
   for index, entry in ipairs(options.storage.entries) do
     entries[index] = entry
   end
-  return setmetatable({
+  local self = setmetatable({
     id = options.id, engine = engine, entries = entries,
     storage = options.storage, now = 0, tick_us = options.tick_us or 10000,
     drawn = (options.seed or options.id) * 104729,
     messages = {}, committed = {}, reads = {},
   }, Node)
+  return self
 end
 
 local perform = {}

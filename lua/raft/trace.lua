@@ -39,6 +39,7 @@ local trace_fault = require "raft.trace.fault"
 ---@field violation table?
 ---@field dropped integer?
 ---@field service { leaders: { time: integer, member: integer }[] }?
+---@field window { from: integer, to: integer }? the part that was collected
 
 local trace = {}
 

@@ -30,6 +30,7 @@ local workload = {}
 ---@field timeout string? longest time of a call; default: "1s"
 ---@field states integer? how far the check of the history searches; default:
 --- 2000000
+
 local SCHEMA = {
   concurrency = { "whole", min = 1, max = 50, default = 5 },
   deadline = { alias = "timeout" },

@@ -9,6 +9,15 @@
 local core = require "raft.core"
 
 ---@class Calls
+---@field addresses string[]
+---@field now fun(): integer
+---@field keep integer how many operations are kept
+---@field kept table[]
+---@field clients table[]
+---@field fds integer[]
+---@field ready table filled by core.poll
+---@field counts table<string, integer>
+---@field longest integer duration of the longest call, in microseconds
 local Calls = {}
 Calls.__index = Calls
 

@@ -10,6 +10,17 @@
 
 local core = require "raft.core"
 
+---@class RealClock
+---@field began integer monotonic time at the start of the run
+---@field nodes integer
+---@field records Records
+---@field progress fun(result: SimResult)?
+---@field seed integer
+---@field calls Calls|ServiceCalls
+---@field counts table<string, integer> faults by kind
+---@field violation table? see SimResult
+---@field listen fun(self, wait_us: number): boolean
+---@field check_members fun(self)
 local RealClock = {}
 
 local CHECK_US = 5 * 1000 -- between two checks of logs and processes

@@ -21,6 +21,15 @@ local records = require "raft.chaos.records"
 local shorten = require "raft.support.shorten"
 
 ---@class RealCluster: RealClock
+---@field dir string
+---@field seed integer
+---@field addresses string[]
+---@field members MemberProcess[]
+---@field calls Calls
+---@field cuts table
+---@field slow_links table
+---@field generator raft.support.Random
+---@field hosts Hosts?
 local RealCluster = {}
 
 for _, part in ipairs { real_clock, faults, quiet_phase } do
@@ -54,8 +63,8 @@ end
 
 local function check_end(self, member)
   local text = ("member %d has ended: %s"):format(member.id, member.detail
-    or "without a message; its log ends with: "
-      .. shorten.keep_last(member:last_lines(), 300):gsub("%s+", " "))
+    or ("without a message; its log ends with: "
+      .. shorten.keep_last(member:last_lines(), 300):gsub("%s+", " ")))
   if is_explained(member) then
     return
   elseif TROUBLE[member.code]
@@ -180,11 +189,18 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
   "jumps", "drifts", "disk_failures", "disk_fulls", "slow_disks",
   "restarts", "stops", "slow_links" }
 
+---@class RealClusterOptions
+---@field dir string
+---@field nodes integer
+---@field seed integer
+---@field addresses string[]
+---@field member table options of raft.node
+---@field keep_traces integer
+---@field modules string? the package.cpath of another build
+---@field hosts Hosts?
+
 --- Creates the directories of all members. No process is started.
----@param given { dir: string, nodes: integer, seed: integer, addresses:
----  string[], member: table, keep_traces: integer, modules: string?, hosts:
----  Hosts? } member: options of raft.node; modules: the package.cpath of
----  another build
+---@param given RealClusterOptions
 ---@return RealCluster
 function chaos_cluster.new(given)
   local self = setmetatable({

@@ -63,7 +63,7 @@ local function within(window, operations)
 end
 
 --- Collects a run for the report, before its cluster is closed.
----@param world RealCluster
+---@param world RealCluster|ServiceCluster
 ---@param result SimResult
 ---@param cluster Cluster
 ---@param given { title: string }
@@ -267,9 +267,9 @@ local function steps_of(run, result, head, dir)
 end
 
 --- Writes all files and copies the directory of the members.
----@param given { run: Run, result: SimResult, head: string, from: string, to:
----  string } head: the first lines of the summary; from: the directory of the
----  members; to: the new directory
+---@param given { run: Run, result: SimResult, head: string, from: string,
+---  to: string } head: the first lines of the summary; from: the directory of
+---  the members; to: the new directory
 ---@return true? ok
 ---@return string? message
 function directory.write(given)
@@ -284,9 +284,9 @@ function directory.write(given)
     return nil, ("cannot write to %s: %s"):format(dir, reason_of(text))
   end
   for _, step in ipairs(steps_of(given.run, given.result, given.head, dir)) do
-    ok, text = step()
-    if not ok then
-      return nil, text
+    local is_written, message = step()
+    if not is_written then
+      return nil, message
     end
   end
   return true

@@ -13,6 +13,7 @@ local chaos_disk = require "raft.chaos.disk"
 local not_applicable = require("raft.chaos.process").not_applicable
 local shell = require "raft.support.shell"
 
+---@class RealCluster
 local RealCluster = {}
 
 local CLIENTS = 0

@@ -18,6 +18,13 @@ local output = require "raft.support.output"
 local shell = require "raft.support.shell"
 
 ---@class Hosts
+---@field dir string
+---@field tag string prefix of the names of the namespaces
+---@field log string the file with the output of the shells
+---@field file file*? reads that file
+---@field shells table[] one in each member's namespace
+---@field asked integer commands sent to the shells
+---@field heard integer commands that they have completed
 local Hosts = {}
 Hosts.__index = Hosts
 
@@ -164,6 +171,7 @@ function chaos_hosts.new(given)
     shells = {}, asked = 0, heard = 0 }, Hosts)
   local rules = self.dir .. "/rules.nft"
   assert(output.write(rules, "own", { RULES }))
+  ---@type boolean, string?
   local ok, output_text = sh(SETUP, self.tag, self.number, rules, NETWORK, HUB,
     given.nodes)
   if ok then

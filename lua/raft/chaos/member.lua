@@ -59,7 +59,7 @@ function chaos_member.run(path)
   end
   local member, message, code = node.start(given)
   if not member then
-    end_with(id, message, code)
+    return end_with(id, message, code)
   end
   write_record(0, id, 0, "chaos.open " .. member:address(), "{}")
   local ok

@@ -19,6 +19,14 @@ local output = require "raft.support.output"
 ---@field state "down"|"opening"|"up"|"stopped"
 ---@field starts integer how often it was started
 ---@field set_faults table<string, string|false> commands sent at each start
+---@field names string[] the keys of set_faults, in order
+---@field options table of raft.node
+---@field options_path string the file that passes them to the process
+---@field modules string package.cpath of the process
+---@field within fun(fn: function): ... calls fn in its network namespace
+---@field wall integer? offset of its wall clock, in microseconds
+---@field is_lost boolean? a fault has destroyed data on its disk
+---@field must_refuse boolean? it must refuse to start with that damage
 local Process = {}
 Process.__index = Process
 
@@ -118,7 +126,7 @@ end
 
 --- Sets or ends a fault that lasts over restarts.
 ---@param name string of the fault
----@param line string|false the command that sets it; false: ends it
+---@param line string|false|nil the command that sets it; false: ends it
 ---@param undo string the command that ends it
 function Process:set_fault(name, line, undo)
   self:store_fault(name, line)
@@ -128,7 +136,7 @@ end
 --- Stores a fault for the next starts of the process, without changing the
 --- running one.
 ---@param name string
----@param line string|false
+---@param line string|false|nil
 function Process:store_fault(name, line)
   if self.set_faults[name] == nil then
     self.names[#self.names + 1] = name

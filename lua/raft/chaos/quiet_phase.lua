@@ -8,6 +8,7 @@
 
 local core = require "raft.core"
 
+---@class RealCluster
 local RealCluster = {}
 
 local SETTLE_US = 60 * 1000 * 1000

@@ -10,7 +10,22 @@
 
 local json = require "raft.support.json"
 
----@class Records
+---@class RecordsOptions
+---@field nodes integer
+---@field wall integer the wall clock when the run began
+---@field keep integer how many records are kept
+---@field path (fun(id: integer): string)? returns the log of a member
+---@field on_record fun(record: table)?
+
+---@class Records: RecordsOptions
+---@field files table<integer, file*> open logs, by member
+---@field list table<integer, table> the records from 'first' to 'last'
+---@field first integer
+---@field last integer
+---@field notes table[]
+---@field leaders table
+---@field elections integer
+---@field violation table? see SimResult
 local Records = {}
 Records.__index = Records
 
@@ -19,9 +34,7 @@ local LINE = "^(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t(.*)$"
 local chaos_records = {}
 
 --- Creates an empty list.
----@param given { nodes: integer, wall: integer, keep: integer, path: (fun(id:
----  integer): string)?, on_record: (fun(record: table))? } wall: the wall
----  clock when the run began; path: returns the log of a member
+---@param given RecordsOptions
 ---@return Records
 function chaos_records.new(given)
   return setmetatable({
@@ -107,7 +120,7 @@ local function read_log(self, id)
     self.files[id] = file or nil
   end
   local text = file and file:read("*a")
-  if not text or text == "" then
+  if not file or not text or text == "" then
     return
   end
   text = (self.rests[id] or "") .. text

@@ -19,6 +19,9 @@ local STEP = 50000 -- operations between two calls of 'watch'
 ---@field count integer how many parts there are
 ---@field ids table see models.new_ids
 ---@field is_united boolean there is one part, in which each key is a component
+---@field set raft.core.Parts
+---@field history History
+---@field model table
 local Parts = {}
 Parts.__index = Parts
 
@@ -179,8 +182,9 @@ function check_parts.divide(history, model, unite, watch)
   if not ok then
     return nil, message, culprit
   end
-  return setmetatable({ set = set, history = history, model = model,
+  local parts = setmetatable({ set = set, history = history, model = model,
     ids = ids, is_united = unite, count = set:finish(unite) }, Parts)
+  return parts
 end
 
 --- Returns the memory that the parts need, in bytes.
@@ -197,6 +201,8 @@ end
 
 --- A part as the search needs it: core/check has its operations.
 ---@class Part
+---@field parts Parts
+---@field index integer
 local Part = {}
 Part.__index = Part
 
@@ -209,7 +215,7 @@ end
 
 --- Starts a search.
 ---@param options table initial, states, bytes, …: see core.parts
----@return userdata?
+---@return raft.core.Search?
 function Part:open(options)
   return self.parts.set:search(self.index, options)
 end
@@ -248,8 +254,8 @@ end
 ---@return table entry see Slice
 function Part:entry(position)
   local number, component = self.parts.set:operation(self.index, position)
-  local entry = check_parts.entry(self.parts.model,
-    self.parts.history:operation(number), self.parts.ids)
+  local entry = assert(check_parts.entry(self.parts.model,
+    self.parts.history:operation(number), self.parts.ids))
   entry.component = component - 1
   return entry
 end

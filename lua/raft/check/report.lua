@@ -126,7 +126,7 @@ end
 ---@param result CheckResult with the verdict "not" and a counterexample
 ---@return string
 function check_report.text(result)
-  local counterexample, lines = result.counterexample, {}
+  local counterexample, lines = assert(result.counterexample), {}
   local earlier = counterexample.earlier or 0
   lines[1] = ("%s%sno order of %d operation%s explains what was seen:"):format(
     result.key ~= nil and "key " .. shown(result.key) .. ": " or "",

@@ -41,7 +41,7 @@ end
 ---@field order integer[] positions of operations: the longest order
 ---@field blocked integer? position of the operation whose return no order
 ---  reaches; nil: there was no memory to find it
----@field search userdata must be closed
+---@field search raft.core.Search must be closed
 ---@field states integer[]
 
 --- Returns the state after an operation of the longest order, as core/check

@@ -161,9 +161,8 @@ function check_user.load(path)
     return nil, path .. ": expected a table with init and step, got "
       .. messages.describe(given)
   end
-  local model
-  model, message = check_user.model(given)
-  return model, message and path .. ": " .. message
+  local model, problem = check_user.model(given)
+  return model, problem and path .. ": " .. problem
 end
 
 return check_user

@@ -319,7 +319,7 @@ end
 ---@return integer exit_code
 function cli_chaos.run(io, given)
   local list, message = read_subjects(given)
-  local ok = list ~= nil
+  local ok = list ~= nil ---@type boolean?
   core.sim_interrupt(true, true)
   if ok and given.keep then
     ok, message = directory.claim(given.keep)
@@ -332,7 +332,7 @@ function cli_chaos.run(io, given)
   end
   local code
   -- With --json, stdout has only JSON.
-  local progress = io.progress or function() end
+  local progress = io.progress or function(_) end
   ok, code = pcall(run_all, { out = io.out, err = io.err, progress = progress,
     text = given.json and io.err or io.out }, list, given)
   core.sim_interrupt(false)

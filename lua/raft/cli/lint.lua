@@ -70,8 +70,11 @@ function cli_lint.run(console, given)
     console.err("luaraft lint: " .. message .. "\n")
     return 2
   end
-  local tell = given.json and as_json or as_text
-  tell(console, report, given)
+  if given.json then
+    as_json(console, report)
+  else
+    as_text(console, report, given)
+  end
   return report.ok and 0 or 1
 end
 

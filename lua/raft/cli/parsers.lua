@@ -173,7 +173,7 @@ function parsers.limits(text)
   end
   ok, value = pcall(bounds.limits, "serve", value, 2)
   if not ok then
-    return nil, (value:gsub("^.-serve: limits: ", ""))
+    return nil, (tostring(value):gsub("^.-serve: limits: ", ""))
   end
   return value
 end
@@ -190,7 +190,7 @@ function parsers.timings(text)
     bounds.check_timings(options.check("", value, bounds.TIMINGS), 1)
   end)
   if not checked then
-    return nil, (message:gsub("^.-: (%l[%w_ ]* )", "%1"))
+    return nil, (tostring(message):gsub("^.-: (%l[%w_ ]* )", "%1"))
   end
   return value
 end

@@ -243,7 +243,7 @@ function cli_sim.run(io, given)
     return USAGE
   end
   local quiet = { out = io.out, err = io.err,
-                  progress = io.progress or function() end }
+                  progress = io.progress or function(_) end }
   given.all = totals.new_all()
   core.sim_interrupt(true)
   local ok, code = xpcall(function()

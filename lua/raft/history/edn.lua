@@ -29,7 +29,7 @@ end
 local function quoted(text)
   return '"' .. text:gsub('[\\"\n\r\t]', function (char)
     return ({ ["\n"] = "\\n", ["\r"] = "\\r", ["\t"] = "\\t" })[char]
-      or "\\" .. char
+      or ("\\" .. char)
   end) .. '"'
 end
 

@@ -63,14 +63,14 @@ end
 ---@return string? code
 function file.read(path, given)
   given = given or {}
-  local handle, message = io.stdin, nil
+  local handle, message = io.stdin, nil ---@type file*?, string?
   if path ~= "-" then
     handle, message = io.open(path, "rb")
   end
   if not handle then
     return nil, message, "io"
   end
-  local record = core.history(given.bytes or 2 ^ 53)
+  local record = core.history(given.bytes or (2 ^ 53))
   local ok, code
   ok, message, code = feed(record, path, handle,
     given.progress or function () end)
@@ -84,7 +84,7 @@ function file.read(path, given)
   local number
   local self = recorded.new(record)
   self.model, message, number = guess.model(record)
-  if message then
+  if number then
     self.no_model = ("%s:%d: %s"):format(path, self:operation(number).line,
       message)
   end

@@ -27,7 +27,7 @@ local TRANSACTIONS = 'expected operations on one object each, got'
   .. " elle-cli do"
 
 --- Chooses a model.
----@param record userdata see core.history
+---@param record raft.core.History
 ---@return string|table? model
 ---@return string? message why there is none
 ---@return integer? number of the operation that shows it

@@ -103,7 +103,7 @@ local Recorded = {
 }
 
 --- Makes a history of a record that is complete.
----@param record userdata see core.history
+---@param record raft.core.History
 ---@return History
 function recorded.new(record)
   return setmetatable({ record = record,

@@ -16,8 +16,8 @@ local random = require "raft.support.random"
 ---@field text string source of the machine's file
 ---@field vocabulary table see lint_source.vocabulary
 ---@field given integer how many commands were generated
----@field source userdata? a machine whose results are commands, if it has its
---- own commands(random)
+---@field source raft.core.Machine? a machine whose results are commands, if it
+--- has its own commands(random)
 ---@field refusal string|false|nil see Commands:note_answer
 local Commands = {}
 Commands.__index = Commands

@@ -15,7 +15,7 @@ local shorten = require "raft.support.shorten"
 ---@field path string the machine's file
 ---@field options raft.lint.Options
 ---@field opened integer how many instances were made
----@field handles userdata[] instances that are open
+---@field handles raft.core.Machine[] instances that are open
 ---@field entries table[] the log: { index, time, random, command }
 ---@field results table[] of instance 1, by index
 ---@field answers string[] the same results in a form that can be compared
@@ -26,6 +26,7 @@ local shorten = require "raft.support.shorten"
 ---@field stateless boolean? the machine has neither digest() nor snapshot()
 ---@field takes_none boolean? the machine has no snapshots
 ---@field finding table? the first problem, see raft.lint.Report
+---@field cluster_commands integer? see raft.lint.Report
 local Drive = {}
 Drive.__index = Drive
 
@@ -54,7 +55,7 @@ end
 
 --- Makes an instance of the machine. Without a sandbox, Lua's libraries behave
 -- differently in each (machine/nondeterminism.lua).
----@return userdata? handle
+---@return raft.core.Machine? handle
 ---@return string? message
 function Drive:open()
   self.opened = self.opened + 1
@@ -154,7 +155,7 @@ local function apply_one(self, handle, index)
 end
 
 --- The state hash of an instance after the entry 'index'.
----@param handle userdata
+---@param handle raft.core.Machine
 ---@param index integer
 ---@return string|false|nil hash false: the machine has none; nil: a problem,
 --- see self.finding
@@ -163,6 +164,7 @@ function Drive:state_of(handle, index)
     return false
   end
   local hash, message = handle:digest()
+  ---@cast message string
   self.stateless = not hash and message:find(NO_METHOD, 1, true) ~= nil
   if hash or self.stateless then
     return hash or false
@@ -250,7 +252,7 @@ function Drive:members(commands, count, has_time)
   for number = 1, MEMBERS do
     local handle, message = self:open()
     if not handle then
-      return self:found("unusable", message)
+      return self:found("unusable", assert(message))
     end
     members[number] = handle
   end

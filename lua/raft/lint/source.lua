@@ -66,7 +66,7 @@ function lint_source.read(text)
     from = last + 1
     return from
   end
-  local at = 1
+  local at = 1 ---@type integer?
   while true do
     at = text:find("[%-%[\"']", at)
     if not at then

@@ -33,7 +33,7 @@ local real_clock, real_date, real_time = os.clock, os.date, os.time
 unpack = unpack or rawget(_G, "unpack")
 
 local honours_pairs = pairs(setmetatable({}, { __pairs = function()
-  return true
+  return true ---@diagnostic disable-line: return-type-mismatch
 end })) == true
 
 local PRIME = 2147483647 -- 2^31 - 1: products with 2^21 stay below 2^53
@@ -259,6 +259,7 @@ end
 --- Makes garbage collection start at different moments for each seed.
 ---@param seed integer
 function nondeterminism.collect(seed)
+  ---@diagnostic disable-next-line: param-type-mismatch
   collectgarbage("setpause", 101 + seed % 150)
 end
 

@@ -13,6 +13,12 @@ local messages = require "raft.support.messages"
 
 ---@class ActiveFaults the register of one cluster
 ---@field began integer when its nemesis began, in microseconds
+---@field held table<string, boolean> what faults are using now
+---@field lost table<integer, boolean> members that have lost their disks
+---@field lost_count integer
+---@field has_changed boolean whether a fault has changed the membership
+---@field taken table<any, integer> see ActiveFaults:take
+---@field bands table[] the time spans of faults
 local ActiveFaults = {}
 ActiveFaults.__index = ActiveFaults
 

@@ -69,7 +69,7 @@ local sleep = cycle.sleep
 ---@param parts NemesisParts
 ---@return Nemesis
 function cycle.new(parts)
-  return setmetatable(parts, Nemesis)
+  return setmetatable(parts, Nemesis) --[[@as Nemesis]]
 end
 
 --- Acts once.

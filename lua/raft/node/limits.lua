@@ -24,8 +24,8 @@ bounds.TIMINGS = {
 }
 
 local HEARTBEAT = quantity.duration "50ms"
-local ELECTION = quantity.duration "250ms"
-local QUORUM = quantity.duration "500ms"
+local ELECTION = assert(quantity.duration "250ms")
+local QUORUM = assert(quantity.duration "500ms")
 
 -- Raises: the option has a value that contradicts another option.
 local function refuse(name, relation, bound, value, level)
@@ -119,7 +119,7 @@ function bounds.plain_limits(given)
   end
   local read, problem = options.rename(given, aliases)
   if not read then
-    return nil, problem
+    return nil, problem --[[@as string]]
   end
   for _, limit in ipairs(core.limits) do
     local value, reader = read[limit.name], READERS[limit.unit]

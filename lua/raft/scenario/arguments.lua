@@ -64,7 +64,7 @@ function arguments.check_keys(where, given, names, aliases)
   if not renamed then
     user_line.raise(where .. ": " .. message)
   end
-  given = renamed
+  given = renamed --[[@as table]]
   for key in pairs(given) do
     local known = false
     for _, name in ipairs(names) do

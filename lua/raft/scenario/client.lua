@@ -30,9 +30,17 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field timeout string? longest time of this call
 
 ---@class Call a call that was started and may have ended
+---@field client Client
+---@field verb string the method that started it
+---@field waiting Process[]
+---@field results table? packed with their count 'n'; nil until the call ends
 local Call = { __metatable = "call" }
 
 ---@class Client
+---@field handle raft.core.Sim see ClusterParts
+---@field number integer
+---@field processes Processes
+---@field calls table<integer, Call> calls that have not ended, by number
 local Client = {}
 
 local scenario_client = { Client = Client, Call = Call }

@@ -23,6 +23,23 @@ local scenario_client = require "raft.scenario.client"
 local user_line = require "raft.support.user_line"
 
 ---@class Cluster
+---@field handle raft.core.Sim or a real cluster with the same methods
+---@field nodes integer how many members there are, spares included
+---@field spare_count integer
+---@field place string "file.lua:1: ", of the scenario
+---@field generator raft.support.Random
+---@field clients Client[]
+---@field processes Processes
+---@field recorded History
+---@field counts table<string, integer> faults by method
+---@field initial table the options that the network begins with
+---@field notes table[]
+---@field has_rare_fault table<integer, boolean> by member
+---@field skews table<integer, integer> of wall clocks, by member
+---@field is_stopping boolean
+---@field keep_traces integer
+---@field ties Ties|false
+---@field takes_snapshots fun(): boolean?, string?
 local Cluster = {}
 
 local POLL_US = 1000 -- between two checks of a condition
@@ -72,7 +89,7 @@ function Cluster:await_leader(timeout)
     user_line.raise(("%s: expected a leader within %s, got none"):format(where,
       timeout or ("%.0fs"):format(us / 1e6)))
   end
-  return self:leader()
+  return self:leader() --[[@as integer]]
 end
 
 --- All members except the given ones: others(1), others(1, 2) or others { 1, 2
@@ -82,8 +99,9 @@ end
 function Cluster:others(...)
   local without, rest = {}, {}
   local given, count = { ... }, math.max(select("#", ...), 1)
-  if type((...)) == "table" then
-    given, count = (...), messages.length((...))
+  local first = ...
+  if type(first) == "table" then
+    given, count = first, messages.length(first)
   end
   for i = 1, count do
     without[check_id(self, "cluster:others", given[i])] = true
@@ -168,7 +186,7 @@ function Cluster:random(bound)
     user_line.raise("cluster:random: " .. select(2, messages.expected(
       "a whole number from 1 or a list that is not empty", bound)))
   end
-  return self.generator:number(bound)
+  return self.generator:number(bound --[[@as integer]])
 end
 
 -- ---- processes, clients ---------------------------------------------------
@@ -188,6 +206,7 @@ end
 ---@param member integer? the member that the client tries first
 ---@param given ClientOptions?
 ---@return Client
+---@overload fun(self: Cluster, given: ClientOptions): Client
 function Cluster:client(member, given)
   if type(member) == "table" and given == nil then
     member, given = nil, member

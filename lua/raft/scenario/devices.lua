@@ -108,15 +108,14 @@ function Cluster:disk(id, given)
       slow) or 0)
   end
   if given.full ~= nil then
-    local left = given.full == true and 0 or given.full
-    if left then
-      local bytes, message = quantity.size(left)
+    local bytes, message
+    if given.full then
+      bytes, message = quantity.size(given.full == true and 0 or given.full)
       if not bytes then
         user_line.raise(("%s: option full: %s"):format(where, message))
       end
-      left = bytes
     end
-    self.handle:fill(id, left or nil)
+    self.handle:fill(id, bytes)
   end
   if given.fail ~= nil then
     self.handle:fail(id, "disk",

@@ -82,7 +82,7 @@ function Cluster:await(pattern, member, timeout)
       pattern, timeout, self.keep_traces == 0 and "a run that keeps no events"
         or "none"))
   end
-  return line, member
+  return line --[[@as string]], member --[[@as integer]]
 end
 
 --- Adds a note to the run. It is shown at this moment in the text of the

@@ -101,6 +101,7 @@ end
 local LOADING = {} -- marks a module that has not returned yet
 
 local function new_require(env, folder)
+  ---@type table<string, any>
   local loaded = { raft = setmetatable({}, { __index = require "raft" }) }
   refuse(loaded, INSTEAD_OF_REAL)
   return function(name)

@@ -68,7 +68,7 @@ function scenario_machine.snapshots_of(machine)
     if is_without == nil then
       is_without = machine ~= nil and has_no_snapshots(machine)
     end
-    if is_without then
+    if machine and is_without then
       return nil, ("expected a machine with the methods 'snapshot' and"
         .. " 'restore', got %s without them"):format(machine.machine)
     end

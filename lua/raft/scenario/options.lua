@@ -28,7 +28,7 @@ scenario_options.NO_PLACE = 1000000
 ---@field instructions integer? most Lua instructions for one request
 ---@field run fun(cluster: Cluster)?
 ---@field workload Workload? clients that run for the duration
----@field nemesis Nemesis? faults beside the workload
+---@field nemesis Nemesis|ScenarioNemesis? faults beside the workload
 ---@field duration string? of a workload; default: "10s"
 ---@field concurrency integer? clients of a workload; default: 5
 ---@field schedule table[]? a recorded run, see lua/raft/schedule.lua
@@ -42,6 +42,7 @@ scenario_options.NO_PLACE = 1000000
 ---@field timeout string? longest run; default: "10min"
 ---@field settle boolean? false: the cluster need not settle at the end
 ---@field bug string? a known bug to switch on
+
 local SCHEMA = {
   name = { "string" },
   members = { "whole", min = 1, max = 15, default = 3 },
@@ -127,7 +128,7 @@ local function check_model(workload)
   local ok, message = check.is_model(workload.model, workload.initial)
   if not ok then
     error("raft.scenario: option workload: model: "
-      .. message:gsub("^model: ", ""), 0)
+      .. assert(message):gsub("^model: ", ""), 0)
   end
 end
 
@@ -147,7 +148,7 @@ end
 -- Reports a wrong schedule now, not during the run. With the option "of", the
 -- other file may set the number of members, so the check has to wait.
 local function check_schedule(read, flat)
-  local ok, message = true, nil
+  local ok, message = true, nil ---@type any, string?
   if read.schedule and not read.of then
     ok, message = schedule.read(read.schedule, sim.members_of(flat))
   end

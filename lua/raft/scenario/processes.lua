@@ -21,10 +21,22 @@ local yield, running = coroutine.yield, coroutine.running
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 ---@class Processes all processes of one run
+---@field driver { now: function, advance: function } see processes.new
+---@field bound integer the time at which the run must have ended
+---@field active Process? the process that runs now
+---@field ready Process[]
+---@field sleepers Process[]
+---@field alive Process[]
 local Processes = {}
 Processes.__index = Processes
 
 ---@class Process
+---@field owner Processes
+---@field waiting Process[] processes that wait for its end
+---@field wake integer? when its sleep ends
+---@field order integer? orders processes that wake at the same time
+---@field is_over boolean?
+---@field thread thread
 local Process = { __metatable = "process" }
 Process.__index = Process
 
@@ -33,10 +45,10 @@ local processes = {}
 local RESUMES_MAX = 100000 -- at one moment: more are an endless loop
 
 --- Creates the processes of one run.
----@param driver { now: function, advance: function } now() returns the time;
+---@param driver { now: function, advance: function }? now() returns the time;
 ---  advance(time) lets it pass up to 'time' at most and returns whether the
----  run goes on
----@param given { limits: table?, bound: integer } limits between two waits,
+---  run goes on; nil: no process waits
+---@param given { limits: table?, bound: integer? } limits between two waits,
 ---  and the time at which the run must have ended
 ---@return Processes
 function processes.new(driver, given)
@@ -64,7 +76,7 @@ function Processes:current(where)
     user_line.raise(where .. ": expected to be called in run or in a function"
       .. " given to cluster:spawn, got a coroutine of another kind")
   end
-  return process
+  return process --[[@as Process]]
 end
 
 --- Waits until the clock of the run shows a time.

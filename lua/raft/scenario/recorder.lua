@@ -24,6 +24,8 @@ local refusal = require "raft.support.refusal"
 local recorder = {}
 
 ---@class Ties which call of a client belongs to which operation
+---@field history History
+---@field calls table<integer, (table|false)[]> by client
 local Ties = {}
 Ties.__index = Ties
 
@@ -43,7 +45,7 @@ function Ties:made(client, call)
   self.calls[client] = list
   local operations = self.history.operations
   local operation = operations[#operations]
-  local tie = false
+  local tie = false ---@type table|false
   if operation and not operation.outcome and operation.number > self.last then
     self.last = operation.number
     tie = { operation = operation, call = call }

@@ -38,7 +38,7 @@ function run.flat_of(self, read, given)
     record = given.record and 1 or nil,
   })
   local ok, flat = pcall(sim.read_options, mixed, scenario_options.NO_PLACE)
-  local problem = flat
+  local problem = flat ---@type any
   if ok then
     ok, problem = pcall(scenario_options.check_members, flat)
   end

@@ -118,7 +118,7 @@ end
 
 --- Completes the result of a replayed schedule. Its history is made from the
 --- recorded operations if a workload checks it.
----@param handle userdata the world of raft.core
+---@param handle raft.core.Sim
 ---@param read table the options of the scenario
 ---@param place string "file.lua:12: ", of the scenario
 ---@return SimResult

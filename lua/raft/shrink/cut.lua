@@ -197,7 +197,7 @@ function shrink_cut.shorter_times(schedule)
   for at, row in ipairs(schedule.schedule) do
     if row.at then
       for _, time_of in ipairs {
-        function (before) return before end,
+        function (before, _) return before end,
         function (before, now) return before + floor_to((now - before) / 4,
           1000) end,
         function (before, now) return before + floor_to((now - before) / 2,

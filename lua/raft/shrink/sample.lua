@@ -148,6 +148,7 @@ function Shrinker:pick_some()
       actions = cut.without(best, rows.is_decision)
       is_calm = not best.weather or #actions.schedule == #best.schedule
     end
+    ---@cast actions Schedule
     if #actions.schedule <= FEW then
       break
     end

@@ -18,7 +18,7 @@ local sim_options = require "raft.sim.options"
 
 ---@alias Side integer|integer[] members by number; 0: all clients
 ---@class SimWorld
----@field handle userdata of raft.core
+---@field handle raft.core.Sim
 ---@field members integer how many members start at the beginning
 ---@field read table? the options that the world was created with
 local World = {}

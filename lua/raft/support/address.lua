@@ -39,7 +39,7 @@ function address.parse(value)
   if not host then
     return expected('an address "host:port"', value)
   end
-  local number = tonumber(port)
+  local number = assert(tonumber(port))
   if #port > 5 or number < 1 or number > 65535 then
     return expected('an address "host:port" with a port from 1 to 65535',
       value)
@@ -87,7 +87,7 @@ local function add_member(list, key, value)
     if other.id == id then
       return nil, ("member %d is named twice"):format(id)
     end
-    local there = address.parse(other.address)
+    local there = assert(address.parse(other.address))
     if there.host == parsed.host and there.port == parsed.port then
       return nil, ("members %d and %d have the same address %s"):format(
         other.id, id, value)
@@ -131,7 +131,8 @@ end
 ---@return { id: integer, address: string }[]? members sorted by id
 ---@return string? message
 function address.members(value)
-  local list, message = {}
+  local list = {} ---@type table?
+  local message
   if type(value) == "string" then
     list, message = members_of_text(value, list)
   elseif type(value) == "table" then

@@ -92,8 +92,9 @@ end
 ---@param kind string as above
 ---@param chunks string[]|fun(): string? the text, in parts
 ---@return boolean? ok
----@return string path or the error message
+---@return string? path or the error message
 function output.write(path, kind, chunks)
+  ---@type any, string?
   local ok, message = output.check(path, kind)
   if not ok then
     return nil, message
@@ -153,7 +154,7 @@ end
 ---@param kind string a key of KINDS
 ---@param write fun(): boolean?, string? writes the result to the path
 ---@return boolean? ok
----@return string message the error; or a text that tells the user where the
+---@return string? message the error; or a text that tells the user where the
 --- earlier result is, "" if there is none
 function output.keep(path, kind, write)
   local ok, message = output.check(path, kind)

@@ -91,8 +91,12 @@ end
 ---@return boolean is_done whether the exit code of all of them is 0
 ---@return string output stdout and stderr, without white space at the end
 function shell.finish(format, ...)
-  local pipe = io.popen("trap '' INT TERM HUP; export LC_ALL=C; ( set -e\n"
-    .. formatted(format, ...) .. "\n) 2>&1; echo $? 2> /dev/null")
+  local pipe, message = io.popen("trap '' INT TERM HUP; export LC_ALL=C;"
+    .. " ( set -e\n" .. formatted(format, ...)
+    .. "\n) 2>&1; echo $? 2> /dev/null")
+  if not pipe then
+    return false, "cannot start a shell:" .. tostring(message):match "[^:]*$"
+  end
   -- A signal may end the reading early. Then the exit code is missing.
   local text = pipe:read "*a" or ""
   pipe:close()

@@ -188,7 +188,7 @@ end
 -- suggests a similar one.
 ---@param what string the table in error messages: "raft.nemesis"
 ---@param names table<string, any> the names that exist
----@return fun(t: table, key: any)
+---@return fun(t: table?, key: any): nil
 function user_line.strict(what, names)
   local messages = require "raft.support.messages"
   return function(_, key)

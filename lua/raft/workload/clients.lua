@@ -22,6 +22,7 @@ local refusal = require "raft.support.refusal"
 ---@field options table as given, checked
 ---@field weights table<string, integer> how often each operation is chosen
 ---@field total integer the sum of the weights
+---@field concurrency integer
 local Workload = {}
 Workload.__index = Workload
 
@@ -35,18 +36,20 @@ local GENERATION = 100
 ---@field last integer the last unique value
 ---@field keys integer[] the keys that were used
 ---@field writes table<integer, integer> how often each key was written
+---@field called string the workload's name in that cluster
+---@field known table<integer, boolean> 'keys' as a set
 local Run = {}
 Run.__index = Run
 
 -- Cluster -> { [name of the workload there] = run }.
 local runs = setmetatable({}, { __mode = "k" })
 
----@class Part a workload that shares its cluster with others
+---@class WorkloadPart a workload that shares its cluster with others
 ---@field name string its name there: "bank", or "bank2" for the second one
 ---@field room string the machine that it uses, of raft.machines.rooms
 
 -- Returns the state of a workload in a cluster and creates it if necessary.
--- @param as its Part; nil: it is the only workload
+-- @param as its WorkloadPart; nil: it is the only workload
 local function run_of(self, cluster, as)
   local name = as and as.name or self.name
   runs[cluster] = runs[cluster] or {}
@@ -115,8 +118,8 @@ function Workload:observe(f, result)
 end
 
 --- Performs one operation and records it.
----@return true and what was seen; or false (it was not applied) or nil
----  (unknown), and the code
+---@return boolean? ok false: it was not applied; nil: unknown
+---@return any seen what was seen, or the error code
 local function perform(self, cluster, client, process, operation, as)
   local record = cluster:history()
   local number = record:invoke(process,
@@ -159,7 +162,7 @@ end
 --- Repeats operations until the duration of the scenario is over.
 ---@param cluster Cluster
 ---@param process integer the client's number in the history, from 1
----@param as Part?
+---@param as WorkloadPart?
 function Workload:client(cluster, process, as)
   local run, client = run_of(self, cluster, as), new_client(self, cluster)
   local function draw(n)
@@ -178,7 +181,7 @@ end
 
 --- Reads all keys when faults and clients have ended.
 ---@param cluster Cluster
----@param as Part?
+---@param as WorkloadPart?
 function Workload:finish(cluster, as)
   local run = run_of(self, cluster, as)
   local client = cluster:client { timeout = "10s" }
@@ -198,7 +201,7 @@ end
 
 --- Extracts the operations of one workload from a history that several share.
 ---@param whole History
----@param as Part
+---@param as { name: string, model: string|table|nil }|WorkloadPart
 ---@return History
 function Workload.part_of(whole, as)
   local head, part = as.name .. ".", history.new { model = as.model }
@@ -225,7 +228,7 @@ end
 --- Checks a history: first the invariant of the workload (workload/judge.lua),
 --- then whether it is linearizable.
 ---@param whole History
----@param as Part?
+---@param as WorkloadPart?
 ---@return boolean? ok nil: it could not be decided within the limits
 ---@return string? message
 ---@return table? detail what history:check() returned

@@ -12,6 +12,19 @@ local chaos_calls = require "raft.chaos.calls"
 local core = require "raft.core"
 local wire = require "raft.chaos.service.wire"
 
+---@class ServiceCallsOptions
+---@field driver table
+---@field nodes integer
+---@field now fun(): integer
+---@field place fun(id: integer): table what driver.connect receives
+---@field target fun(id: integer): integer? the member that gets the request
+---@field is_cut fun(id: integer): boolean whether clients cannot reach it
+
+---@class ServiceCalls: ServiceCallsOptions
+---@field clients table[]
+---@field kept table[] operations
+---@field counts table<string, integer>
+---@field longest integer duration of the longest call, in microseconds
 local Calls = {}
 Calls.__index = Calls
 
@@ -21,11 +34,8 @@ local DEADLINE_US = 3 * 1000 * 1000
 local RETRY_US = 20 * 1000
 
 --- Creates the table of clients.
----@param given { driver: table, nodes: integer, now: function, place:
----  function, target: function, is_cut: function } place(id): what
----  driver.connect receives; target(id): the member that is really asked, or
----  nil; is_cut(id): whether clients cannot reach a member
----@return Calls
+---@param given ServiceCallsOptions
+---@return ServiceCalls
 function service_calls.new(given)
   local self = setmetatable({ clients = {}, kept = {}, last = 0,
     outstanding = 0, counts = {}, longest = 0 }, Calls)

@@ -19,6 +19,17 @@ local shell = require "raft.support.shell"
 local shorten = require "raft.support.shorten"
 local wire = require "raft.chaos.service.wire"
 
+---@class ServiceCluster: RealClock
+---@field driver table
+---@field seed integer
+---@field host string
+---@field port integer
+---@field hosts Hosts?
+---@field members table[]
+---@field calls ServiceCalls
+---@field cuts table
+---@field leaders { time: integer, member: integer }[]
+---@field proxy Proxy|false|nil
 local ServiceCluster = {}
 ServiceCluster.__index = ServiceCluster
 

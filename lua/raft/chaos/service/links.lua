@@ -12,6 +12,7 @@ local not_applicable = require("raft.chaos.process").not_applicable
 local owner = require "raft.chaos.service.owner"
 local proxy = require "raft.chaos.service.proxy"
 
+---@class ServiceCluster
 local ServiceCluster = {}
 
 local CLIENTS = 0

@@ -9,6 +9,7 @@
 local not_applicable = require("raft.chaos.process").not_applicable
 local wire = require "raft.chaos.service.wire"
 
+---@class ServiceCluster
 local ServiceCluster = {}
 
 local CLIENTS = 0

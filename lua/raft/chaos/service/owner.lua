@@ -15,7 +15,10 @@ local service_owner = {}
 local function inode_of(own, other)
   local wanted = (":%04X %%x+:%04X "):format(own, other)
   local file = io.open("/proc/net/tcp", "rb")
-  for line in file and file:lines() or function() end do
+  if not file then
+    return nil
+  end
+  for line in file:lines() do
     if line:find(wanted) then
       file:close()
       local at = 0
@@ -27,9 +30,7 @@ local function inode_of(own, other)
       end
     end
   end
-  if file then
-    file:close()
-  end
+  file:close()
 end
 
 --- Finds which of some processes made a connection.

@@ -15,6 +15,16 @@
 
 local wire = require "raft.chaos.service.wire"
 
+---@class ProxyListener: Listener
+---@field from integer? nil: all members share the port
+---@field to integer
+
+---@class Proxy
+---@field port fun(id: integer): integer
+---@field is_cut fun(from: integer, to: integer): boolean
+---@field who function?
+---@field listeners table<integer|string, ProxyListener>
+---@field links table[]
 local Proxy = {}
 Proxy.__index = Proxy
 
@@ -25,17 +35,17 @@ local function key_of(from, to)
 end
 
 local function add_listener(self, from, to)
-  local listener = wire.listen(self.host)
+  local listener = wire.listen(self.host) --[[@as ProxyListener]]
   listener.from, listener.to = from, to
   self.listeners[key_of(from or 0, to)] = listener
   self.listeners[#self.listeners + 1] = listener
 end
 
 --- Creates the ports of the proxy.
----@param given { host: string, nodes: integer, port: function, is_cut:
----  function, who: function? } port(id): where a member listens; is_cut(from,
----  to); who(connection): the member that has connected to a shared port; nil:
----  each pair has a port
+---@param given { host: string, nodes: integer, port: function,
+---  is_cut: function, who: function? } port(id): where a member listens;
+---  is_cut(from, to); who(connection): the member that has connected to a
+---  shared port; nil: each pair has a port
 ---@return Proxy
 function service_proxy.new(given)
   local self = setmetatable({ host = given.host, port = given.port,

@@ -8,6 +8,10 @@
 local CONNECT_SECONDS = 0.5
 local CHUNK = 65536
 
+---@class Wire
+---@field tcp table a socket of LuaSocket
+---@field fd integer
+---@field out string bytes that are not sent yet
 local Wire = {}
 Wire.__index = Wire
 
@@ -22,6 +26,7 @@ local function library()
   return socket
 end
 
+---@return Wire
 local function new(tcp)
   tcp:settimeout(0)
   tcp:setoption("tcp-nodelay", true)
@@ -41,7 +46,7 @@ function service_wire.connect(host, port)
     tcp:close()
     return nil, message
   end
-  return new(tcp)
+  return new(tcp), nil
 end
 
 --- Sends as many bytes as possible without waiting. The next call sends the
@@ -79,9 +84,15 @@ function Wire:close()
   self.tcp:close()
 end
 
+---@class Listener
+---@field accept fun(): Wire?
+---@field close fun()
+---@field port integer
+---@field fd integer
+
 --- Listens at a free port.
 ---@param host string
----@return { accept: function, close: function, port: integer, fd: integer }
+---@return Listener
 function service_wire.listen(host)
   local tcp = assert(library().bind(host, 0))
   tcp:settimeout(0)

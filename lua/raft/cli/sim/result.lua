@@ -23,13 +23,13 @@ local function counts(given)
 end
 
 --- Makes the line of one result.
----@param failure { name: string, text: string, seed: integer, time: integer?
---- }? nil: everything held
+---@param failure { name: string, text: string, seed: integer,
+--- time: integer? }? nil: everything held
 ---@param more table further keys; 'faults' and 'nemeses' are counts by name
 ---@return string line
 function result.line(failure, more)
   local line = { type = "result", ok = failure == nil,
-    verdict = not failure and "ok" or UNDECIDED[failure.name] or "failed" }
+    verdict = failure and (UNDECIDED[failure.name] or "failed") or "ok" }
   for key, value in pairs(more) do
     line[key] = value
   end

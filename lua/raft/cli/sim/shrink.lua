@@ -158,6 +158,9 @@ function shrink_command.run(subject, failure, path, watch)
     candidate = shorten(subject, candidate, run)
   end
   local small, info = shrink.run(candidate, run)
+  if not small then
+    return true, "not made smaller: " .. info
+  end
   small.name = ("%s, seed %.0f: %s"):format(subject.label, failure.seed,
     failure.name)
   if method.name ~= "world" or not subject.is_plain then

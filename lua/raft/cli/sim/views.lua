@@ -80,8 +80,8 @@ end
 -- ---- outputs --------------------------------------------------------------
 
 local function print_counterexample(print_text, result)
-  local counterexample, check = views.of(result)
-  if counterexample then
+  local _, check = views.of(result)
+  if check then
     print_text("\n" .. require("raft.check.report").text(check)
       :gsub("[^\n]+", "  %0") .. "\n\n")
   end
@@ -196,7 +196,7 @@ local function show_run(output_to, subject, seed, given)
   local run, result = run_again(subject, seed)
   output_to.progress(nil)
   print_counterexample(output_to.print_text, result)
-  local ok, message = true, nil
+  local ok, message = true, nil ---@type boolean?, string?
   if given.history then
     ok, message = write_history(output_to.print_text, result, given.history)
     output_to.files.history = ok and given.history or nil
@@ -218,10 +218,10 @@ end
 ---@param seed integer
 ---@param given table the parsed command line
 ---@param failure table?
----@return true? ok
+---@return boolean? ok
 ---@return string? message
 function views.show(output_to, subject, seed, given, failure)
-  local ok, message = true, nil
+  local ok, message = true, nil ---@type boolean?, string?
   local has_failed = failure and failure.code == 1
     and failure.name ~= "determinism"
   if has_failed or given.trace or given.view or given.history then

@@ -1,0 +1,158 @@
+-- SPDX-License-Identifier: MIT
+--
+-- handles.lua - the types of the objects that raft.core returns, for
+-- scripts/types and for editors. No program loads this file. The C files
+-- describe the methods.
+
+---@meta _
+
+--- See client.h.
+---@class raft.core.Client
+---@field propose fun(self, value: any, us: integer): integer?, string?, string?
+---@field query fun(self, value: any, ...): integer?, string?, string?
+---@field ask fun(self, endpoint: integer, ...): integer?, string?, string?
+---@field cancel fun(self, number: integer): boolean
+---@field turn fun(self, wait_us: number): boolean
+---@field take fun(self): integer?, ...
+---@field fd fun(self): integer
+---@field wait fun(self): integer?
+---@field close fun(self)
+---@field is_closed fun(self): boolean
+
+--- See node/node.c.
+---@class raft.core.Node
+---@field address fun(self): string
+---@field close function
+---@field fd fun(self): integer
+---@field order function
+---@field phase function
+---@field signals function
+---@field status function
+---@field stop function
+---@field take function
+---@field wait function
+
+--- See machine/handle.c.
+---@class raft.core.Machine
+---@field apply fun(self, entries: table[]): table[]?, string?, string?, table?
+---@field query fun(self, question: any): string?, any, string?
+---@field digest fun(self): string?, string?, string?
+---@field snapshot fun(self): true?, string?, string?
+---@field pull fun(self): string?, string?, string?
+---@field restore fun(self, pieces: string[]): true?, string?, string?
+---@field status fun(self): table
+---@field reopen function
+---@field close fun(self)
+
+--- See engine/engine.c.
+---@class raft.core.Engine
+---@field step fun(self, event: table): table[]?, string?, string?
+---@field status fun(self): table
+---@field deadline function
+---@field hash function
+---@field copy function
+---@field term_of function
+---@field broken_invariant function
+---@field fail_allocation function
+---@field memory function
+---@field close fun(self)
+
+--- Reads the directory of a member; see inspect.h.
+---@class raft.core.Survey
+---@field names fun(self): string[]?, string?, string?
+---@field holder fun(self): integer?
+---@field begin fun(self, first_segment: integer, snapshot_index: integer)
+---@field segment fun(self, number: integer, is_last: boolean): table
+---@field look fun(self, number: integer): true?, string?, string?
+---@field finish fun(self): true?, string?, string?
+---@field contents fun(self): table
+---@field batch fun(self, offset: integer): table?
+---@field snapshot fun(self, index: integer, with_blocks: boolean?): table
+---@field close fun(self)
+
+--- A history that is read from a file; see history.c.
+---@class raft.core.History
+---@field feed function
+---@field operation fun(self, number: integer): ...
+---@field times function
+---@field event function
+---@field words fun(self): table[]
+---@field counts fun(self): table
+---@field begins_with_zero fun(self): boolean
+---@field close fun(self)
+
+--- The operations of a history, divided by key; see parts.c.
+---@class raft.core.Parts
+---@field add function
+---@field event function
+---@field events function
+---@field finish fun(self, unite: boolean): integer
+---@field operation fun(self, part: integer, at: integer): integer, integer
+---@field list function
+---@field place function
+---@field search fun(self, part: integer, options: table): raft.core.Search?
+---@field bytes fun(self): integer
+---@field close fun(self)
+
+--- A search for a linearization; see check.c.
+---@class raft.core.Search
+---@field run function
+---@field answer function
+---@field counts fun(self): table
+---@field furthest fun(self): integer[], integer[], integer?
+---@field state fun(self, state: integer): any
+---@field close fun(self)
+
+--- A simulation; see sim/sim.c.
+---@class raft.core.Sim: raft.core.SimActions
+---@field advance fun(self, time: integer): boolean
+---@field begin fun(self)
+---@field client fun(self, has_session: boolean, ...): integer
+---@field close fun(self)
+---@field invoke fun(self, client: integer, ...): integer?, string?, string?
+---@field leader fun(self): integer?
+---@field logs function
+---@field lose function
+---@field may_lose function
+---@field now fun(self): integer
+---@field operations fun(self): table[]
+---@field recorded fun(self): table[], boolean
+---@field records fun(self, first: number, last: number): table[]
+---@field result fun(self): SimResult
+---@field run fun(self): boolean
+---@field run_for fun(self, us: integer): boolean
+---@field settle fun(self): boolean
+---@field status fun(self, id: integer): table
+---@field step fun(self): boolean
+---@field take fun(self, client: integer): table?
+---@field trace fun(self, at: integer): string?, integer, integer, integer
+---@field trace_span fun(self): integer, integer
+
+--- One method for each action of core/sim/schedule/action.c.
+---@class raft.core.SimActions
+---@field start fun(self, id: integer)
+---@field crash fun(self, id: integer, keeps: string?)
+---@field kill fun(self, id: integer)
+---@field pause fun(self, id: integer)
+---@field resume fun(self, id: integer)
+---@field wipe fun(self, id: integer)
+---@field rot fun(self, id: integer, how: string?, where: table?): boolean
+---@field cut fun(self, from: Side, to: Side)
+---@field mend fun(self, from: Side, to: Side)
+---@field partition fun(self, one: Side, other: Side)
+---@field join fun(self, one: Side, other: Side)
+---@field heal fun(self)
+---@field reset fun(self, from: Side, to: Side)
+---@field fail fun(self, id: integer, part: string, nth: integer?)
+---@field fail_memory fun(self, id: integer, nth: integer, count: integer?)
+---@field slow fun(self, id: integer, us: integer?)
+---@field fill fun(self, id: integer, bytes: integer?)
+---@field jump fun(self, id: integer, us: integer)
+---@field set_members fun(self, id: integer, voters: Side, learners: Side?)
+---@field transfer fun(self, id: integer, to: integer?)
+---@field snapshot fun(self, id: integer)
+---@field drift fun(self, id: integer, ppm: integer)
+---@field slow_link fun(self, from: Side, to: Side, us: integer?)
+---@field lie fun(self, id: integer, state: string?)
+---@field set fun(self, name: string, value: any)
+---@field set_back function
