@@ -37,6 +37,13 @@ describe("shell", function ()
     assert.equal("${a%%-*}", shell.line("${a%%-*}").text)
   end)
 
+  it("reports that no shell can be started", function ()
+    local popen = stub(io, "popen", nil, "true: Too many open files")
+    finally(function () popen:revert() end)
+    assert.same({ false, "cannot start a shell: Too many open files" },
+      { shell.finish "true" })
+  end)
+
   it("says how a line ended, and what it printed", function ()
     assert.same({ true, false }, { shell.run "true", shell.run "exit 3" })
     assert.same({ true, "a\nb" }, { shell.finish "echo a; echo b >&2" })
