@@ -463,6 +463,12 @@ foreach (version IN LISTS RAFT_LUA)
     ${LUA_${version}_INCLUDE_DIRS})
   raft_module (${version} core bindings/module.c
     $<TARGET_OBJECTS:bindings_${version}>)
+  # The copy that scripts/bugs builds has no scripts.
+  if (EXISTS ${PROJECT_SOURCE_DIR}/scripts/outdated)
+    add_custom_command (TARGET core_${version} POST_BUILD VERBATIM
+      COMMAND ${PROJECT_SOURCE_DIR}/scripts/outdated ${CMAKE_BINARY_DIR}
+        ${version} --record)
+  endif ()
   raft_module (${version} probe ${probe_sources}
     $<TARGET_OBJECTS:bindings_${version}>)
 endforeach ()
