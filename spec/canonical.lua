@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- canonical.lua - the canonical encoding of values a second time, in Lua, as
--- plainly as it can be said: the twin of bindings/value/encode.c.
+-- canonical.lua - a second, simple implementation of the canonical encoding of
+-- values. Specs compare bindings/value/encode.c with it.
 --
--- Written from the rules in core/wire/value.h, not from its code: numbers are
--- taken apart by arithmetic, texts are judged by decoding them, keys are
--- compared byte by byte.
+-- It follows the rules in core/wire/value.h, not the C code: it splits numbers
+-- by arithmetic, validates UTF-8 by decoding it, and compares keys byte by
+-- byte.
 
 local core = require "raft.core"
 

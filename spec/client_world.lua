@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- client_world.lua - a client of core/client whose world is the spec.
+-- client_world.lua - a client of core/client for which the spec acts as the
+-- runtime.
 --
--- Holds: what it asks of its door, and what completes, as Lua values over
---        raft.probe's client (spec/probe/client.c).
+-- It wraps the client of raft.probe (spec/probe/client.c), and returns its
+-- requests to the network and its completed calls as Lua values.
 
 local assert = require "luassert"
 local core = require "raft.core"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- command_line.lua - the command luaraft within this process, as specs want it.
+-- command_line.lua - runs the command luaraft inside the spec's process.
 
 local cli = require "raft.cli"
 

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- crash_points.lua - one short story of three members, in which power can be
--- lost after every single write, sync, rename, creation and removal.
+-- crash_points.lua - a short scenario with three members, in which power can
+-- fail after each write, sync, rename, creation and removal. Everything that
+-- was acknowledged must survive the restart.
 --
--- Goal:   what was acknowledged is there after the restart.
--- Method: the story is run again from its seed for each point, up to it; then
---         one member, or all, lose power, and their disks keep nothing or
---         everything that was not synced. Segments are small, so that some
---         are made and left during the story.
+-- For each such point, the scenario runs again from its seed up to that point.
+-- Then one member or all lose power, and their disks keep none or all of the
+-- unsynced data. Segments are small, so that the log starts new ones during the
+-- scenario.
 
 local sim = require "raft.sim"
 

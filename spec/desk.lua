@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- desk.lua - members of core/replica on one desk, as specs want them.
+-- desk.lua - a test harness ("desk") that runs members of core/replica in the
+-- spec's process, under the spec's control.
 --
--- Holds: requests and answers as Lua values over raft.probe's desk
---        (spec/probe/replica.c).
+-- It wraps the desk of raft.probe (spec/probe/replica.c), and converts requests
+-- and answers from and to Lua values.
 
 local core = require "raft.core"
 local probe = require "raft.probe"

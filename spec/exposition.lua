@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- exposition.lua - a naive reader of Prometheus' text exposition format.
+-- exposition.lua - a simple parser of Prometheus' text exposition format.
 --
--- Holds:  read: text as families, and an error for whatever the format or its
---         conventions forbid. Written from the format's description, knowing
---         nothing of lua/raft/node/metrics.lua.
+-- It returns the metric families, and reports anything that the format or its
+-- conventions forbid. It follows the format's description and shares no code
+-- with lua/raft/node/metrics.lua.
 
 local exposition = {}
 

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- fake_cluster.lua - a cluster that is none: virtual time, coroutines, a list
--- of the verbs that were called, and one machine that never fails.
+-- fake_cluster.lua - a mock of the cluster that raft.nemesis and raft.workload
+-- use.
 --
--- Holds:  the face of a cluster as raft.nemesis and raft.workload use it.
--- Rule:   decided by its seed.
+-- It has virtual time, coroutines and one machine that never fails, and records
+-- which methods were called. The seed determines each run.
 
 local helper = require("spec.helper")
 local history = require("raft.history")

@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- fake_raft.lua - something in place of raft, for the command luaraft.
+-- fake_raft.lua - a mock of the module raft, for specs of the command luaraft.
+-- Its fields:
 --
--- Holds: answers, by the name of what is called: { nil, "no", "io" }, or a
---        function; { true } where there is none
---        asked, what the last command has called: { "propose", 1, {} }, …
---        closed, how many clients it has closed
+--   answers  results by function name: { nil, "no", "io" }, or a function;
+--            default: { true }
+--   asked    the calls of the last command: { "propose", 1, {} }, …
+--   closed   how many clients the command has closed
 
 local command_line = require "spec.command_line"
 

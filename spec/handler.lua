@@ -1,11 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- handler.lua - how scripts/test hears from busted.
+-- handler.lua - the output handler of busted that scripts/test uses.
 --
--- Holds:  the plain output, then the slowest specs, then one line that
---           specs: 120 passed, 0 failed, 2 pending
---         counts them. A run without that line has crashed: the exit code of
---         busted is the number of failures, and 256 of them look like none.
+-- It prints the plain output, the slowest specs, and one line of counts:
+--
+--   specs: 120 passed, 0 failed, 2 pending
+--
+-- A run without that line has crashed. The exit code of busted is not enough:
+-- it is the number of failures, so 256 failures give 0.
 
 local busted = require "busted"
 local plain = require "busted.outputHandlers.plainTerminal"

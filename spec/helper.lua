@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- helper.lua - what specs share: chance from a seed, and the smallest failure.
+-- helper.lua - seeded random numbers and property tests. Runs with the same
+-- SPEC_SEED are equal.
 --
--- Holds:     helper.random (the same numbers on every Lua), helper.check (a
---            property over random inputs, shrunk when it fails), helper.full.
--- Invariant: with one SPEC_SEED every run is the same.
+--   helper.random  generates the same numbers on every Lua
+--   helper.check   tests a property on random inputs, and shrinks a failing one
+--   helper.full    whether the long tests run
 
 local helper = {}
 

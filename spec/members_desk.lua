@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- members_desk.lua - a desk whose cluster changes: what an operator asks, and
--- who the members are then.
+-- members_desk.lua - helpers for membership changes on a desk (desk.lua): they
+-- send admin requests and read the resulting configuration.
 
 local desk = require "spec.desk"
 

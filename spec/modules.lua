@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- modules.lua - where the compiled modules are that this run of specs uses.
+-- modules.lua - finds the compiled modules that this run of specs uses.
 
 local modules = {}
 

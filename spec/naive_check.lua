@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- naive_check.lua - linearizability by trying every order, for small histories.
+-- naive_check.lua - checks small histories for linearizability by trying every
+-- order.
 --
--- Holds:  models that have nothing in common with lua/raft/check/models.lua,
---         and a search without any thought.
+-- Its models share no code with lua/raft/check/models.lua, and its search has
+-- no optimisations.
 
 local naive = { models = {} }
 

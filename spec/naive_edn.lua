@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- naive_edn.lua - reads a value of EDN with string patterns, as simply as
--- possible: a twin of core/history/edn.c.
+-- naive_edn.lua - a simple EDN parser made of string patterns. Specs compare
+-- core/history/edn.c with it.
 
 local NIL = require("raft.core").null
 

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- random_value.lua - a random value, with small tables of all kinds in it,
--- and a random key of a table.
+-- random_value.lua - generates random table keys, and random values that
+-- contain small tables of all kinds.
 --
---   random_value.value(random, 0)   random: of helper; 0: how deep it lies
+--   random_value.value(random, 0)   random: see helper.random; 0: nesting depth
 --   random_value.key(random)
 
 local core = require "raft.core"

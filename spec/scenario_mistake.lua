@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- scenario_mistake.lua - what somebody is told whose scenario is wrong.
+-- scenario_mistake.lua - helpers for specs of the error messages that a wrong
+-- scenario causes.
 
 local assert = require("luassert")
 local scenario_file = require("raft.scenario.file")

@@ -1,9 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- sim_command.lua - the command luaraft sim as a process, in a folder of its
--- own.
---
--- Holds:  open and close the folder, write and read files there; run.
+-- sim_command.lua - runs luaraft sim as a process in a temporary directory, and
+-- reads and writes files there.
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match("%d.%d")
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- storyteller.lua - one story in the simulator.
+-- storyteller.lua - runs one story, a scripted scenario, in the simulator.
 
 local assert = require("luassert")
 local raft = require("raft")

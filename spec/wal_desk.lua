@@ -1,9 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_desk.lua - a disk with a log on it, for specs of core/wal.
---
--- Holds:  entries by index, logs made and opened on a disk, and the flip of
---         one bit in a file.
+-- wal_desk.lua - helpers for specs of core/wal: they generate entries by index,
+-- create and open logs on a disk, and flip a bit in a file.
 
 local probe = require "raft.probe"
 

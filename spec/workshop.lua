@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- workshop.lua - machines of a few lines, for specs of sandbox and machine.
+-- workshop.lua - builds small machines for specs of the sandbox and of
+-- machines.
 --
--- Holds:  open, from whole source text; try, one command to a machine of which
---         only the body of apply is given.
+--   open  opens a machine from its source text
+--   try   applies one command to a machine, given only the body of its apply
 
 local probe = require("raft.probe")
 

@@ -1,11 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- patches.lua - the patches of spec/bugs, and the sources with all of them.
+-- patches.lua - lists the patches of spec/bugs, checks that they apply, and
+-- makes the patched copy of the sources for the build with bugs.
 --
--- Holds:  which there are; whether each applies; the copy of the sources that
---         the build with bugs is made of.
--- Rule:   a file of the copy is written only when it changes, so that a build
---         compiles no more than it must.
+-- A file of the copy is written only when it changes, so that a build compiles
+-- no more than it must.
 
 local diff = require "scripts.patches.diff"
 local renamed = require "scripts.patches.renamed"

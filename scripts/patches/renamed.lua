@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- renamed.lua - a hunk in today's names, after a rename in the source.
+-- renamed.lua - updates a hunk after identifiers were renamed in the source.
 --
--- Holds:  the search for lines that differ from the hunk's in names only, each
---         name having become one other everywhere in it.
+-- It searches for lines that differ from the hunk's only in identifiers. Each
+-- old name must have the same new name throughout the hunk.
 
 local diff = require "scripts.patches.diff"
 

@@ -11,7 +11,7 @@
 --             … the body as it is
 --           }
 --
---         So patches of the same lines do not meet, and none has to know of
+--         So patches of the same lines do not conflict, and none contains
 --         the switch.
 -- Rule:   outside of functions a patch may only add: a field, a function.
 

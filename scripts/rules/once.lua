@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- once.lua - what one module does for all others, since a slip in it destroys
--- files or members of users.
+-- once.lua - checks that only one module performs each risky operation, since
+-- a mistake there destroys files or members of users.
 --
 -- Holds:  rules for the toolkit's Lua, each a function of a file as in
 --         text.lua:
---           commands  raft.support.shell runs lines of a shell, and their text
+--           commands  raft.support.shell runs shell commands, and their text
 --                     is written in the source
 --           writing   raft.support.output opens files for writing
---           lists     raft.support.list reads lists of users
+--           lists     raft.support.list parses lists that users write
 
 local source = require "scripts.rules.source"
 
