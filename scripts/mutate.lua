@@ -200,8 +200,8 @@ local function changes_of(given)
     at_line = tonumber(line)
     add_changes(list, path or given.at)
   else
-    for _, path in ipairs(files_of(given.room
-      and assert(read_list(given.room, DIRECTORY_LIST)) or DIRECTORIES)) do
+    for _, path in ipairs(files_of(given.only
+      and assert(read_list(given.only, DIRECTORY_LIST)) or DIRECTORIES)) do
       add_changes(list, path)
     end
     shuffle(list, given.seed)
@@ -376,6 +376,7 @@ local function main(words)
     end
     at = at + 1
   end
+  given.only = given.only or given.room -- the old name of --only
   local verbs = { work = work, list = list, sum = sum }
   verbs[words[1]](given)
 end

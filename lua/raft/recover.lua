@@ -15,7 +15,7 @@ local configuration = require "raft.support.configuration"
 local core = require "raft.core"
 local list = require "raft.support.list"
 local options = require "raft.support.options"
-local wording = require "raft.support.messages"
+local messages = require "raft.support.messages"
 
 local recover = {}
 
@@ -76,12 +76,12 @@ local function list_of_dirs(dir)
   local dirs, message = list.read(type(dir) == "table" and dir or { dir },
     DIRS, function (one)
       if type(one) ~= "string" or one == "" then
-        return wording.expected("a directory, or a list of them", one)
+        return messages.expected("a directory, or a list of them", one)
       end
       return one
     end)
   if dirs and not dirs[1] then
-    dirs, message = wording.expected("a directory, or a list of them")
+    dirs, message = messages.expected("a directory, or a list of them")
   end
   return dirs or error("raft.recover: option dir: " .. message, 3)
 end
@@ -90,7 +90,7 @@ local function set_of_ids(lost)
   local set = {}
   local ids, message = list.read(lost or {}, IDS, function (id)
     if type(id) ~= "number" then
-      return wording.expected("ids of members", id)
+      return messages.expected("ids of members", id)
     end
     return id
   end)

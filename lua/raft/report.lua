@@ -83,9 +83,9 @@ end
 local HIDDEN = { ["sim.sent"] = true, ["sim.arrived"] = true,
                  ["sim.lost"] = true, ["raft.send"] = true }
 
-local function add(lines, time, who, term, text, order)
+local function add(lines, time, actor, term, text, order)
   lines[#lines + 1] = { time = time, order = order or #lines,
-    text = ("%15s  %-4s %-5s %s"):format(milliseconds(time), who,
+    text = ("%15s  %-4s %-5s %s"):format(milliseconds(time), actor,
       term and term > 0 and "t" .. term or "", text) }
 end
 
@@ -109,13 +109,14 @@ end
 
 local function add_operations(lines, run)
   for _, operation in ipairs(run.operations or {}) do
-    local who = "c" .. operation.client
-    add(lines, operation.from, who, nil, "request: " .. request_text(operation)
+    local actor = "c" .. operation.client
+    add(lines, operation.from, actor, nil,
+      "request: " .. request_text(operation)
       .. (operation.marked and " (part of the counterexample)" or ""), 0)
     if operation.to then
       local answer = operation.outcome == "ok" and plain(operation.result)
         or operation.code or operation.outcome
-      add(lines, operation.to, who, nil, ("answer%s: %s (%s, %s)"):format(
+      add(lines, operation.to, actor, nil, ("answer%s: %s (%s, %s)"):format(
         operation.member and " of member " .. operation.member or "", answer,
         request_text(operation), milliseconds(operation.to - operation.from)))
     end

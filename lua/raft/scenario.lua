@@ -159,20 +159,20 @@ function Scenario:run(given)
       not_applicable = "the simulator runs only members of luaraft: use"
         .. " luaraft chaos for a scenario with a driver" }
   end
-  local world = run.new_world(source, read, run.flat_of(self, read, asked),
+  local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
     given and given.world)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
-    world)
+    runtime)
   if ran then
-    result.nodes = run.count_of(world.flat)
+    result.nodes = run.count_of(runtime.flat)
     if asked.record then
-      result.schedule = run.schedule_of(self, read, world, cluster)
+      result.schedule = run.schedule_of(self, read, runtime, cluster)
     end
     if watch then
-      watch(world.handle, result, cluster)
+      watch(runtime.handle, result, cluster)
     end
   end
-  world.handle:close()
+  runtime.handle:close()
   if not ran then
     error(result, 0)
   end

@@ -46,12 +46,12 @@ end
 
 -- Gives a run a little more time, because a failure may come later when fewer
 -- actions happen.
-local function with_room(candidate)
+local function with_more_time(candidate)
   local options = candidate.options
   if options.settle_us == 0 and options.duration_us then
-    local room = math.floor(options.duration_us / 4) + 300000
+    local extra_us = math.floor(options.duration_us / 4) + 300000
     candidate = cut.copy(candidate)
-    candidate.options.duration_us = options.duration_us + room
+    candidate.options.duration_us = options.duration_us + extra_us
   end
   return candidate
 end
@@ -74,7 +74,7 @@ function Shrinker:try(candidate, is_smaller)
     return false
   end
   self.runs = self.runs + 1
-  local name, recorded, events = self.run(with_room(candidate))
+  local name, recorded, events = self.run(with_more_time(candidate))
   self.events = self.events + (events or 0)
   if name ~= self.name
      or is_smaller and not is_smaller(recorded or candidate, self.best) then

@@ -85,7 +85,7 @@ local BASE_ONLY = set [[
   malloc realloc free abort longjmp __longjmp_chk fprintf stderr
 ]]
 -- The simulator allocates its own memory and sets a guard around its calls.
-local WORLD = set "_setjmp setjmp malloc calloc realloc free strdup"
+local SIM_ONLY = set "_setjmp setjmp malloc calloc realloc free strdup"
 
 local function may_call(directory, name)
   if HARMLESS[name] then
@@ -95,7 +95,7 @@ local function may_call(directory, name)
   elseif directory == "wire" then
     return name:find("^msgpack_") ~= nil
   elseif directory == "sim" then
-    return WORLD[name] == true
+    return SIM_ONLY[name] == true
   end
   return false
 end

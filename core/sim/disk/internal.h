@@ -31,7 +31,7 @@ struct sim_disk {
   uint64_t process;    /* that performs the current requests */
   uint64_t holder;     /* process that holds the lock; 0: none */
   uint64_t capacity;   /* in bytes; 0: unlimited */
-  struct fs_request *oldest; /* pending; linked through 'world' */
+  struct fs_request *oldest; /* pending; linked through 'runtime_data' */
   struct fs_request *newest;
   size_t pending;
   struct sim_plan plans[SIM_DISK_FAULTS];

@@ -20,7 +20,7 @@ struct sim_machine {
   struct port_machine port;
   struct sim_member *member;
   struct machine *machine;          /* of the running process */
-  /* pending, oldest first; linked through 'world' */
+  /* pending, oldest first; linked through 'runtime_data' */
   struct machine_request *first;
   struct machine_request *last;
   raft_time busy_until;

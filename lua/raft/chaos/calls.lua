@@ -2,7 +2,7 @@
 --
 -- calls.lua - the clients of a cluster of real processes.
 --
--- Its methods are those of a simulated world: clients and calls have numbers,
+-- Its methods are those of a simulation: clients and calls have numbers,
 -- and finished calls are collected with take(). Every accepted call finishes
 -- by its deadline.
 

@@ -3,7 +3,7 @@
 -- clock.lua - the time and the events of a run on real processes.
 --
 -- chaos/cluster.lua (members of luaraft) and chaos/service/cluster.lua (other
--- services) share these methods, which are those of a simulated world. A
+-- services) share these methods, which are those of a simulation. A
 -- cluster adds listen(wait_us), which waits and returns whether calls have
 -- ended, and check_members(), which notices processes that have ended. A run
 -- ends at the first violation, or when the user interrupts it.

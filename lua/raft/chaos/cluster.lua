@@ -2,7 +2,7 @@
 --
 -- cluster.lua - a cluster whose members are processes of this computer.
 --
--- It has the methods of a simulated world, so scenarios, nemeses and workloads
+-- It has the methods of a simulation, so scenarios, nemeses and workloads
 -- are the same for both. Parts are in chaos/process.lua (one process),
 -- calls.lua (clients), records.lua (logs), faults.lua, clock.lua and
 -- quiet_phase.lua. After close() no process runs, however the run has ended.
@@ -208,7 +208,7 @@ function chaos_cluster.new(given)
     addresses = given.addresses, began = core.now(), check_time = 0,
     iteration_time = 0,
     generator = random.new(given.seed + 77), members = {}, counts = {},
-    cuts = {}, slow_links = {}, hosts = given.hosts, name = "this world",
+    cuts = {}, slow_links = {}, hosts = given.hosts,
   }, { __index = RealCluster })
   for _, name in ipairs(COUNTS) do
     self.counts[name] = 0

@@ -63,31 +63,31 @@ local function within(window, operations)
 end
 
 --- Collects a run for the report, before its cluster is closed.
----@param world RealCluster|ServiceCluster
+---@param handle RealCluster|ServiceCluster
 ---@param result SimResult
 ---@param cluster Cluster
 ---@param given { title: string }
 ---@return Run run with run.window, if it shows only a part of the run
-function directory.collect(world, result, cluster, given)
+function directory.collect(handle, result, cluster, given)
   local bands = nemesis.bands(cluster)
-  local records, since = world:merged()
+  local records, since = handle:merged()
   local window = window_of(result, since)
-  local recorded = { members = world.nodes, handle = world,
+  local recorded = { members = handle.nodes, handle = handle,
     result = function()
       return result
     end,
     records = function()
-      return window and world:around(window.from, window.to) or records
+      return window and handle:around(window.from, window.to) or records
     end,
     operations = function()
-      return within(window, world:operations())
+      return within(window, handle:operations())
     end }
   local run = trace.of(recorded, { title = given.title, notes = result.notes,
     faults = bands[1] and bands or nil })
   run.window = window
-  run.dropped = not window and world:trace_span() - 1 or nil
+  run.dropped = not window and handle:trace_span() - 1 or nil
   run.violation = result.violation
-  run.service = world.leaders and { leaders = world.leaders }
+  run.service = handle.leaders and { leaders = handle.leaders }
   local found = views.of(result)
   if found then
     views.mark(run, found)

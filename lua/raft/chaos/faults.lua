@@ -2,7 +2,7 @@
 --
 -- faults.lua - causes faults in member processes.
 --
--- The methods are those of a simulated world (lua/raft/sim/world.lua). They
+-- The methods are those of a simulation (lua/raft/sim/world.lua). They
 -- send signals to the processes, or commands to members (core/uv/faults.h).
 -- Faults that last are sent again when a member restarts. A fault that real
 -- processes cannot have ends the run as not applicable. Links that are cut in

@@ -326,7 +326,7 @@ end }
 local scenario_cluster = {}
 
 ---@class ClusterParts
----@field handle table the members: a world of raft.core, or of lua/raft/chaos
+---@field handle table the members: a raft.core.Sim, or a real cluster
 ---@field nodes integer how many members there are, spares included
 ---@field spares integer?
 ---@field seed integer

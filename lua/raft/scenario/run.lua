@@ -57,20 +57,20 @@ end
 ---@param read table the options of the scenario
 ---@param flat table options of the simulator
 ---@param make function? creates real processes; nil: simulates
----@return { handle: table, flat: table, initial: table, machine: table? } world
-function run.new_world(source, read, flat, make)
-  local world = { flat = flat,
+---@return { handle: table, flat: table, initial: table, machine: table? }
+function run.new_runtime(source, read, flat, make)
+  local runtime = { flat = flat,
     machine = scenario_machine.of(read, source.folder, source.place) }
-  local machine = world.machine
+  local machine = runtime.machine
   if make then
     flat.members = flat.members or 3
-    world.handle, world.initial = make { flat = flat, machine = machine,
+    runtime.handle, runtime.initial = make { flat = flat, machine = machine,
                                          read = read, folder = source.folder }
   else
-    world.handle, world.initial = sim.open(flat, machine, source.place),
+    runtime.handle, runtime.initial = sim.open(flat, machine, source.place),
       initial_network(flat)
   end
-  return world
+  return runtime
 end
 
 --- Counts the members, spares included.
@@ -80,8 +80,9 @@ function run.count_of(flat)
   return flat.members + (flat.spares or 0)
 end
 
-local function new_cluster(self, read, world)
-  local handle, flat, workload = world.handle, world.flat, read.workload or {}
+local function new_cluster(self, read, runtime)
+  local handle, flat = runtime.handle, runtime.flat
+  local workload = read.workload or {}
   local recorded = history.new { model = workload.model,
                                  initial = workload.initial }
   return require("raft.scenario.cluster").new {
@@ -89,9 +90,9 @@ local function new_cluster(self, read, world)
     seed = flat.seed,
     keep_traces = flat.keep_traces or 0,
     place = self.place, bound = handle:now() + read.timeout,
-    options = world.initial,
+    options = runtime.initial,
     history = recorded, ties = recorder.new(recorded),
-    takes_snapshots = scenario_machine.snapshots_of(world.machine),
+    takes_snapshots = scenario_machine.snapshots_of(runtime.machine),
   }
 end
 
@@ -167,19 +168,19 @@ end
 --- Runs the scenario.
 ---@return SimResult
 ---@return Cluster? nil: a schedule was replayed
-function run.play(self, read, world)
+function run.play(self, read, runtime)
   if read.schedule and not read.live then
-    return replay(self, read, world.handle)
+    return replay(self, read, runtime.handle)
   end
-  local cluster = new_cluster(self, read, world)
+  local cluster = new_cluster(self, read, runtime)
   run_processes(cluster, read)
   return verdict.of_cluster(cluster, read), cluster
 end
 
 --- Returns the recorded schedule of a run, with the operation of each call.
 ---@return Schedule
-function run.schedule_of(self, read, world, cluster)
-  local made = schedule.of(world.handle, world.flat)
+function run.schedule_of(self, read, runtime, cluster)
+  local made = schedule.of(runtime.handle, runtime.flat)
   made.name, made.machine = self.name, read.machine
   if cluster then
     cluster.ties:mark(made.schedule)

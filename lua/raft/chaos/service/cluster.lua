@@ -3,7 +3,7 @@
 -- cluster.lua - a cluster of another service: processes of this computer,
 -- started by a driver (chaos/driver.lua).
 --
--- It has the methods of a simulated world. Clients are in
+-- It has the methods of a simulation. Clients are in
 -- chaos/service/calls.lua, links in links.lua, and the choice of a leader in
 -- operators.lua. A fault that such a process cannot have ends the run as not
 -- applicable. If a member ends by itself, that is a violation.

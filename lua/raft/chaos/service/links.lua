@@ -114,7 +114,7 @@ function ServiceCluster:new_proxy()
     is_cut = function(from, to)
       return self:is_cut(from, to)
     end,
-    who = self.driver.cuts == "doors" and function(link)
+    sender = self.driver.cuts == "doors" and function(link)
       return sender_of(self, link)
     end or nil }
 end

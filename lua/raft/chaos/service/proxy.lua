@@ -22,7 +22,7 @@ local wire = require "raft.chaos.service.wire"
 ---@class Proxy
 ---@field port fun(id: integer): integer
 ---@field is_cut fun(from: integer, to: integer): boolean
----@field who function?
+---@field sender function?
 ---@field listeners table<integer|string, ProxyListener>
 ---@field links table[]
 local Proxy = {}
@@ -43,18 +43,19 @@ end
 
 --- Creates the ports of the proxy.
 ---@param given { host: string, nodes: integer, port: function,
----  is_cut: function, who: function? } port(id): where a member listens;
----  is_cut(from, to); who(connection): the member that has connected to a
+---  is_cut: function, sender: function? } port(id): where a member listens;
+---  is_cut(from, to); sender(connection): the member that has connected to a
 ---  shared port; nil: each pair has a port
 ---@return Proxy
 function service_proxy.new(given)
   local self = setmetatable({ host = given.host, port = given.port,
-    is_cut = given.is_cut, who = given.who, listeners = {}, links = {} }, Proxy)
+    is_cut = given.is_cut, sender = given.sender,
+    listeners = {}, links = {} }, Proxy)
   for to = 1, given.nodes do
-    if self.who then
+    if self.sender then
       add_listener(self, nil, to)
     end
-    for from = 1, self.who and 0 or given.nodes do
+    for from = 1, self.sender and 0 or given.nodes do
       if from ~= to then
         add_listener(self, from, to)
       end
@@ -68,7 +69,7 @@ end
 ---@param to integer
 ---@return integer
 function Proxy:port_of(from, to)
-  return self.listeners[key_of(self.who and 0 or from, to)].port
+  return self.listeners[key_of(self.sender and 0 or from, to)].port
 end
 
 local function close(link)
@@ -82,7 +83,7 @@ local function accept(self, way)
   if not near then
     return
   end
-  local from = way.from or self.who(near)
+  local from = way.from or self.sender(near)
   local far = from and wire.connect(self.host, self.port(way.to))
   if not far then
     near:close()

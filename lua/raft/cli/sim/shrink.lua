@@ -31,7 +31,7 @@ end
 local METHODS = {}
 
 -- A check of the simulator fails: the schedule alone is enough.
-METHODS[1] = { name = "world", of = function(_, given)
+METHODS[1] = { name = "simulation", of = function(_, given)
   return copied(given, function(row)
     local plain = {}
     for key, value in pairs(row) do
@@ -163,7 +163,7 @@ function shrink_command.run(subject, failure, path, watch)
   end
   small.name = ("%s, seed %.0f: %s"):format(subject.label, failure.seed,
     failure.name)
-  if method.name ~= "world" or not subject.is_plain then
+  if method.name ~= "simulation" or not subject.is_plain then
     small.of = subject.label
   end
   small.machine, small.bug = first.machine, subject.bug
