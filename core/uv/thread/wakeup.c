@@ -9,42 +9,42 @@
 
 #include "base/error.h"
 
-static void close_ends (struct real_wakeup *bell) {
-  (void)close (bell->ends[0]);
-  (void)close (bell->ends[1]);
+static void close_ends (struct real_wakeup *wakeup) {
+  (void)close (wakeup->ends[0]);
+  (void)close (wakeup->ends[1]);
 }
 
 static void on_readable (uv_poll_t *poll, int status, int events) {
-  struct real_wakeup *bell = poll->data;
-  char rung[64];
+  struct real_wakeup *wakeup = poll->data;
+  char bytes[64];
   (void)status;
   (void)events;
-  while (read (bell->ends[0], rung, sizeof rung) == (ssize_t)sizeof rung) {
+  while (read (wakeup->ends[0], bytes, sizeof bytes) == (ssize_t)sizeof bytes) {
   }
-  bell->received (bell);
+  wakeup->received (wakeup);
 }
 
-int real_wakeup_start (struct real_wakeup *bell, uv_loop_t *loop) {
-  if (uv_pipe (bell->ends, UV_NONBLOCK_PIPE, UV_NONBLOCK_PIPE) != 0) {
+int real_wakeup_start (struct real_wakeup *wakeup, uv_loop_t *loop) {
+  if (uv_pipe (wakeup->ends, UV_NONBLOCK_PIPE, UV_NONBLOCK_PIPE) != 0) {
     return RAFT_ENOMEM;
   }
-  if (uv_poll_init (loop, &bell->poll, bell->ends[0]) != 0) {
-    close_ends (bell);
+  if (uv_poll_init (loop, &wakeup->poll, wakeup->ends[0]) != 0) {
+    close_ends (wakeup);
     return RAFT_ENOMEM;
   }
-  bell->poll.data = bell;
-  (void)uv_poll_start (&bell->poll, UV_READABLE, on_readable);
+  wakeup->poll.data = wakeup;
+  (void)uv_poll_start (&wakeup->poll, UV_READABLE, on_readable);
   return RAFT_OK;
 }
 
 /* If the pipe is full, the loop has already been signalled. */
-void real_wakeup_send (const struct real_wakeup *bell) {
-  while (write (bell->ends[1], "", 1) < 0 && errno == EINTR) {
+void real_wakeup_send (const struct real_wakeup *wakeup) {
+  while (write (wakeup->ends[1], "", 1) < 0 && errno == EINTR) {
   }
 }
 
-void real_wakeup_end (struct real_wakeup *bell) {
-  (void)uv_poll_stop (&bell->poll);
-  uv_close ((uv_handle_t *)&bell->poll, NULL);
-  close_ends (bell);
+void real_wakeup_end (struct real_wakeup *wakeup) {
+  (void)uv_poll_stop (&wakeup->poll);
+  uv_close ((uv_handle_t *)&wakeup->poll, NULL);
+  close_ends (wakeup);
 }

@@ -20,7 +20,7 @@
 struct real_wakeup {
   uv_poll_t poll;
   uv_file ends[2];                          /* read end, write end */
-  void (*received) (struct real_wakeup *bell); /* called on the loop's thread */
+  void (*received) (struct real_wakeup *wakeup); /* on the loop's thread */
   void *owner;
 };
 
@@ -28,11 +28,11 @@ RAFT_HIDDEN_BEGIN
 
 /* The caller has set 'received' and 'owner'.
 ** Errors: RAFT_ENOMEM, also if no file descriptors are left. */
-int real_wakeup_start (struct real_wakeup *bell, uv_loop_t *loop);
-void real_wakeup_send (const struct real_wakeup *bell); /* from any thread */
+int real_wakeup_start (struct real_wakeup *wakeup, uv_loop_t *loop);
+void real_wakeup_send (const struct real_wakeup *wakeup); /* from any thread */
 /* Stops. There must be no further signals. The struct must stay valid until
 ** the loop has closed its handles. */
-void real_wakeup_end (struct real_wakeup *bell);
+void real_wakeup_end (struct real_wakeup *wakeup);
 
 RAFT_HIDDEN_END
 

@@ -64,7 +64,7 @@ static void run (void *argument) {
     if (!worker->is_woken && !worker->is_ending && !can_wait (worker, job)) {
       worker->is_woken = true;
       worker->wakes++;
-      real_wakeup_send (&worker->bell);
+      real_wakeup_send (&worker->wakeup);
     }
   }
   worker->has_ended = true;
@@ -97,8 +97,8 @@ int real_thread_start (uv_thread_t *thread, void (*body) (void *argument),
 
 /* ---- the loop's thread -------------------------------------------------- */
 
-static void on_wakeup (struct real_wakeup *bell) {
-  struct real_worker *worker = bell->owner;
+static void on_wakeup (struct real_wakeup *wakeup) {
+  struct real_worker *worker = wakeup->owner;
   void *done;
   void *job;
   uv_mutex_lock (&worker->mutex);
@@ -129,13 +129,13 @@ int real_worker_start (struct real_worker *worker, uv_loop_t *loop) {
     uv_mutex_destroy (&worker->mutex);
     return RAFT_ENOMEM;
   }
-  worker->bell.received = on_wakeup;
-  worker->bell.owner = worker;
-  if (real_wakeup_start (&worker->bell, loop) == RAFT_OK) {
+  worker->wakeup.received = on_wakeup;
+  worker->wakeup.owner = worker;
+  if (real_wakeup_start (&worker->wakeup, loop) == RAFT_OK) {
     if (real_thread_start (&worker->thread, run, worker) == RAFT_OK) {
       return RAFT_OK;
     }
-    real_wakeup_end (&worker->bell);
+    real_wakeup_end (&worker->wakeup);
   }
   uv_cond_destroy (&worker->changed);
   uv_mutex_destroy (&worker->mutex);
@@ -180,7 +180,7 @@ bool real_worker_end (struct real_worker *worker, raft_time bound_us) {
   }
   has_ended = worker->has_ended;
   uv_mutex_unlock (&worker->mutex);
-  real_wakeup_end (&worker->bell);
+  real_wakeup_end (&worker->wakeup);
   if (has_ended) {
     (void)uv_thread_join (&worker->thread);
     uv_cond_destroy (&worker->changed);

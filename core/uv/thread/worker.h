@@ -27,7 +27,7 @@ struct real_worker {
   ** sets. */
   uv_mutex_t mutex;
   uv_cond_t changed;
-  struct real_wakeup bell; /* wakes the loop */
+  struct real_wakeup wakeup; /* wakes the loop */
   void *first;             /* jobs to do */
   void *last;
   void *first_done;
