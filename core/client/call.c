@@ -129,10 +129,11 @@ void client_finish (struct client *client, struct client_request *request,
   }
   request->call->status = status;
   request->call->retry_us = status == RAFT_EOVERLOADED ? request->retry_us : 0;
-  raft_fail (&request->call->detail, status, "%s",
-             text != NULL ? text
-                          : status != RAFT_OK ? raft_error_text (status)
-                                              : "");
+  request->call->detail.text[0] = '\0';
+  if (text != NULL || status != RAFT_OK) {
+    raft_fail (&request->call->detail, status, "%s",
+               text != NULL ? text : raft_error_text (status));
+  }
   client_request_move (client, request, CLIENT_FINISHED);
 }
 

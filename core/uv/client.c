@@ -66,6 +66,7 @@ static struct real_call *call_new (struct real_client *caller,
     }
     raft_buffer_init (&call->result, &raft_memory_plain);
     call->caller = caller;
+    call->number = ++caller->calls;
   } else {
     caller->spare = call->next;
   }
@@ -352,7 +353,6 @@ static int start (struct real_client *caller, struct event *event,
   if (call == NULL) {
     return RAFT_ENOMEM;
   }
-  call->number = caller->calls + 1;
   call->is_command = event->kind == EVENT_PROPOSE;
   event->call = &call->call;
   status = guarded (caller, event);
@@ -360,7 +360,6 @@ static int start (struct real_client *caller, struct event *event,
     call_withdraw (caller, call);
     return status;
   }
-  caller->calls++;
   *number = call->number;
   (void)uv_async_send (&caller->wake);
   return RAFT_OK;

@@ -22,7 +22,10 @@ struct real_call {
   struct real_client *caller;
   struct real_call *next;     /* in one of the lists pending, done or spare */
   struct real_call *previous; /* in the list pending */
-  uint64_t number;            /* from 1, never reused */
+  /* From 1; reused after real_client_recycle. So a Lua table of pending calls
+  ** is an array. With growing numbers and 64 or 256 calls, Lua would rebuild
+  ** its hash table for each call. */
+  uint64_t number;
   struct raft_buffer result;  /* one encoded value */
   bool is_command;            /* started by real_client_propose */
 };
@@ -48,7 +51,7 @@ struct real_client {
   struct real_call *done;    /* completed, oldest first */
   struct real_call *done_last;
   struct real_call *spare;
-  uint64_t calls;            /* number of calls accepted so far */
+  uint64_t calls;            /* how many were allocated */
   bool has_loop;
   bool is_broken;            /* an assertion failed: 'client' is unusable */
   char what[200];            /* the failed assertion */

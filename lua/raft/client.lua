@@ -89,6 +89,12 @@ local STATUS = {
   timeout = { "duration", min = 1 },
 }
 
+-- The options of a request that sets none, by schema.
+local DEFAULTS = {}
+for _, schema in ipairs { PROPOSE, QUERY, STATUS } do
+  DEFAULTS[schema] = options.check("raft.client", nil, schema)
+end
+
 local function check_open(client, where, level)
   if client.handle:is_closed() then
     error(where .. ": expected an open client, got a closed one", level + 1)
@@ -185,7 +191,8 @@ local function read_options(client, where, schema, given, callback)
   end
   check_callback(where, callback)
   check_open(client, where, 4)
-  return options.check(where, given, schema, 3), callback
+  return given == nil and DEFAULTS[schema]
+    or options.check(where, given, schema, 3), callback
 end
 
 local function timeout_of(client, given)
@@ -200,11 +207,10 @@ end
 
 local function start_query(self, where, question, given, callback)
   given, callback = read_options(self, where, QUERY, given, callback)
-  for _, name in ipairs { "max_age", "index" } do
-    if given[name] and given.read ~= "stale" then
-      error(('%s: option %s: expected read = "stale" beside it, got "%s"')
-        :format(where, name, given.read), 3)
-    end
+  local bound = given.max_age and "max_age" or given.index and "index"
+  if bound and given.read ~= "stale" then
+    error(('%s: option %s: expected read = "stale" beside it, got "%s"')
+      :format(where, bound, given.read), 3)
   end
   return calls.track(self, callback,
     self.handle:query(question, given.read, timeout_of(self, given),

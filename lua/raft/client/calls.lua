@@ -17,10 +17,13 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field client raft.Client
 ---@field callback function? receives the results
 ---@field number integer? of the call in the C client; nil: refused at once
----@field results table? packed with their count 'n'; nil until the call ends
+---@field result any of a call that succeeded; PENDING until the call ends
+---@field failure table? the results of one that failed, with their count 'n'
 ---@field tasks thread[]? coroutines that wait for the results
 local Call = {}
 Call.__index = Call
+
+local PENDING = {}
 
 --- The longest time that one loop iteration waits for the network.
 calls.WAIT_MAX_US = 100 * 1000
@@ -44,18 +47,27 @@ local function pack(...)
   return { n = select("#", ...), ... }
 end
 
--- Ends a call with its results. The callback comes last because it may raise.
-local function finish(client, call, results)
-  call.results = results
+local function results_of(call)
+  if call.failure then
+    return unpack(call.failure, 1, call.failure.n)
+  end
+  return true, call.result
+end
+
+-- Ends a call. The callback comes last because it may raise.
+local function finish(client, call, result)
+  call.result = result
   if call.number then
     client.calls[call.number] = nil
   end
   client.count = client.count - 1
-  for _, task in ipairs(call.tasks or {}) do
-    client.ready[#client.ready + 1] = task
+  if call.tasks then
+    for _, task in ipairs(call.tasks) do
+      client.ready[#client.ready + 1] = task
+    end
   end
   if call.callback then
-    call.callback(unpack(results, 1, results.n))
+    call.callback(results_of(call))
   end
 end
 
@@ -70,13 +82,13 @@ end
 ---@return raft.Call
 function calls.track(client, callback, number, message, code)
   local call = setmetatable({ client = client, callback = callback,
-    number = number }, Call)
+    number = number, result = PENDING }, Call)
   client.count = client.count + 1
   if number then
     client.calls[number] = call
   else
-    client.refused[#client.refused + 1] = { call,
-      pack(nil, message, code) }
+    call.failure = pack(nil, message, code)
+    client.refused[#client.refused + 1] = call
   end
   return call
 end
@@ -87,7 +99,7 @@ end
 function Call:cancel()
   calls.check_self(self, Call, "cancel", "call")
   local handle = self.client.handle
-  if self.results or not self.number or handle:is_closed() then
+  if self.result ~= PENDING or not self.number or handle:is_closed() then
     return false
   end
   return handle:cancel(self.number)
@@ -97,7 +109,7 @@ end
 ---@return boolean
 function Call:is_done()
   calls.check_self(self, Call, "is_done", "call")
-  return self.results ~= nil
+  return self.result ~= PENDING
 end
 
 --- Waits until the call ends. In a coroutine of client:go the other coroutines
@@ -110,26 +122,27 @@ function Call:wait()
   calls.check_self(self, Call, "wait", "call")
   local client = self.client
   local task = coroutine.running()
-  if task and client.tasks[task] and not self.results then
+  if task and client.tasks[task] and self.result == PENDING then
     self.tasks = self.tasks or {}
     self.tasks[#self.tasks + 1] = task
-    while not self.results do
+    while self.result == PENDING do
       client.tasks[task] = "waiting"
       coroutine.yield()
     end
     client.tasks[task] = "running"
   end
-  while not self.results do
+  while self.result == PENDING do
     calls.iterate(client, calls.WAIT_MAX_US)
   end
-  return unpack(self.results, 1, self.results.n)
+  return results_of(self)
 end
 
 -- ---- the event loop -------------------------------------------------------
 
 -- Ends the call whose results the C client returned.
 ---@return boolean false when the C client had no further results
-local function take_results(client, number, ok, ...)
+local function take_results(client)
+  local number, ok, result, code, leader, retry_ms = client.handle:take()
   if not number then
     return false
   end
@@ -137,13 +150,11 @@ local function take_results(client, number, ok, ...)
   if not call then
     return true
   end
-  if ok then
-    finish(client, call, pack(true, (...)))
-  else
-    local message, code, leader, retry_ms = ...
-    finish(client, call, pack(nil, message, code, (leader or retry_ms)
-      and { leader = leader, retry_ms = retry_ms } or nil))
+  if not ok then
+    call.failure = pack(nil, result, code, (leader or retry_ms)
+      and { leader = leader, retry_ms = retry_ms } or nil)
   end
+  finish(client, call, result)
   return true
 end
 
@@ -169,6 +180,9 @@ end
 -- it. If fn raises, the items after that one stay for the next iteration.
 local function drain(client, queue_name, fn)
   local queue = client[queue_name]
+  if #queue == 0 then
+    return
+  end
   client[queue_name] = {}
   for i, item in ipairs(queue) do
     local ok, message = pcall(fn, client, item)
@@ -181,16 +195,12 @@ local function drain(client, queue_name, fn)
   end
 end
 
-local function finish_refused(client, item)
-  finish(client, item[1], item[2])
-end
-
 --- Ends all calls whose results are there, and resumes the coroutines that
 -- waited for them. Does not wait.
 ---@param client raft.Client
 function calls.dispatch(client)
-  drain(client, "refused", finish_refused)
-  while take_results(client, client.handle:take()) do -- luacheck: ignore 542
+  drain(client, "refused", finish)
+  while take_results(client) do -- luacheck: ignore 542
   end
   drain(client, "ready", calls.resume)
 end
