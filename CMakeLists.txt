@@ -241,6 +241,7 @@ set (uv_sources
   core/uv/net/link.c
   core/uv/net/listener.c
   core/uv/net/stream.c
+  core/uv/prefill.c
   core/uv/server.c
   core/uv/thread/machine.c
   core/uv/thread/mailbox.c
@@ -274,15 +275,15 @@ set (history_sources
 set (binding_sources
   bindings/check.c
   bindings/client.c
-  bindings/history.c
-  bindings/parts.c
   bindings/engine/effects.c
   bindings/engine/engine.c
   bindings/engine/events.c
   bindings/engine/names.c
+  bindings/history.c
   bindings/inspect.c
   bindings/machine/body.c
   bindings/machine/handle.c
+  bindings/machine/heap.c
   bindings/machine/host.c
   bindings/machine/machine.c
   bindings/machine/null.c
@@ -291,6 +292,7 @@ set (binding_sources
   bindings/node/node.c
   bindings/node/options.c
   bindings/node/signal.c
+  bindings/parts.c
   bindings/recover.c
   bindings/request.c
   bindings/sim/action.c

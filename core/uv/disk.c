@@ -255,26 +255,33 @@ static int do_open (struct real_disk *disk, struct fs_request *request,
   if ((flags & O_CREAT) != 0) {
     overwrite_in_place (file);
   }
-  disk->files[disk->file_count++] = file;
+  disk->files[disk->file_count++]
+    = (struct real_file){ file, (uint64_t)about.st_size, 0 };
   request->file = file;
   request->size = (uint64_t)about.st_size;
   return RAFT_OK;
 }
 
-static int do_close (struct real_disk *disk, struct fs_request *request) {
-  int file = (int)request->file;
+/* Returns NULL if the file of the request is not open. */
+static struct real_file *file_of (struct real_disk *disk,
+                                  const struct fs_request *request) {
   for (size_t i = 0; i < disk->file_count; i++) {
-    if (disk->files[i] == file) {
-      disk->files[i] = disk->files[--disk->file_count];
-      break;
+    if (disk->files[i].descriptor == request->file) {
+      return &disk->files[i];
     }
   }
+  return NULL;
+}
+
+static int do_close (struct real_disk *disk, struct real_file *closed) {
+  int file = closed->descriptor;
+  *closed = disk->files[--disk->file_count];
   /* On Linux the descriptor is closed even after EINTR. */
   return close (file) == 0 || errno == EINTR ? RAFT_OK
                                              : real_disk_error (errno);
 }
 
-static int do_allocate (struct fs_request *request) {
+static int do_allocate (struct real_file *file, struct fs_request *request) {
   int number;
 #ifdef __APPLE__
   number = ftruncate ((int)request->file, (off_t)request->size) == 0 ? 0
@@ -284,6 +291,9 @@ static int do_allocate (struct fs_request *request) {
     number = posix_fallocate ((int)request->file, 0, (off_t)request->size);
   } while (number == EINTR);
 #endif
+  if (number == 0) {
+    real_prefill_on_allocated (file, request->size);
+  }
   return real_disk_error (number);
 }
 
@@ -327,7 +337,7 @@ static int gather (const struct fs_request *request, uint64_t skip,
   return count;
 }
 
-static int do_write (struct fs_request *request) {
+static int do_write (struct real_file *file, struct fs_request *request) {
   struct iovec parts[SLICES_MAX];
   uint64_t written = 0;
   int count;
@@ -335,6 +345,8 @@ static int do_write (struct fs_request *request) {
     ssize_t size = pwritev ((int)request->file, parts, count,
                             (off_t)(request->offset + written));
     if (size > 0) {
+      real_prefill_on_written (file, request->offset + written,
+                               (uint64_t)size);
       written += (uint64_t)size;
     } else if (size == 0 || errno != EINTR) {
       return size == 0 ? RAFT_EIO : real_disk_error (errno);
@@ -357,19 +369,19 @@ static int of_call (int result) {
 }
 
 static int perform_file (struct real_disk *disk, struct fs_request *request) {
+  struct real_file *file = file_of (disk, request);
+  if (file == NULL) {
+    return RAFT_EIO;
+  }
   switch (request->operation) {
-    case FS_OPEN:
-      return do_open (disk, request, 0);
-    case FS_CREATE:
-      return do_open (disk, request, O_CREAT | O_EXCL);
     case FS_CLOSE:
-      return do_close (disk, request);
+      return do_close (disk, file);
     case FS_ALLOCATE:
-      return do_allocate (request);
+      return do_allocate (file, request);
     case FS_READ:
       return do_read (request);
     case FS_WRITE:
-      return do_write (request);
+      return do_write (file, request);
     default:
       return do_sync ((int)request->file);
   }
@@ -395,6 +407,12 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       break;
     case FS_LIST:
       request->status = do_list (disk, request);
+      break;
+    case FS_OPEN:
+      request->status = do_open (disk, request, 0);
+      break;
+    case FS_CREATE:
+      request->status = do_open (disk, request, O_CREAT | O_EXCL);
       break;
     case FS_RENAME:
       request->status = of_call (
@@ -447,7 +465,7 @@ int real_disk_init (struct real_disk *disk, const char *path) {
 
 void real_disk_free (struct real_disk *disk) {
   for (size_t i = 0; i < disk->file_count; i++) {
-    (void)close (disk->files[i]);
+    (void)close (disk->files[i].descriptor);
   }
   if (disk->directory >= 0) {
     /* A process that was forked meanwhile has the descriptor, too, and would

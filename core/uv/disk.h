@@ -14,6 +14,7 @@
 #define RAFT_UV_DISK_H
 
 #include "port/fs.h"
+#include "uv/prefill.h"
 #include "uv/thread/worker.h"
 
 struct real_disk {
@@ -25,7 +26,7 @@ struct real_disk {
   /* Opens files for reading only. Operations that change anything fail with
   ** RAFT_EDENIED. */
   bool is_read_only;
-  int *files; /* descriptors of open files */
+  struct real_file *files; /* those that are open */
   size_t file_count;
   size_t file_capacity;
   void *owner;

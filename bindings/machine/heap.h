@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT
+**
+** heap.h - the memory of one machine's Lua state.
+**
+** A command creates several small objects that die soon. Lua passes the size of
+** a block when it frees it, and one thread uses a state at a time. So small
+** blocks need no header and no lock, unlike those of malloc:
+**
+**   chunk, from malloc   | page | page | page | …
+**   page                 | struct heap_page | block | block | …   of one size
+**
+** An empty page can be used for blocks of another size. Chunks are returned to
+** the system when the state is closed. */
+
+#ifndef RAFT_BINDINGS_MACHINE_HEAP_H
+#define RAFT_BINDINGS_MACHINE_HEAP_H
+
+#include "base/types.h"
+
+#define HEAP_STEP 8        /* sizes and addresses are multiples of this */
+#define HEAP_SMALL_MAX 512 /* in bytes; larger blocks come from malloc */
+
+/* All zeros is an empty heap. */
+struct machine_heap {
+  /* Pages with a free block, by size / HEAP_STEP. 0: empty pages. */
+  struct heap_page *pages[HEAP_SMALL_MAX / HEAP_STEP + 1];
+  struct heap_page *chunks; /* the first page of each chunk, newest first */
+  size_t unused;            /* pages at the end of the newest chunk */
+  size_t strays;            /* blocks of malloc that shrank to a small size */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Like lua_Alloc: allocates ('block' NULL, 'old_size' 0), resizes, or frees
+** ('size' 0). Returns NULL when out of memory, but never when a block shrinks:
+** Lua before 5.4 relies on that (Lua 5.3 manual, 4.8). */
+void *machine_heap_resize (struct machine_heap *heap, void *block,
+                           size_t old_size, size_t size);
+
+/* Returns all chunks to the system, after all blocks were freed. */
+void machine_heap_clear (struct machine_heap *heap);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: MIT
+**
+** prefill.c - decides when zeros are written ahead, and writes them. */
+
+#include "uv/prefill.h"
+
+#include <sys/uio.h>
+#ifdef __linux__
+#include <linux/magic.h>
+#include <sys/vfs.h>
+#endif
+
+#define PREFILL_BLOCK_BYTES 4096
+#define PREFILL_BLOCKS 64
+/* Behind larger writes, the zeros would cost more than they save. */
+#define PREFILL_WRITE_MAX (PREFILL_BLOCKS * PREFILL_BLOCK_BYTES / 4)
+
+/* On a copy-on-write file system the zeros would only use up space. */
+void real_prefill_on_allocated (struct real_file *file, uint64_t size) {
+#ifdef __linux__
+  struct statfs about;
+  if (fstatfs (file->descriptor, &about) == 0
+      && (about.f_type == EXT4_SUPER_MAGIC
+          || about.f_type == XFS_SUPER_MAGIC)) {
+    file->reserved = size;
+  }
+#else
+  (void)file;
+  (void)size;
+#endif
+}
+
+void real_prefill_on_written (struct real_file *file, uint64_t offset,
+                              uint64_t size) {
+  static const uint8_t zeros[PREFILL_BLOCK_BYTES];
+  struct iovec parts[PREFILL_BLOCKS];
+  ssize_t filled;
+  if (offset + size <= file->written) {
+    return;
+  }
+  file->written = offset + size;
+  if (size > PREFILL_WRITE_MAX
+      || file->written + PREFILL_BLOCKS * sizeof zeros > file->reserved) {
+    return;
+  }
+  for (int i = 0; i < PREFILL_BLOCKS; i++) {
+    parts[i].iov_base = (void *)(uintptr_t)zeros;
+    parts[i].iov_len = sizeof zeros;
+  }
+  filled = pwritev (file->descriptor, parts, PREFILL_BLOCKS,
+                    (off_t)file->written);
+  file->written += filled > 0 ? (uint64_t)filled : 0;
+}

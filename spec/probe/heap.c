@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: MIT
+**
+** heap.c - a copy of the machines' allocator that gets few chunks. */
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "bindings/compat.h"
+#include "bindings/machine/heap.h"
+
+#define HEAP_BLOCKS 4096
+
+static lua_Integer chunks_left;
+
+#define aligned_alloc(alignment, size) \
+  (chunks_left-- > 0 ? aligned_alloc (alignment, size) : NULL)
+#define machine_heap_resize scarce_heap_resize
+#define machine_heap_clear scarce_heap_clear
+#include "bindings/machine/heap.c"
+#undef aligned_alloc
+#undef machine_heap_resize
+#undef machine_heap_clear
+
+void raft_probe_heap (lua_State *L);
+
+/* heap (chunks, { block, size, block, size, … }) -> refused, damaged
+** Resizes numbered blocks, each filled with its number. Counts the resizes that
+** failed and the bytes that changed. */
+static int resize_blocks (lua_State *L) {
+  struct machine_heap heap = { 0 };
+  uint8_t *blocks[HEAP_BLOCKS] = { NULL };
+  size_t sizes[HEAP_BLOCKS] = { 0 };
+  lua_Integer refused = 0, damaged = 0;
+  chunks_left = luaL_checkinteger (L, 1);
+  for (int i = 1; i < (int)lua_rawlen (L, 2); i += 2) {
+    size_t at, size;
+    uint8_t *moved;
+    lua_rawgeti (L, 2, i);
+    lua_rawgeti (L, 2, i + 1);
+    at = (size_t)lua_tointeger (L, -2) % HEAP_BLOCKS;
+    size = (size_t)lua_tointeger (L, -1);
+    lua_pop (L, 2);
+    moved = scarce_heap_resize (&heap, blocks[at], sizes[at], size);
+    if (moved == NULL && size > 0) {
+      refused++;
+      continue;
+    }
+    for (size_t k = 0; k < size; k++) {
+      damaged += k < sizes[at] && moved[k] != (uint8_t)at;
+      moved[k] = (uint8_t)at;
+    }
+    blocks[at] = moved;
+    sizes[at] = size;
+  }
+  for (size_t at = 0; at < HEAP_BLOCKS; at++) {
+    (void)scarce_heap_resize (&heap, blocks[at], sizes[at], 0);
+  }
+  scarce_heap_clear (&heap);
+  lua_pushinteger (L, refused);
+  lua_pushinteger (L, damaged);
+  return 2;
+}
+
+void raft_probe_heap (lua_State *L) {
+  lua_pushcfunction (L, resize_blocks);
+  lua_setfield (L, -2, "heap");
+}

@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT
+**
+** prefill.c - writes to a real file with zeros ahead, on any file system. */
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "bindings/compat.h"
+#include "uv/prefill.h"
+
+void raft_probe_prefill (lua_State *L);
+
+/* prefill (path, reserved, offset, bytes, offset, bytes, …) */
+static int write_with_prefill (lua_State *L) {
+  struct real_file file = { .reserved = (uint64_t)luaL_checkinteger (L, 2) };
+  file.descriptor = open (luaL_checkstring (L, 1), O_WRONLY | O_TRUNC);
+  for (int i = 3; i < lua_gettop (L); i += 2) {
+    size_t size;
+    const char *bytes = lua_tolstring (L, i + 1, &size);
+    off_t offset = (off_t)lua_tointeger (L, i);
+    if (pwrite (file.descriptor, bytes, size, offset) == (ssize_t)size) {
+      real_prefill_on_written (&file, (uint64_t)offset, size);
+    }
+  }
+  (void)close (file.descriptor);
+  return 0;
+}
+
+void raft_probe_prefill (lua_State *L) {
+  lua_pushcfunction (L, write_with_prefill);
+  lua_setfield (L, -2, "prefill");
+}

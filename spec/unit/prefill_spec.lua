@@ -1,0 +1,34 @@
+-- SPDX-License-Identifier: MIT
+local probe = require "raft.probe"
+
+local KIB = 1024
+
+-- The file after these writes: its bytes without the last zeros, and its size.
+local function written(reserved, ...)
+  local path = os.tmpname()
+  probe.prefill(path, reserved, ...)
+  local file = assert(io.open(path, "rb"))
+  local bytes = file:read "*a"
+  file:close()
+  os.remove(path)
+  return { bytes:match "^.*%a", #bytes }
+end
+
+describe("zeros ahead of appends", function ()
+  it("are written once for many small appends", function ()
+    assert.same({ "abcdef", 2 + 256 * KIB },
+      written(1024 * KIB, 0, "ab", 2, "cd", 4, "ef"))
+  end)
+
+  it("never replace data behind a write", function ()
+    assert.equal("abcd", written(1024 * KIB, 2, "cd", 0, "ab")[1])
+  end)
+
+  it("stay within the reserved blocks", function ()
+    assert.same({ "ab", 2 }, written(256 * KIB, 0, "ab"))
+  end)
+
+  it("do not follow a large write", function ()
+    assert.equal(65 * KIB, written(1024 * KIB, 0, ("x"):rep(65 * KIB))[2])
+  end)
+end)
