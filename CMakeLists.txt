@@ -286,9 +286,12 @@ set (binding_sources
   bindings/machine/heap.c
   bindings/machine/host.c
   bindings/machine/machine.c
+  bindings/machine/migrate.c
   bindings/machine/null.c
+  bindings/machine/open.c
   bindings/machine/options.c
   bindings/machine/snapshot.c
+  bindings/machine/versions.c
   bindings/node/node.c
   bindings/node/options.c
   bindings/node/signal.c

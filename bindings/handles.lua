@@ -41,6 +41,10 @@
 ---@field pull fun(self): string?, string?, string?
 ---@field restore fun(self, pieces: string[]): true?, string?, string?
 ---@field status fun(self): table
+---@field code fun(self): string
+---@field prepare fun(self, version: table): string?, string?, string?
+---@field switch fun(self): true?, string?, string?
+---@field discard fun(self)
 ---@field reopen function
 ---@field close fun(self)
 

@@ -6,9 +6,6 @@
 ** no memory while Lua runs: results are appended to the buffer of the
 ** request. */
 
-#include <stdio.h>
-
-#include "base/checksum.h"
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
@@ -127,19 +124,28 @@ static void begin (lua_State *L) {
   }
 }
 
-void machine_body_apply (lua_State *L, struct machine_job *job) {
-  struct lua_machine *self = job->self;
-  const struct machine_entry *entry = &job->request->entries[job->position];
-  begin (L);
+void machine_push_entry (lua_State *L, struct lua_machine *self,
+                         const struct machine_entry *entry) {
   self->random = entry->random;
   self->drawn = 0;
-  (void)machine_push_method (L, "apply");
-  decode (L, entry);
   lua_createtable (L, 0, 3);
   set_number (L, "index", entry->index);
   set_number (L, "time", entry->time);
   lua_pushvalue (L, MACHINE_SLOT_RANDOM);
   lua_setfield (L, -2, "random");
+  /* version 1 may apply entries from before there were versions */
+  if (self->has_files && self->number > 1) {
+    set_number (L, "version", self->number);
+  }
+}
+
+void machine_body_apply (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  const struct machine_entry *entry = &job->request->entries[job->position];
+  begin (L);
+  (void)machine_push_method (L, "apply");
+  decode (L, entry);
+  machine_push_entry (L, self, entry);
   self->in_apply = true;
   lua_call (L, 3, 1);
   self->in_apply = false;
@@ -199,13 +205,8 @@ void machine_body_new (lua_State *L, struct machine_job *job) {
   machine_set_slot (L, MACHINE_SLOT_INSTANCE);
 }
 
-void machine_body_restore (lua_State *L, struct machine_job *job) {
-  struct lua_machine *self = job->self;
+void machine_push_image (lua_State *L, struct lua_machine *self) {
   struct raft_detail detail = { "" };
-  if (!machine_push_method (L, "restore")) {
-    (void)luaL_error (L, "the machine cannot be restored: it has no method "
-                         "'restore'");
-  }
   if (self->image.data[0] == MACHINE_IMAGE_PIECES) {
     self->image_at = 1;
     lua_pushlightuserdata (L, self);
@@ -215,96 +216,13 @@ void machine_body_restore (lua_State *L, struct machine_job *job) {
              != RAFT_OK) {
     (void)luaL_error (L, "the snapshot cannot be decoded: %s", detail.text);
   }
+}
+
+void machine_body_restore (lua_State *L, struct machine_job *job) {
+  if (!machine_push_method (L, "restore")) {
+    (void)luaL_error (L, "the machine cannot be restored: it has no method "
+                         "'restore'");
+  }
+  machine_push_image (L, job->self);
   lua_call (L, 2, 0);
-}
-
-static void set_path (lua_State *L, const char *name, const char *value) {
-  if (value != NULL) {
-    lua_getglobal (L, "package");
-    lua_pushstring (L, value);
-    lua_setfield (L, -2, name);
-    lua_pop (L, 1);
-  }
-}
-
-static void push_open_options (lua_State *L, struct lua_machine *self) {
-  const struct binding_machine_options *options = &self->options;
-  struct raft_detail detail = { "" };
-  lua_createtable (L, 0, 6);
-  lua_pushboolean (L, options->commands);
-  lua_setfield (L, -2, "commands");
-  if (options->unsteady != 0) {
-    set_number (L, "unsteady", options->unsteady);
-  }
-  lua_pushstring (L, options->machine);
-  lua_setfield (L, -2, "machine");
-  lua_pushboolean (L, options->sandbox);
-  lua_setfield (L, -2, "sandbox");
-  lua_pushboolean (L, options->instructions > 0);
-  lua_setfield (L, -2, "counted");
-  if (options->options_size > 0) {
-    if (binding_value_decode (L, options->options, options->options_size,
-                              &detail) != RAFT_OK) {
-      (void)luaL_error (L, "machine: options: %s", detail.text);
-    }
-    lua_setfield (L, -2, "options");
-  }
-}
-
-static void read_vm (lua_State *L, struct machine_request *request) {
-  lua_getglobal (L, "jit");
-  lua_getglobal (L, "_VERSION");
-  (void)snprintf (request->vm, sizeof request->vm, "%s",
-                  lua_isnil (L, -2) ? lua_tostring (L, -1) : "LuaJIT");
-  lua_pop (L, 2);
-}
-
-static void read_held_index (lua_State *L, struct machine_request *request) {
-  lua_Number index;
-  if (!machine_push_method (L, "opened")) {
-    return;
-  }
-  lua_call (L, 1, 1);
-  index = lua_tonumber (L, -1);
-  if (lua_type (L, -1) != LUA_TNUMBER || !(index >= 0)
-      || index > (lua_Number)RAFT_INDEX_MAX) {
-    (void)luaL_error (L, "machine: expected an index from opened(), got a %s",
-                      luaL_typename (L, -1));
-  }
-  request->held_index = (raft_index)index;
-}
-
-void machine_body_open (lua_State *L, struct machine_job *job) {
-  struct lua_machine *self = job->self;
-  int host, results;
-  size_t size;
-  const char *sources;
-  set_path (L, "path", self->options.package_path);
-  set_path (L, "cpath", self->options.package_cpath);
-  read_vm (L, job->request);
-  machine_host_push (L, self);
-  host = lua_gettop (L);
-  lua_getglobal (L, "require");
-  lua_pushliteral (L, "raft.machine");
-  lua_call (L, 1, 1);
-  lua_getfield (L, -1, "open");
-  lua_pushvalue (L, host);
-  push_open_options (L, self);
-  results = lua_gettop (L) - 2;
-  lua_call (L, 2, 4);
-  machine_set_slot (L, MACHINE_SLOT_NEW);
-  sources = lua_tolstring (L, results + 1, &size);
-  job->request->hash = raft_checksum (sources, size, 0);
-  machine_set_slot (L, MACHINE_SLOT_TEXT);
-  lua_pushvalue (L, results);
-  lua_replace (L, MACHINE_SLOT_INSTANCE);
-  lua_pushvalue (L, results);
-  machine_set_slot (L, MACHINE_SLOT_INSTANCE);
-  lua_getfield (L, host, "begin");
-  machine_set_slot (L, MACHINE_SLOT_BEGIN);
-  lua_getfield (L, host, "late");
-  machine_set_slot (L, MACHINE_SLOT_CHECK);
-  lua_getfield (L, host, "random");
-  machine_set_slot (L, MACHINE_SLOT_RANDOM);
-  read_held_index (L, job->request);
 }

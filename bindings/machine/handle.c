@@ -12,6 +12,10 @@
 **   machine:restore (pieces) -> true; all three: or nil, message, code
 **   machine:status () -> { hash, vm, held_index, bytes, peak, instructions }
 **   machine:close (); machine:reopen (), as machine_open
+**   core.machine_open (options, code, number): with a version, not the file
+**   machine:code () -> the encoded code that it runs; core.machine_hash (code)
+**   machine:prepare { code, number, index, time, random, closes_first }
+**     -> hash of the old state; then machine:switch () or machine:discard ()
 **   core.machine_null () -> the same for the null machine, open
 **
 ** 'instructions' is the number for the longest call since the last status, in
@@ -20,7 +24,7 @@
 #include <string.h>
 
 #include "bindings/value/field.h"
-#include "bindings/machine/machine.h"
+#include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
 #define MACHINE "raft.machine"
@@ -63,8 +67,21 @@ static struct machine_handle *push_closed (lua_State *L) {
   return self;
 }
 
+/* Reads code and number from 'index' on. The code stays on the stack. */
+static struct machine_version read_version (lua_State *L, int index) {
+  struct machine_version version = { 0 };
+  if (!lua_isnoneornil (L, index)) {
+    version.code
+      = (const uint8_t *)luaL_checklstring (L, index, &version.code_size);
+    version.number = (uint64_t)luaL_optinteger (L, index + 1, 1);
+  }
+  return version;
+}
+
 static int open_it (lua_State *L, struct machine_handle *self) {
-  if (perform (self, MACHINE_OPEN) != RAFT_OK) {
+  int status = perform (self, MACHINE_OPEN);
+  self->request.version = (struct machine_version){ 0 };
+  if (status != RAFT_OK) {
     return fail (L, self);
   }
   self->hash = self->request.hash;
@@ -74,8 +91,9 @@ static int open_it (lua_State *L, struct machine_handle *self) {
 static int handle_open (lua_State *L) {
   struct machine_handle *self;
   int status;
-  lua_settop (L, 1);
+  lua_settop (L, 3);
   self = push_closed (L);
+  self->request.version = read_version (L, 2);
   self->is_lua = true;
   status = binding_machine_from_lua (L, 1, &self->machine);
   if (status != RAFT_OK) {
@@ -261,6 +279,55 @@ static int machine_restore (lua_State *L) {
   return 1;
 }
 
+static int machine_code (lua_State *L) {
+  struct machine_handle *self = check (L);
+  const struct raft_buffer *code;
+  luaL_argcheck (L, self->is_lua, 1, "expected a machine in Lua");
+  code = &machine_running (self->machine)->code;
+  lua_pushlstring (L, (const char *)code->data, code->size);
+  return 1;
+}
+
+static int machine_prepare (lua_State *L) {
+  struct machine_handle *self = check (L);
+  struct machine_entry entry = { 0 };
+  struct field_table table = field_open (
+    L, 2, "version", "code number index time random closes_first cancelled ");
+  int status;
+  read_entry (L, &table, &entry);
+  self->request.closes_first = field_boolean (&table, "closes_first");
+  self->request.is_cancelled = field_boolean (&table, "cancelled");
+  lua_getfield (L, 2, "code");
+  luaL_argcheck (L, lua_isstring (L, -1), 2, "expected a field 'code'");
+  lua_getfield (L, 2, "number");
+  self->request.version = read_version (L, lua_gettop (L) - 1);
+  self->request.entries = &entry;
+  self->request.entry_count = 1;
+  status = perform (self, MACHINE_PREPARE);
+  self->request.entries = NULL;
+  self->request.version = (struct machine_version){ 0 };
+  if (status != RAFT_OK) {
+    return fail (L, self);
+  }
+  field_push_hex (L, self->request.hash);
+  return 1;
+}
+
+static int machine_switch (lua_State *L) {
+  struct machine_handle *self = check (L);
+  if (perform (self, MACHINE_SWITCH) != RAFT_OK) {
+    return fail (L, self);
+  }
+  self->hash = self->request.hash;
+  lua_pushboolean (L, true);
+  return 1;
+}
+
+static int machine_discard (lua_State *L) {
+  (void)perform (check (L), MACHINE_DISCARD);
+  return 0;
+}
+
 static int machine_status (lua_State *L) {
   struct machine_handle *self = check (L);
   uint64_t bytes = 0, peak = 0, spent = 0;
@@ -274,6 +341,7 @@ static int machine_status (lua_State *L) {
   lua_rawset (L, -3);
   field_set_string (L, "vm", self->request.vm);
   field_set_number (L, "held_index", self->request.held_index);
+  field_set_number (L, "held_version", self->request.held_version);
   field_set_number (L, "bytes", bytes);
   field_set_number (L, "peak", peak);
   field_set_number (L, "instructions", spent);
@@ -297,6 +365,10 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "snapshot", machine_snapshot },
                                     { "pull", machine_pull },
                                     { "restore", machine_restore },
+                                    { "code", machine_code },
+                                    { "prepare", machine_prepare },
+                                    { "switch", machine_switch },
+                                    { "discard", machine_discard },
                                     { "status", machine_status },
                                     { "reopen", machine_reopen },
                                     { "close", machine_close },
@@ -305,6 +377,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
 
 static const luaL_Reg functions[] = { { "machine_open", handle_open },
                                       { "machine_null", handle_null },
+                                      { "machine_hash", machine_hash_text },
                                       { NULL, NULL } };
 
 void binding_machine_handle_open (lua_State *L) {

@@ -11,6 +11,7 @@
 **   died (thread, message) called after a coroutine has failed
 **   exhausted (message)    memory or the C stack ran out
 **   halt (message)         a machine without sandbox cannot continue
+**   lacks (message)        this member does not have the code
 **   xpcall (fn, handler, ...)
 **
 ** Lua calls no message handler when memory runs out or when the handler itself
@@ -26,6 +27,8 @@
 
 #include "base/checksum.h"
 #include "bindings/machine/state.h"
+#include "bindings/system/file.h"
+#include "bindings/value/field.h"
 #include "bindings/value/value.h"
 
 #define STACK_IS_FULL "the machine's stack is full: a recursion without end?"
@@ -232,6 +235,19 @@ static int host_halt (lua_State *L) {
   return raise_halted (L, self);
 }
 
+static int host_lacks (lua_State *L) {
+  struct lua_machine *self = self_of (L);
+  machine_halt (self, RAFT_ENOT_FOUND, luaL_checkstring (L, 1));
+  return raise_halted (L, self);
+}
+
+int machine_hash_text (lua_State *L) {
+  size_t size;
+  const char *text = luaL_checklstring (L, 1, &size);
+  field_push_hex (L, raft_checksum (text, size, 0));
+  return 1;
+}
+
 /* ---- the table --------------------------------------------------------- */
 
 /* Sets host[name] to a function with the upvalues self, error and assert. */
@@ -254,4 +270,7 @@ void machine_host_push (lua_State *L, struct lua_machine *self) {
   set_function (L, self, "xpcall", host_xpcall);
   set_function (L, self, "exhausted", host_exhausted);
   set_function (L, self, "halt", host_halt);
+  set_function (L, self, "lacks", host_lacks);
+  set_function (L, self, "hash", machine_hash_text);
+  binding_file_open (L);
 }

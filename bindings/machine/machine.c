@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** machine.c - a state machine in Lua, behind the interface port/machine.h.
+** machine.c - one Lua state, which runs one version of a machine's code.
 **
 ** Each request runs in protected calls. The values that they need (enum
 ** machine_slot) are always on the stack and are passed to each call, so that
@@ -37,7 +37,14 @@ static void on_count (lua_State *L, lua_Debug *debug) {
   lua_pop (L, 1);
   self->instructions += COUNT_STEP;
   binding_time_limit_check (L);
-  if (self->instructions > self->options.instructions) {
+  if (self->cancelled != NULL && *self->cancelled) {
+    machine_halt (self, RAFT_ECANCELLED, "the conversion was cancelled");
+    /* without the sandbox pcall catches the error, so it is raised again */
+    lua_sethook (L, on_count, LUA_MASKCOUNT, 1);
+    lua_pushstring (L, self->why);
+    (void)lua_error (L);
+  } else if (self->options.instructions > 0
+             && self->instructions > self->options.instructions) {
     char why[200];
     lua_Debug users;
     (void)lua_getinfo (L, "Sl", debug);
@@ -54,12 +61,19 @@ static void on_count (lua_State *L, lua_Debug *debug) {
   }
 }
 
+void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled) {
+  self->cancelled = cancelled;
+  if (self->L != NULL) {
+    lua_sethook (self->L, NULL, 0, 0);
+  }
+}
+
 /* The function of each protected call. Its arguments are the slots; upvalue 1
 ** is the machine. */
 static int run (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   struct machine_job *job = self->job;
-  if (self->options.instructions > 0) {
+  if (self->options.instructions > 0 || self->cancelled != NULL) {
     lua_sethook (L, on_count, LUA_MASKCOUNT, COUNT_STEP);
   }
   job->body (L, job);
@@ -74,6 +88,7 @@ int machine_protected_call (struct machine_job *job,
   lua_State *L = self->L;
   int slot, status;
   job->body = body;
+  *self->active = L;
   self->handled = false;
   self->instructions = 0;
   lua_settop (L, MACHINE_SLOT_COUNT);
@@ -175,6 +190,7 @@ static void close_state (struct lua_machine *self) {
   machine_snapshot_free (self);
   if (self->L != NULL) {
     self->limit = UINT64_MAX;
+    *self->active = NULL;
     lua_close (self->L);
     self->L = NULL;
   }
@@ -244,7 +260,8 @@ static void perform_open (struct lua_machine *self,
     machine_halt_memory (self);
     status = self->halted;
   }
-  if (status == RAFT_EAPPLY_FAILED) {
+  self->has_raised = status == RAFT_EAPPLY_FAILED;
+  if (self->has_raised) {
     machine_report_error (self, request);
     request->status = RAFT_EMACHINE;
     machine_halt (self, RAFT_EMACHINE, request->message);
@@ -342,7 +359,7 @@ static void perform_opened (struct lua_machine *self,
     case MACHINE_RESTORED: machine_perform_snapshot (self, request); break;
     case MACHINE_PREPARE:
     case MACHINE_SWITCH:
-    case MACHINE_DISCARD: request->status = RAFT_ENO_METHOD; break;
+    case MACHINE_DISCARD: break; /* versions.c */
     case MACHINE_CLOSE:
       (void)machine_protected_call (&job, machine_body_close);
       close_state (self);
@@ -350,9 +367,8 @@ static void perform_opened (struct lua_machine *self,
   }
 }
 
-static void perform (struct machine *machine,
-                     struct machine_request *request) {
-  struct lua_machine *self = (struct lua_machine *)machine;
+void machine_state_perform (struct lua_machine *self,
+                            struct machine_request *request) {
   locale_t outer = uselocale (self->locale);
   request->status = RAFT_OK;
   request->message[0] = '\0';
@@ -375,93 +391,30 @@ static void perform (struct machine *machine,
 
 /* ---- making and freeing ------------------------------------------------ */
 
-static void release (struct machine *machine) {
-  struct lua_machine *self = (struct lua_machine *)machine;
-  close_state (self);
-  if (self->locale != (locale_t)0) {
-    freelocale (self->locale);
-  }
-  free ((void *)self->options.machine);
-  free ((void *)self->options.package_path);
-  free ((void *)self->options.package_cpath);
-  free ((void *)self->options.options);
-  raft_buffer_free (&self->image);
-  free (self);
-}
-
-/* Replaces the string by a copy. Returns false when out of memory. NULL stays
-** NULL. */
-static bool copy_text (const char **text) {
-  if (*text != NULL) {
-    *text = strdup (*text);
-    return *text != NULL;
-  }
-  return true;
-}
-
-static bool copy_options (struct lua_machine *self,
-                          const struct binding_machine_options *options) {
-  uint8_t *value = NULL;
-  bool copied;
-  if (options->options_size > 0) {
-    value = malloc (options->options_size);
-    if (value != NULL) {
-      memcpy (value, options->options, options->options_size);
-    }
-  }
-  self->options.options = value;
-  copied = value != NULL || options->options_size == 0;
-  copied = copy_text (&self->options.machine) && copied;
-  copied = copy_text (&self->options.package_path) && copied;
-  return copy_text (&self->options.package_cpath) && copied;
-}
-
-int binding_machine_new (struct machine **machine,
-                         const struct binding_machine_options *options) {
+struct lua_machine *machine_state_new (
+  const struct binding_machine_options *options, lua_State **active) {
   struct lua_machine *self = calloc (1, sizeof *self);
-  bool copied;
   if (self == NULL) {
-    return RAFT_ENOMEM;
+    return NULL;
   }
   raft_buffer_init (&self->image, &raft_memory_plain);
-  self->machine.perform = perform;
-  self->machine.free = release;
+  raft_buffer_init (&self->code, &raft_memory_plain);
+  self->given = options;
   self->options = *options;
-  if (self->options.memory_bytes == 0) {
-    self->options.memory_bytes = BINDING_MACHINE_MEMORY;
-  }
-  copied = copy_options (self, options);
+  self->active = active;
   self->locale = newlocale (LC_ALL_MASK, "C", (locale_t)0);
-  if (!copied || self->locale == (locale_t)0) {
-    release (&self->machine);
-    return RAFT_ENOMEM;
+  if (self->locale == (locale_t)0) {
+    free (self);
+    return NULL;
   }
-  *machine = &self->machine;
-  return RAFT_OK;
+  return self;
 }
 
-int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
-                          struct machine **again) {
-  const struct lua_machine *self = (const struct lua_machine *)machine;
-  struct binding_machine_options options = self->options;
-  options.unsteady = unsteady;
-  return binding_machine_new (again, &options);
-}
-
-uint64_t binding_machine_instructions (struct machine *machine) {
-  struct lua_machine *self = (struct lua_machine *)machine;
-  uint64_t spent = self->spent;
-  self->spent = 0;
-  return spent;
-}
-
-lua_State *const *binding_machine_state (const struct machine *machine) {
-  return &((const struct lua_machine *)machine)->L;
-}
-
-void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
-                             uint64_t *peak) {
-  const struct lua_machine *self = (const struct lua_machine *)machine;
-  *bytes = self->bytes;
-  *peak = self->peak;
+void machine_state_free (struct lua_machine *self) {
+  if (self != NULL) {
+    close_state (self);
+    freelocale (self->locale);
+    raft_buffer_free (&self->code);
+    free (self);
+  }
 }

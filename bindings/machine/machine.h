@@ -25,7 +25,8 @@
 #define BINDING_MACHINE_MEMORY ((size_t)1024 * 1024 * 1024)
 
 struct binding_machine_options {
-  const char *machine;        /* a module name, or the path of a Lua file */
+  /* a module name, or the path of a Lua file; NULL: only versions can run */
+  const char *machine;
   const char *package_path;   /* package.path for luaraft and other modules */
   const char *package_cpath;
   const uint8_t *options;     /* an encoded value, passed to new() */
@@ -39,6 +40,11 @@ struct binding_machine_options {
   /* without the sandbox: if not 0, the seed for everything that may differ
   ** between two members (machine/nondeterminism.lua); below 2^53 */
   uint64_t unsteady;
+  /* The file may have to apply a log without a version, so it gets the first
+  ** raft.kv and the first semantics. Otherwise it gets the newest raft.kv. */
+  bool unversioned;
+  uint64_t semantics; /* for the file; 0: the newest */
+  bool describes;     /* OPEN loads the file, but does not call new() */
 };
 
 RAFT_HIDDEN_BEGIN

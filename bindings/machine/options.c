@@ -5,6 +5,7 @@
 #include "bindings/value/field.h"
 #include "bindings/machine/machine.h"
 #include "bindings/value/value.h"
+#include "wire/machine_version.h"
 
 /* Pushes package[name] of the caller and returns it; NULL when it is not a
 ** string. */
@@ -25,9 +26,12 @@ int binding_machine_from_lua (lua_State *L, int index,
   int status;
   table = field_open (L, lua_absindex (L, index), "machine options",
                       "machine options sandbox memory instructions unsteady "
-                      "commands ");
+                      "commands unversioned semantics describes ");
   options.machine = field_string (&table, "machine");
-  if (options.machine == NULL) {
+  options.unversioned = field_boolean (&table, "unversioned");
+  options.describes = field_boolean (&table, "describes");
+  options.semantics = field_number (&table, "semantics", 0, WIRE_SEMANTICS);
+  if (options.machine == NULL && !options.unversioned) {
     luaL_error (L, "machine options.machine: expected a module name or the "
                    "path of a Lua file, got nothing");
   }

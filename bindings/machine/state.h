@@ -37,9 +37,17 @@ enum machine_image {
 };
 
 struct lua_machine {
-  struct machine machine; /* first member */
-  /* has its own copies of the strings */
+  const struct binding_machine_options *given; /* by the member */
+  /* the same, but 'sandbox' is that of the version */
   struct binding_machine_options options;
+  struct raft_buffer code; /* of the version (wire/machine_version.h) */
+  uint64_t number;        /* of the version */
+  uint64_t source_hash;   /* what members of earlier builds compare */
+  bool has_files;         /* it stores its state itself: see opened() */
+  bool has_migrate;
+  bool has_raised;        /* OPEN failed with an error of the code */
+  _Atomic bool *cancelled; /* while true, calls halt the machine */
+  lua_State **active;     /* gets 'L' before each call, for the time limit */
   lua_State *L;           /* NULL before OPEN and after CLOSE */
   /* the locale "C", so that setlocale in the program changes no result */
   locale_t locale;
@@ -73,11 +81,60 @@ struct machine_job {
   size_t offset;    /* where the result begins in request->bytes */
 };
 
+/* What opened() returns; 0 for what it does not return. */
+struct machine_held {
+  raft_index index;
+  uint64_t version;
+};
+
+/* One MACHINE_PREPARE. */
+struct machine_upgrade {
+  struct machine_request *request;
+  struct lua_machine *from;
+  struct lua_machine *to;
+  struct raft_buffer image; /* the old state, as in a snapshot; may be empty */
+  bool has_snapshot;        /* false: it holds the fields of the instance */
+  raft_index held_index;    /* of the old state, if that is in files */
+};
+
 RAFT_HIDDEN_BEGIN
+
+/* Makes a closed state; NULL without memory. Both arguments must outlive it. */
+struct lua_machine *machine_state_new (
+  const struct binding_machine_options *options, lua_State **active);
+void machine_state_free (struct lua_machine *self); /* accepts NULL */
+/* Performs any request except those of upgrades. */
+void machine_state_perform (struct lua_machine *self,
+                            struct machine_request *request);
+/* Ends later calls as soon as *cancelled is true. NULL: no longer. */
+void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
+/* The version that was opened last. */
+struct machine_version machine_state_version (const struct lua_machine *self);
+/* The state that applies the commands of a binding_machine_new. */
+struct lua_machine *machine_running (const struct machine *machine);
+
+/* The steps of an upgrade (migrate.c). False: the request has the error. */
+/* Encodes the old state into 'image'. */
+bool machine_upgrade_export (struct machine_upgrade *upgrade);
+/* Sets the hash of the request, and 'held_index'. */
+bool machine_upgrade_hash (struct machine_upgrade *upgrade);
+/* Calls migrate() or restore() of the new state, and frees 'image'. */
+bool machine_upgrade_import (struct machine_upgrade *upgrade);
+
+/* Calls opened(), in a protected call. */
+struct machine_held machine_read_held (lua_State *L);
+/* Pushes the argument 'entry' of apply(), and seeds its random numbers. */
+void machine_push_entry (lua_State *L, struct lua_machine *self,
+                         const struct machine_entry *entry);
+/* Pushes the argument of restore(), from 'image'. */
+void machine_push_image (lua_State *L, struct lua_machine *self);
 
 /* Pushes the table 'host' for sandbox.lua: { random, handler, caught, died,
 ** exhausted, xpcall, null, map }. */
 void machine_host_push (lua_State *L, struct lua_machine *self);
+
+/* The Lua function hash (text) -> XXH3-64 as 16 digits. */
+int machine_hash_text (lua_State *L);
 
 /* Halts the machine: later requests fail. The first reason is kept. */
 void machine_halt (struct lua_machine *self, int status, const char *why);

@@ -48,7 +48,8 @@ static void perform (struct machine *machine,
   if (request->operation == MACHINE_OPEN) {
     (void)snprintf (request->vm, sizeof request->vm, "Lua");
   }
-  if (request->status != RAFT_OK && request->status != RAFT_EAPPLY_FAILED) {
+  if (request->status != RAFT_OK && request->status != RAFT_EAPPLY_FAILED
+      && request->operation != MACHINE_PREPARE) {
     sim_violate (self->provider->sim, "machine", "member %llu: %s",
                  (unsigned long long)self->member, request->message);
   }

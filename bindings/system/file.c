@@ -6,10 +6,12 @@
 **                         code: exists or io
 **   file_look (path)   -> "file" | "directory" | "other", and a string that is
 **                         equal for two paths of the same file; nil: not found
+**   file_list (path)   -> the names in a directory; nil: it cannot be read
 ** */
 
 #include "bindings/system/file.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -54,7 +56,37 @@ static int file_look (lua_State *L) {
   return 2;
 }
 
+/* The directory is closed before Lua allocates, which may raise an error. */
+static int file_list (lua_State *L) {
+  const char *path = luaL_checkstring (L, 1);
+  struct raft_buffer *names = binding_buffer_push (L);
+  DIR *directory = opendir (path);
+  const struct dirent *one;
+  int status = RAFT_OK, count = 0;
+  if (directory == NULL) {
+    lua_pushnil (L);
+    return 1;
+  }
+  while (status == RAFT_OK && (one = readdir (directory)) != NULL) {
+    status = raft_buffer_append (names, one->d_name, strlen (one->d_name) + 1);
+  }
+  (void)closedir (directory);
+  if (status != RAFT_OK) {
+    return binding_push_failure (L, status, NULL);
+  }
+  lua_newtable (L);
+  for (size_t at = 0; at < names->size;) {
+    const char *name = (const char *)names->data + at;
+    lua_pushstring (L, name);
+    lua_rawseti (L, -2, ++count);
+    at += strlen (name) + 1;
+  }
+  return 1;
+}
+
 void binding_file_open (lua_State *L) {
+  lua_pushcfunction (L, file_list);
+  lua_setfield (L, -2, "file_list");
   lua_pushcfunction (L, file_create);
   lua_setfield (L, -2, "file_create");
   lua_pushcfunction (L, file_look);

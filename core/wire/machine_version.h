@@ -22,7 +22,7 @@
 #include "wire/rpc.h"
 
 /* The highest 'semantics' that this build runs: the rules of the sandbox. */
-#define WIRE_SEMANTICS 1
+#define WIRE_SEMANTICS 2
 /* Upper bound of what a VERSION entry's payload adds to the code, in bytes. */
 #define WIRE_VERSION_ENVELOPE 64
 

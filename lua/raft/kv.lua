@@ -3,7 +3,7 @@
 -- kv.lua - a replicated key-value store.
 --
 -- Commands and their results:
---   { "set", key, value }       the old value; value nil deletes the key
+--   { "set", key, value }       the old value; the value null deletes the key
 --   { "delete", key }           the old value
 --   { "cas", key, old, new }    true if the value was 'old' and is 'new' now
 --   { "append", key, text }     the new length of the text
@@ -14,39 +14,57 @@
 --   { "size" }                  the number of keys
 --   { "keys", after, count }    the keys after 'after' (default: all keys), in
 --                               order; at most 'count' (default 1000)
--- A key is a string or a whole number, a value any value. 'cas' never finds two
--- tables equal. Errors name lines of this file: see machine.lua, CHUNK_NAMES.
+-- A key is a string or a whole number, a value any value; null (raft.null)
+-- stands for no value. 'cas' never finds two tables equal.
+--
+-- Versions name this text by its hash. Before changing it, keep a copy: see
+-- KV_MODULES in machine/files.lua.
 
 local ordered = require("raft.ordered")
 
-local KV = {}
+local type = type
+
+---@class raft.KV
+---@field map table<string|integer, any>
+---@field count integer
+local KV = { version = 2 }
 KV.__index = KV
 
+---@return raft.KV
 function KV.new()
   return setmetatable({ map = {}, count = 0 }, KV)
 end
 
-local function check_key(key)
-  local whole = type(key) == "number" and key % 1 == 0
-    and key > -2 ^ 53 and key < 2 ^ 53
-  if type(key) ~= "string" and not whole then
-    error("expected a string or a whole number as a key, got "
-      .. tostring(key), 0)
+-- Null is the only userdata that a command can contain.
+---@param value any
+---@return any
+local function without_null(value)
+  if type(value) == "userdata" then
+    return nil
   end
-  return key
+  return value
 end
 
+---@param self raft.KV
+---@param key string|integer
+---@param value any
+---@return any old
 local function put(self, key, value)
-  local old = self.map[key]
-  if old == nil and value ~= nil then
+  local map = self.map
+  local old = map[key]
+  if old == nil then
+    if value == nil then
+      return nil
+    end
     self.count = self.count + 1
-  elseif old ~= nil and value == nil then
+  elseif value == nil then
     self.count = self.count - 1
   end
-  self.map[key] = value
+  map[key] = value
   return old
 end
 
+---@type table<string, fun(self: raft.KV, key: any, a: any, b: any): any>
 local commands = {}
 
 function commands.get(self, key)
@@ -54,7 +72,10 @@ function commands.get(self, key)
 end
 
 function commands.set(self, key, value)
-  return put(self, key, value)
+  if value == nil then
+    error("set: expected a value, got none; null deletes the key", 0)
+  end
+  return put(self, key, without_null(value))
 end
 
 function commands.delete(self, key)
@@ -62,10 +83,12 @@ function commands.delete(self, key)
 end
 
 function commands.cas(self, key, old, new)
-  if self.map[key] ~= old then
+  if new == nil then
+    error("cas: expected a new value, got none; null deletes the key", 0)
+  elseif self.map[key] ~= without_null(old) then
     return false
   end
-  put(self, key, new)
+  put(self, key, without_null(new))
   return true
 end
 
@@ -76,7 +99,7 @@ function commands.append(self, key, text)
   end
   if type(old) ~= "string" or type(text) ~= "string" then
     error("append: expected two strings, got a " .. type(old) .. " and a "
-      .. type(text), 0)
+      .. type(without_null(text)), 0)
   end
   put(self, key, old .. text)
   return #old + #text
@@ -89,12 +112,13 @@ function commands.add(self, key, number)
   end
   if type(old) ~= "number" or type(number) ~= "number" then
     error("add: expected two numbers, got a " .. type(old) .. " and a "
-      .. type(number), 0)
+      .. type(without_null(number)), 0)
   end
   put(self, key, old + number)
   return old + number
 end
 
+---@type table<string, fun(self: raft.KV, a: any, b: any): any>
 local questions = { get = commands.get }
 
 function questions.size(self)
@@ -102,9 +126,13 @@ function questions.size(self)
 end
 
 function questions.keys(self, after, count)
+  after, count = without_null(after), without_null(count) or 1000
+  if type(count) ~= "number" then
+    error("keys: expected a number as the count, got a " .. type(count), 0)
+  end
   local keys = {}
   for _, key in ipairs(ordered.keys(self.map)) do
-    if #keys >= (count or 1000) then
+    if #keys >= count then
       break
     elseif after == nil or ordered.less(after, key) then
       keys[#keys + 1] = key
@@ -113,49 +141,69 @@ function questions.keys(self, after, count)
   return keys
 end
 
-local function chosen(list, words, what)
-  local word = type(words) == "table" and words[1] or nil
-  local fn = type(word) == "string" and list[word]
-  if not fn then
-    error("unknown " .. what .. " '" .. tostring(word) .. "'", 0)
-  end
-  return fn
+---@param what string
+---@param words any
+---@return any nothing it raises an error
+local function unknown(what, words)
+  error("unknown " .. what .. " '"
+    .. tostring(type(words) == "table" and words[1] or nil) .. "'", 0)
 end
 
+---@param command any[]
+---@return any
 function KV:apply(command)
-  local fn = chosen(commands, command, "command")
-  return fn(self, check_key(command[2]), command[3], command[4])
+  local fn = type(command) == "table" and commands[command[1]]
+    or unknown("command", command)
+  local key = command[2]
+  if type(key) ~= "string" and not (type(key) == "number" and key % 1 == 0
+     and key > -2 ^ 53 and key < 2 ^ 53) then
+    error("expected a string or a whole number as a key, got "
+      .. tostring(key), 0)
+  end
+  return fn(self, key, command[3], command[4])
 end
 
+---@param question any[]
+---@return any
 function KV:query(question)
-  return chosen(questions, question, "question")(self, question[2],
-    question[3])
+  local fn = type(question) == "table" and questions[question[1]]
+    or unknown("question", question)
+  return fn(self, question[2], question[3])
 end
 
+---@return table
 function KV:snapshot()
   return self.map
 end
 
 -- The state hash is computed from the canonical encoding of this value.
+---@return table
 function KV:digest()
   return self.map
 end
 
+-- The first raft.kv stored null as a value. Such keys are removed here and not
+-- in migrate, because machines that contain a store call only restore.
+---@param image table
 function KV:restore(image)
-  self.map, self.count = image, 0
-  for _ in pairs(image) do
-    self.count = self.count + 1
+  if ordered.count(image, "userdata") > 0 then
+    for key, value in pairs(image) do
+      image[key] = without_null(value)
+    end
   end
+  self.map, self.count = image, ordered.count(image)
 end
 
 -- A random command, for luaraft lint.
+---@param random fun(n: integer): integer
+---@return any[]
 function KV.commands(random)
   local words = { "add", "append", "cas", "delete", "get", "set" }
   local word, key = words[random(#words)], "key " .. random(6)
   if word == "add" then
     return { word, key, random(9) }
   elseif word == "append" then
-    return { word, key, "x" }
+    return { word, "text " .. random(3), "x" }
   end
   return { word, key, random(4), random(4) }
 end

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- machine.lua - finds, loads and checks the Lua code of a replicated machine.
+-- machine.lua - loads and checks the Lua code of a replicated machine.
 --
 -- This runs in the machine's own lua_State (bindings/machine/machine.c), but
 -- outside of the sandbox that it makes for the machine. All files are loaded
--- before the first command, so that members can compare a hash of all sources.
+-- before the first command, so that a version can contain them (code.lua).
 --
 -- Errors begin with the name of a source file, and a machine may store their
 -- text. So this name must be the same on every member: it never contains the
@@ -13,20 +13,26 @@
 -- luacheck: read globals package.searchers package.loaders jit.off jit.flush
 -- luacheck: read globals loadstring
 
+local code = require "raft.machine.code"
+local files = require "raft.machine.files"
 local machine_error = require "raft.machine.error_text"
 
 local machine = {}
 
 local error, ipairs, next, type = error, ipairs, next, type
-local io_open = io.open
-local string_find, string_gsub = string.find, string.gsub
-local string_gmatch, string_match = string.gmatch, string.match
+local string_gsub, string_match = string.gsub, string.match
 local string_sub = string.sub
 local table_concat, table_sort = table.concat, table.sort
-local math_min = math.min
 
--- Modules of luaraft that a machine may require, beside raft and raft.ordered.
-local ALLOWED_MODULES = { ["raft.kv"] = true }
+---@class raft.machine.Loader
+---@field host table functions from bindings/machine/host.c
+---@field origin raft.machine.Origin
+---@field templates string package.path, as the member has it
+---@field sources table<string, string> the texts that were loaded, by module
+---@field loaded table<string, any>? results of require in the sandbox
+---@field frozen boolean? the machine's file has returned
+---@field compile (fun(source: string, name: string): function?, string)?
+---@field tostring (fun(value: any): string)?
 
 local METHODS = { "apply", "query", "snapshot", "restore", "digest", "opened" }
 
@@ -35,74 +41,7 @@ local function refuse(...)
   error(table_concat { ... }, 0)
 end
 
-local function read_file(path)
-  local file, message = io_open(path, "rb")
-  if not file then
-    return nil, message
-  end
-  local source, why = file:read("*a")
-  file:close()
-  return source, why and path .. ": " .. why
-end
-
--- Searches a module's file in templates such as "./?.lua;./?/init.lua".
----@return string? path
----@return string? tried the first two paths without such a file
-local function search(name, templates)
-  local tried = {}
-  local file_name = string_gsub(name, "%.", "/")
-  for template in string_gmatch(templates, "[^;]+") do
-    local path = string_gsub(template, "%?", (string_gsub(file_name, "%%",
-      "%%%%")))
-    local file = io_open(path, "rb")
-    if file then
-      file:close()
-      return path
-    end
-    tried[#tried + 1] = path
-  end
-  local more = #tried > 2 and " and " .. #tried - 2 .. " more" or ""
-  return nil, table_concat(tried, ", ", 1, math_min(2, #tried)) .. more
-end
-
---- Finds the file of a machine.
----@param name string a module name ("raft.kv", "shop.orders") or a path
---- ("machines/kv.lua")
----@param templates string where to search modules, as in package.path
----@return string? path
----@return string? message
-function machine.find(name, templates)
-  if string_find(name, "/", 1, true) or string_match(name, "%.lua$") then
-    local source, message = read_file(name)
-    if not source then
-      return nil, "machine: cannot read " .. message
-    end
-    return name
-  end
-  local path, tried = search(name, templates)
-  if not path then
-    return nil, "machine: expected a module name or the path of a Lua file,"
-      .. " got '" .. name .. "'; looked for " .. tried
-  end
-  return path
-end
-
--- Templates for the files that a machine may require: in the directory that
--- contains its package, then in its own directory. For "shop.orders" in
--- "lib/shop/orders.lua" these are "lib/" and "lib/shop/".
-local function beside(name, path)
-  local folder = string_match(path, "^(.*/)[^/]*$") or "./"
-  local templates = folder .. "?.lua;" .. folder .. "?/init.lua"
-  local inner = string_gsub(name, "%.", "/")
-  local at = #path - #inner - #".lua"
-  if at > 0 and string_sub(path, at + 1) == inner .. ".lua" then
-    local root = string_sub(path, 1, at)
-    if root ~= folder then
-      templates = root .. "?.lua;" .. root .. "?/init.lua;" .. templates
-    end
-  end
-  return templates
-end
+machine.find = files.find
 
 -- All loaded sources as one string, sorted by module name: members compare its
 -- hash.
@@ -133,24 +72,22 @@ local CHUNK_NAMES = {
   ["raft.machine.text"] = "raft/sandbox_text.lua",
 }
 
--- The name of a source in error messages: the file name of the machine itself,
--- else the module name as a path. It does not contain the directory, which may
--- differ between members.
-local function chunk_name(path, module_name)
-  if module_name == "" then
-    return string_match(path, "[^/]*$")
-  end
+-- The name of a module in error messages. It does not contain the directory,
+-- which may differ between members.
+---@param module_name string
+---@return string
+local function chunk_name(module_name)
   return CHUNK_NAMES[module_name]
     or string_gsub(module_name, "%.", "/") .. ".lua"
 end
 
--- Loads a source file; module_name is "" for the machine's own file.
+-- Compiles a source of the machine.
+---@param loader raft.machine.Loader
+---@param module_name string "" for the machine's own file
+---@param source string
+---@param path string
 ---@return function chunk
-local function load_file(loader, path, module_name)
-  local source, why = read_file(path)
-  if not source then
-    refuse("machine: cannot read ", why)
-  end ---@cast source string
+local function load_source(loader, module_name, source, path)
   loader.sources[module_name] = source
   if string_sub(source, 1, 3) == "\239\187\191" then
     source = string_sub(source, 4) -- the byte order mark of some editors
@@ -159,7 +96,7 @@ local function load_file(loader, path, module_name)
     source = "--" .. source -- the first line of a script: #!/usr/bin/lua
   end
   local chunk, message = loader.compile(source, "@"
-    .. chunk_name(path, module_name))
+    .. (module_name == "" and loader.origin.name or chunk_name(module_name)))
   if not chunk then
     if message == "not enough memory" then
       loader.host.exhausted(message)
@@ -169,27 +106,6 @@ local function load_file(loader, path, module_name)
       rest or message)
   end
   return chunk
-end
-
--- Finds the file of a module that the machine requires.
----@return string? path
----@return string message why there is none
-local function find_required(loader, name)
-  if string_match(name, "^raft%.") then
-    if not ALLOWED_MODULES[name] then
-      return nil, "of the toolkit only raft, raft.kv and raft.ordered are for"
-        .. " machines, not '" .. name .. "'"
-    end
-    local path, tried = search(name, loader.templates)
-    return path, "'" .. name .. "' is not installed; looked for "
-      .. (tried or "")
-  elseif string_find(name, "..", 1, true) or string_find(name, "[/\\%z]") then
-    return nil, "expected the name of a module beside the machine, got '"
-      .. name .. "'"
-  end
-  local path, tried = search(name, loader.beside)
-  return path, "'" .. name .. "' is not beside the machine, and a machine"
-    .. " loads nothing else; looked for " .. (tried or "")
 end
 
 -- Makes the function require of the sandbox.
@@ -209,12 +125,15 @@ local function new_require(loader)
       error("require: '" .. name .. "' was not loaded when the machine was;"
         .. " require it at the top of the file", 2)
     end
-    local path, message = find_required(loader, name)
-    if not path then
-      error("require: " .. message, 2)
+    local source, path = nil, "expected the name of a module, got ''"
+    if name ~= "" then
+      source, path = loader.origin.read(name)
+    end
+    if not source then
+      error("require: " .. path, 2)
     end
     loaded[name] = LOADING
-    value = load_file(loader, path, name)(name)
+    value = load_source(loader, name, source, path)(name)
     if value == nil then
       value = true
     end
@@ -223,15 +142,38 @@ local function new_require(loader)
   end
 end
 
+-- Makes Lua's own require try a function before it searches files.
+---@param searcher fun(name: string): function?, string?
+local function add_searcher(searcher)
+  table.insert(package.searchers or rawget(package, "loaders"), 2, searcher)
+end
+
 -- Prepares the lua_State for a machine without a sandbox: it uses Lua's own
--- libraries and require. Only the source of its own file is hashed. In
--- simulations, 'seed' makes the libraries behave differently on each member.
-local function prepare_plain(loader, seed)
-  if seed then
-    require("raft.machine.nondeterminism").install(_G, seed)
+-- libraries and require. In simulations, the libraries behave differently on
+-- each member.
+---@param loader raft.machine.Loader
+---@param options raft.machine.Options
+local function prepare_plain(loader, options)
+  local origin = loader.origin
+  add_searcher(function(name)
+    if name == "" or name == "raft"
+       or name ~= "raft.kv" and string_match(name, "^raft%.") then
+      return nil
+    end
+    local source, path = origin.read(name)
+    source = loader.sources[name] or source
+    if source then
+      return load_source(loader, name, source, path), path
+    -- Version 1 may be older than this rule.
+    elseif (options.number or 1) > 1 and files.search(name, origin.beside) then
+      refuse("require: ", path, "; require it at the top of the file")
+    end
+  end)
+  if options.unsteady then
+    require("raft.machine.nondeterminism").install(_G, options.unsteady)
   end
   local compile = require("raft.machine.guard").compile
-  package.path = loader.beside .. ";" .. package.path
+  package.path = origin.beside .. ";" .. package.path
   loader.compile = function(source, name)
     return compile(source, name, _G)
   end
@@ -239,33 +181,27 @@ local function prepare_plain(loader, seed)
 end
 
 -- Changes require in this lua_State so that modules get names without a
--- directory, which error messages then contain: those of luaraft, and without a
--- sandbox also those of the machine.
+-- directory, which error messages then contain.
 local function name_modules()
   local load = rawget(_G, "loadstring") or load
-  local function find(name)
-    local path = search(name, package.path)
-    local source = path and read_file(path)
+  add_searcher(function(name)
+    local path = files.search(name, package.path)
+    local source = path and files.read(path)
     if not source then
       return nil
     end
-    local chunk, message = load(source, "@" .. chunk_name(path, name))
+    local chunk, message = load(source, "@" .. chunk_name(name))
     if not chunk then
       refuse(path, ": ", message)
     end
     return chunk, path
-  end
-  ---@diagnostic disable-next-line: deprecated
-  local searchers = package.searchers or package.loaders
-  for i = #searchers, 2, -1 do
-    searchers[i + 1] = searchers[i]
-  end
-  searchers[2] = find
+  end)
 end
 
 -- Prepares the sandbox for a machine.
 local function prepare_sandbox(loader, host)
   local made = require("raft.machine.sandbox").new(host)
+  require("raft.machine.semantics").apply(made, loader.origin.semantics)
   loader.compile, loader.tostring = made.compile, made.tostring
   loader.loaded = {
     raft = made.globals.raft, ["raft.ordered"] = made.ordered,
@@ -314,62 +250,105 @@ local function generator_of(class)
 end
 
 ---@class raft.machine.Options
----@field machine string a module name or the path of a Lua file
+---@field machine string? a module name or the path of a Lua file
+---@field code raft.machine.Code? a version, which runs in place of that file
+---@field number integer? of that version
 ---@field options any? passed to the machine's new()
----@field sandbox boolean
+---@field sandbox boolean false: this member may run code without the sandbox
+---@field semantics integer? for the file
+---@field unversioned boolean? the file gets the first raft.kv and semantics
 ---@field counted boolean? instructions are counted
 ---@field unsteady integer? seed for machine/nondeterminism.lua, in simulations
 ---@field commands boolean? makes a generator of commands instead
+---@field describes boolean? only the result 'code' is needed
+
+---@class raft.machine.Opened
+---@field instance table
+---@field new fun(): table makes another instance
+---@field error_text fun(value: any): string converts a raised value to text
+---@field sources string the sources as one string
+---@field code string? the file as an encoded version
+---@field renewed string? the same for a new cluster
+---@field sandbox boolean
+---@field has_files boolean the machine stores its state itself
+---@field has_migrate boolean
+
+-- Runs the machine's own file.
+---@param host table
+---@param options raft.machine.Options
+---@return table class
+---@return raft.machine.Loader
+local function load_class(host, options)
+  local templates = package.path
+  name_modules()
+  if not options.number and not options.machine then
+    host.lacks("machine: expected a file, because the log has no version yet")
+  end
+  local origin = options.number and code.from_version(host, options, templates)
+    or code.from_files(options, templates)
+  local loader = { host = host, origin = origin, sources = {},
+    templates = templates }
+  if options.unsteady then
+    require("raft.machine.nondeterminism").collect(options.unsteady)
+  end
+  if origin.sandbox then
+    prepare_sandbox(loader, host)
+  else
+    prepare_plain(loader, options)
+  end
+  local class = load_source(loader, "", assert(origin.read ""))(
+    origin.module or origin.sandbox and origin.name or origin.path)
+  check(origin.path, class, loader.tostring)
+  loader.frozen = true
+  return class, loader
+end
 
 --- Loads a machine and makes its first instance; called from C.
 ---@param host table functions from bindings/machine/host.c
 ---@param options raft.machine.Options
----@return table instance
----@return string sources all sources as one string
----@return fun(value: any): string error_text converts a raised value to text
----@return fun(): table new makes another instance
+---@return raft.machine.Opened
 function machine.open(host, options)
   if options.counted and jit then
     jit.off() -- compiled code does not call the hook that counts instructions
     jit.flush()
   end
-  local templates = package.path
-  name_modules()
-  local path, message = machine.find(options.machine, templates)
-  if not path then
-    refuse(message)
-  end
-  local loader = {
-    host = host, sources = {}, templates = templates,
-    beside = beside(options.machine, path),
-  }
-  if options.unsteady then
-    require("raft.machine.nondeterminism").collect(options.unsteady)
-  end
-  if options.sandbox then
-    prepare_sandbox(loader, host)
+  local class, loader = load_class(host, options)
+  local plain = not loader.origin.sandbox and require "raft.machine.plain"
+  local opened = { sandbox = not plain, sources = all_sources(
+    plain and { [""] = loader.sources[""] } or loader.sources) }
+  local given = options.options
+  if options.code and plain then
+    given = plain.merged_options(class, options.code.options, given)
+  elseif options.code then
+    given = options.code.options
   else
-    prepare_plain(loader, options.unsteady)
+    local shared = given
+    if plain then
+      plain.add_late_sources(loader)
+      shared = plain.shared_options(class, given)
+    end
+    opened.code = code.describe(loader, class, shared)
+    opened.renewed = options.unversioned
+      and code.describe(loader, class, shared, true) or nil
   end
-  local class = load_file(loader, path, "")(options.machine)
-  check(path, class, loader.tostring)
-  loader.frozen = true
-  if options.commands then
+  if options.commands or options.describes then
     class = generator_of(class)
   end
   -- Without a sandbox new() also gets a function that halts the member.
-  local halt = not options.sandbox and host.halt or nil
-  local function new()
-    local instance = class.new(options.options, halt)
-    check_instance(path, instance, loader.tostring)
+  function opened.new()
+    local instance = class.new(given, plain and host.halt or nil)
+    check_instance(loader.origin.path, instance, loader.tostring)
     return instance
   end
-  local function text(value)
+  function opened.error_text(value)
     local result = machine_error.text(value, loader.tostring)
     return result
   end
-  local instance = new()
-  return instance, all_sources(loader.sources), text, new
+  opened.instance = opened.new()
+  opened.has_files = plain and opened.instance.opened ~= nil
+  opened.has_migrate = (options.number or 1) > 1
+    and type(opened.instance.migrate) == "function"
+  return opened
 end
 
 return machine

@@ -141,7 +141,7 @@ function node.start(given)
     listen = o.listen, mixed_vm = o.mixed_vm,
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
-      memory = o.memory, instructions = o.instructions,
+      memory = o.memory, instructions = o.instructions, unversioned = true,
     },
   }
   bug.set(nil)

@@ -251,4 +251,22 @@ function ordered.sort(list, less)
   end
 end
 
+--- The number of keys of a table. Unlike a loop with pairs, this sorts nothing.
+---@param t table
+---@param kind string? only keys whose value has this type, such as "string"
+---@return integer
+function ordered.count(t, kind)
+  if type(t) ~= "table" then
+    error("bad argument #1 to 'count' (table expected, got " .. type(t) .. ")",
+      2)
+  end
+  local count = 0
+  for _, value in real_next, t do
+    if kind == nil or type(value) == kind then
+      count = count + 1
+    end
+  end
+  return count
+end
+
 return ordered

@@ -2,6 +2,7 @@
 
 local helper = require("spec.helper")
 local probe = require("raft.probe")
+local null = require("raft").null
 
 describe("raft.kv", function()
   local kv, index
@@ -47,8 +48,36 @@ describe("raft.kv", function()
     assert.is_false(apply("cas", "x", "1", 2))
     assert.is_true(apply("cas", "x", 1, 2))
     assert.equal(2, query("get", "x"))
-    assert.is_true(apply("cas", "x", 2, nil))
+    assert.is_true(apply("cas", "x", 2, null))
     assert.equal(0, query("size"))
+  end)
+
+  it("takes null for no value", function()
+    assert.is_true(apply("cas", "x", null, 1))
+    assert.same({ "x" }, query("keys", null, null))
+    assert.equal(1, apply("set", "x", null))
+    assert.equal(0, query("size"))
+  end)
+
+  it("refuses set and cas without a value", function()
+    apply("set", "x", 1)
+    assert.matches("^set: expected a value", (select(2, apply("set", "x"))))
+    assert.matches("^cas: expected a new", (select(2, apply("cas", "x", 1))))
+    assert.equal(1, query("get", "x"))
+  end)
+
+  it("has its first text for logs without a version", function()
+    local newest = kv:code()
+    kv:close()
+    kv = assert(probe.machine_open { machine = "raft.kv", unversioned = true })
+    apply("set", "x", null)
+    apply("set", "y", 1)
+    assert.is_false(apply("cas", "z", null, 1))
+    assert.equal(2, query("size"))
+    assert(kv:prepare { code = newest, number = 2 })
+    assert(kv:switch())
+    assert.same({ "y" }, query("keys"))
+    assert.equal(1, query("size"))
   end)
 
   it("appends and adds", function()

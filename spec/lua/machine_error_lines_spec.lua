@@ -22,7 +22,7 @@ describe("an error that is raised on a line of the toolkit", function()
   for _, case in ipairs(CASES) do
     it("begins with " .. case[1], function()
       local machine = assert(workshop.open(workshop.around(case[2],
-        'require "raft.kv"\n')))
+        'require "raft.kv"\n'), { unversioned = true }))
       local result = assert(machine:apply { { index = 1, command = 1 } })[1]
       machine:close()
       assert.equal("apply_failed", result.status)

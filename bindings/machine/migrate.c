@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: MIT
+**
+** migrate.c - the calls into Lua that carry a state from one version of the
+** code to the next. versions.c decides their order. */
+
+#include "base/checksum.h"
+#include "bindings/machine/state.h"
+#include "bindings/value/field.h"
+#include "bindings/value/value.h"
+
+struct upgrade_job {
+  struct machine_job job; /* first member */
+  struct machine_upgrade *upgrade;
+};
+
+static struct machine_upgrade *upgrade_of (struct machine_job *job) {
+  return ((struct upgrade_job *)job)->upgrade;
+}
+
+/* Runs 'body' in a state. An error becomes that of the request. */
+static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
+                  void (*body) (lua_State *, struct machine_job *)) {
+  struct machine_request *request = upgrade->request;
+  struct upgrade_job job = { { .self = state, .request = request }, upgrade };
+  locale_t outer = uselocale (state->locale);
+  request->status = machine_protected_call (&job.job, body);
+  if (request->status == RAFT_EAPPLY_FAILED) {
+    machine_report_error (state, request);
+  } else if (request->status != RAFT_OK) {
+    machine_report_halt (state, request);
+  }
+  (void)uselocale (outer);
+  return request->status == RAFT_OK;
+}
+
+/* ---- the old state ----------------------------------------------------- */
+
+/* snapshot() and digest() only read. So the old state can continue even if they
+** ran out of memory or were cancelled. */
+static bool read_old (struct machine_upgrade *upgrade,
+                      void (*body) (lua_State *, struct machine_job *)) {
+  bool ok = call (upgrade, upgrade->from, body);
+  upgrade->from->halted = RAFT_OK;
+  return ok;
+}
+
+static void check_memory (lua_State *L, struct machine_job *job, int status) {
+  if (status == RAFT_ENOMEM) {
+    machine_halt (job->self, status, "no memory for a copy of the state");
+    (void)luaL_error (L, "%s", job->self->why);
+  }
+}
+
+/* Appends the strings of the function on top of the stack. */
+static void export_pieces (lua_State *L, struct machine_job *job) {
+  for (;;) {
+    size_t size = 0;
+    const char *piece;
+    lua_pushvalue (L, -1);
+    lua_call (L, 0, 1);
+    if (!lua_isnil (L, -1) && lua_type (L, -1) != LUA_TSTRING) {
+      (void)luaL_error (L, "expected a string from the function that "
+                           "snapshot() returned, got a %s",
+                        luaL_typename (L, -1));
+    }
+    piece = lua_tolstring (L, -1, &size);
+    if (size == 0) {
+      return;
+    }
+    check_memory (L, job,
+                  raft_buffer_append (&upgrade_of (job)->image, piece, size));
+    lua_pop (L, 1);
+  }
+}
+
+static void body_export (lua_State *L, struct machine_job *job) {
+  struct machine_upgrade *upgrade = upgrade_of (job);
+  struct raft_detail detail = { "" };
+  uint8_t head;
+  int status;
+  upgrade->has_snapshot = machine_push_method (L, "snapshot");
+  if (upgrade->has_snapshot) {
+    lua_call (L, 1, 1);
+  } else {
+    lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  }
+  head = lua_isfunction (L, -1) ? MACHINE_IMAGE_PIECES : MACHINE_IMAGE_VALUE;
+  check_memory (L, job, raft_buffer_append (&upgrade->image, &head, 1));
+  if (head == MACHINE_IMAGE_PIECES) {
+    export_pieces (L, job);
+    return;
+  }
+  status = binding_value_encode (L, lua_gettop (L), &upgrade->image, &detail);
+  check_memory (L, job, status);
+  if (status != RAFT_OK) {
+    (void)luaL_error (L, "the old state cannot be encoded: %s", detail.text);
+  }
+}
+
+bool machine_upgrade_export (struct machine_upgrade *upgrade) {
+  return read_old (upgrade, body_export);
+}
+
+static void body_digest (lua_State *L, struct machine_job *job) {
+  struct raft_detail detail = { "" };
+  struct raft_buffer *bytes = binding_buffer_push (L);
+  if (job->self->has_files) {
+    upgrade_of (job)->held_index = machine_read_held (L).index;
+  }
+  if (machine_push_method (L, "digest")) {
+    lua_call (L, 1, 1);
+    check_memory (L, job,
+                  binding_value_encode (L, lua_gettop (L), bytes, &detail));
+    job->request->hash = raft_checksum (bytes->data, bytes->size, 0);
+    raft_buffer_free (bytes);
+  }
+}
+
+bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
+  const struct raft_buffer *image = &upgrade->image;
+  bool is_value = image->size > 0 && image->data[0] == MACHINE_IMAGE_VALUE;
+  upgrade->request->hash
+    = is_value ? raft_checksum (image->data, image->size, 0) : 0;
+  /* A digest() that raises an error, for a large state perhaps, must not keep
+  ** its code in force for ever. */
+  return (is_value && upgrade->from->options.sandbox)
+         || read_old (upgrade, body_digest)
+         || upgrade->request->status == RAFT_EAPPLY_FAILED;
+}
+
+/* ---- the new state ----------------------------------------------------- */
+
+/* Pushes { number, hash, version }. */
+static void push_from (lua_State *L, const struct lua_machine *from) {
+  struct machine_version version = machine_state_version (from);
+  struct raft_detail detail = { "" };
+  lua_createtable (L, 0, 3);
+  field_set_number (L, "number", version.number);
+  field_push_hex (L, version.hash);
+  lua_setfield (L, -2, "hash");
+  if (binding_value_decode (L, version.code, version.code_size, &detail)
+      == RAFT_OK) {
+    lua_getfield (L, -1, "version");
+    lua_setfield (L, -3, "version");
+    lua_pop (L, 1);
+  }
+}
+
+static void migrate (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  (void)machine_push_method (L, "migrate");
+  if (self->image.size > 0) {
+    machine_push_image (L, self);
+  } else {
+    lua_pushnil (L);
+  }
+  push_from (L, upgrade_of (job)->from);
+  machine_push_entry (L, self, &job->request->entries[0]);
+  field_set_number (L, "version", self->number);
+  self->in_apply = true;
+  lua_call (L, 4, 0);
+  self->in_apply = false;
+}
+
+/* After a crash, only what opened() returns says which code the files are for.
+** So an upgrade is refused unless that is right. */
+static void import_files (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  const struct lua_machine *from = upgrade_of (job)->from;
+  raft_index index = job->request->entries[0].index;
+  struct machine_held held = machine_read_held (L);
+  if (held.version == 0) {
+    (void)luaL_error (L, "expected an index and a version from opened(): "
+                         "store entry.version with entry.index");
+  } else if (held.version == self->number && held.index >= index) {
+    return; /* converted before the member restarted */
+  } else if (held.index < upgrade_of (job)->held_index) {
+    (void)luaL_error (L, "expected the new code to open the files of the old "
+                         "one, but opened() returns an earlier index");
+  } else if (!from->has_files && !self->has_migrate) {
+    (void)luaL_error (L, "expected a method 'migrate' that stores the state "
+                         "in the machine's files");
+  }
+  if (self->has_migrate) {
+    migrate (L, job);
+    held = machine_read_held (L);
+    if (held.index != index || held.version != self->number) {
+      (void)luaL_error (L, "expected entry.index and entry.version from "
+                           "opened() after migrate");
+    }
+  }
+}
+
+/* LuaJIT compiled nothing so far, because compiled code calls no hook. */
+static void start_compiler (lua_State *L) {
+  lua_getglobal (L, "package");
+  lua_getfield (L, -1, "loaded");
+  lua_getfield (L, -1, "jit");
+  if (lua_istable (L, -1)) {
+    lua_getfield (L, -1, "on");
+    (void)lua_pcall (L, 0, 0, 0); /* fails on a system without the compiler */
+  }
+}
+
+static void body_import (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  if (self->has_files) {
+    import_files (L, job);
+  } else if (self->has_migrate) {
+    migrate (L, job);
+  } else if (upgrade_of (job)->has_snapshot) {
+    machine_body_restore (L, job);
+  } else {
+    (void)luaL_error (L, "expected a method 'migrate', because the old code "
+                         "has no method 'snapshot'");
+  }
+  if (lua_isfunction (L, MACHINE_SLOT_CHECK)) {
+    machine_body_check_metatables (L, job);
+  }
+  if (self->options.instructions == 0) {
+    start_compiler (L);
+  }
+}
+
+bool machine_upgrade_import (struct machine_upgrade *upgrade) {
+  bool ok;
+  upgrade->to->image = upgrade->image;
+  raft_buffer_init (&upgrade->image, &raft_memory_plain);
+  ok = call (upgrade, upgrade->to, body_import);
+  machine_snapshot_free (upgrade->to);
+  return ok;
+}

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: MIT
+**
+** open.c - loads the code of a machine into a new Lua state, with
+** lua/raft/machine.lua. */
+
+#include <stdio.h>
+
+#include "base/checksum.h"
+#include "bindings/machine/state.h"
+#include "bindings/value/field.h"
+#include "bindings/value/value.h"
+
+static void set_path (lua_State *L, const char *name, const char *value) {
+  if (value != NULL) {
+    lua_getglobal (L, "package");
+    lua_pushstring (L, value);
+    lua_setfield (L, -2, name);
+    lua_pop (L, 1);
+  }
+}
+
+static void set_decoded (lua_State *L, const char *name, const uint8_t *data,
+                         size_t size) {
+  struct raft_detail detail = { "" };
+  if (binding_value_decode (L, data, size, &detail) != RAFT_OK) {
+    (void)luaL_error (L, "machine: %s: %s", name, detail.text);
+  }
+  lua_setfield (L, -2, name);
+}
+
+static void push_options (lua_State *L, const struct machine_job *job) {
+  const struct binding_machine_options *options = job->self->given;
+  const struct machine_version *version = &job->request->version;
+  lua_createtable (L, 0, 10);
+  field_set_boolean (L, "commands", options->commands);
+  field_set_boolean (L, "describes", options->describes);
+  field_set_boolean (L, "sandbox", options->sandbox);
+  field_set_boolean (L, "unversioned", options->unversioned);
+  field_set_boolean (L, "counted", options->instructions > 0
+                                     || job->self->cancelled != NULL);
+  if (options->machine != NULL) {
+    field_set_string (L, "machine", options->machine);
+  }
+  if (options->semantics != 0) {
+    field_set_number (L, "semantics", options->semantics);
+  }
+  if (options->unsteady != 0) {
+    field_set_number (L, "unsteady", options->unsteady);
+  }
+  if (options->options_size > 0) {
+    set_decoded (L, "options", options->options, options->options_size);
+  }
+  if (version->number != 0) {
+    field_set_number (L, "number", version->number);
+    set_decoded (L, "code", version->code, version->code_size);
+  }
+}
+
+static void read_vm (lua_State *L, struct machine_request *request) {
+  lua_getglobal (L, "jit");
+  lua_getglobal (L, "_VERSION");
+  (void)snprintf (request->vm, sizeof request->vm, "%s",
+                  lua_isnil (L, -2) ? lua_tostring (L, -1) : "LuaJIT");
+  lua_pop (L, 2);
+}
+
+static bool is_count (lua_State *L, int index) {
+  lua_Number number = lua_tonumber (L, index);
+  return lua_type (L, index) == LUA_TNUMBER && number >= 0
+         && number <= (lua_Number)RAFT_INDEX_MAX;
+}
+
+struct machine_held machine_read_held (lua_State *L) {
+  struct machine_held held = { 0, 0 };
+  if (!machine_push_method (L, "opened")) {
+    return held;
+  }
+  lua_call (L, 1, 2);
+  if (!is_count (L, -2)) {
+    (void)luaL_error (L, "machine: expected an index from opened(), got a %s",
+                      luaL_typename (L, -2));
+  }
+  held.index = (raft_index)lua_tonumber (L, -2);
+  held.version = is_count (L, -1) ? (uint64_t)lua_tonumber (L, -1) : 0;
+  lua_pop (L, 2);
+  return held;
+}
+
+static void append (struct lua_machine *self, struct raft_buffer *to,
+                    const void *data, size_t size) {
+  if (raft_buffer_append (to, data, size) != RAFT_OK) {
+    machine_halt (self, RAFT_ENOMEM, raft_error_text (RAFT_ENOMEM));
+  }
+}
+
+/* A string in the table on top of the stack, which keeps it alive. */
+static const char *read_text (lua_State *L, const char *name, size_t *size) {
+  const char *text;
+  *size = 0;
+  lua_getfield (L, -1, name);
+  text = lua_tolstring (L, -1, size);
+  lua_pop (L, 1);
+  return text;
+}
+
+static bool read_flag (lua_State *L, const char *name) {
+  bool flag;
+  lua_getfield (L, -1, name);
+  flag = lua_toboolean (L, -1);
+  lua_pop (L, 1);
+  return flag;
+}
+
+/* Notes which version runs. The member's own file can only become version 1. */
+static void keep_version (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  struct machine_request *request = job->request;
+  size_t size;
+  const char *text = read_text (L, "sources", &size);
+  request->hash = self->source_hash = raft_checksum (text, size, 0);
+  self->number = request->version.number != 0 ? request->version.number : 1;
+  if (request->version.number == 0) {
+    self->code.size = 0;
+    text = read_text (L, "code", &size);
+    append (self, &self->code, text, size);
+    append (self, &request->bytes, text, size);
+    text = read_text (L, "renewed", &size);
+    append (self, &request->bytes, text, size);
+  } else if (request->version.code != self->code.data) {
+    self->code.size = 0;
+    append (self, &self->code, request->version.code,
+            request->version.code_size);
+  }
+}
+
+struct machine_version machine_state_version (const struct lua_machine *self) {
+  return (struct machine_version){
+    .number = self->number,
+    .hash = raft_checksum (self->code.data, self->code.size, 0),
+    .code = self->code.data,
+    .code_size = self->code.size,
+  };
+}
+
+static void keep_slot (lua_State *L, int table, const char *name, int slot) {
+  lua_getfield (L, table, name);
+  machine_set_slot (L, slot);
+}
+
+void machine_body_open (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  struct machine_held held;
+  int host;
+  set_path (L, "path", self->options.package_path);
+  set_path (L, "cpath", self->options.package_cpath);
+  read_vm (L, job->request);
+  machine_host_push (L, self);
+  host = lua_gettop (L);
+  lua_getglobal (L, "require");
+  lua_pushliteral (L, "raft.machine");
+  lua_call (L, 1, 1);
+  lua_getfield (L, -1, "open");
+  lua_pushvalue (L, host);
+  push_options (L, job);
+  lua_call (L, 2, 1);
+  keep_version (L, job);
+  self->options.sandbox = read_flag (L, "sandbox");
+  self->has_files = read_flag (L, "has_files");
+  self->has_migrate = read_flag (L, "has_migrate");
+  keep_slot (L, -1, "new", MACHINE_SLOT_NEW);
+  keep_slot (L, -1, "error_text", MACHINE_SLOT_TEXT);
+  keep_slot (L, -1, "instance", MACHINE_SLOT_INSTANCE);
+  keep_slot (L, host, "begin", MACHINE_SLOT_BEGIN);
+  keep_slot (L, host, "late", MACHINE_SLOT_CHECK);
+  keep_slot (L, host, "random", MACHINE_SLOT_RANDOM);
+  lua_getfield (L, -1, "instance");
+  lua_replace (L, MACHINE_SLOT_INSTANCE);
+  held = machine_read_held (L);
+  job->request->held_index = held.index;
+  job->request->held_version = held.version;
+}

@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: MIT
+**
+** versions.c - a Lua machine as a member sees it: the state that runs, and
+** during an upgrade a second one with the next version of the code.
+**
+**   running ── snapshot() ── encode ── decode ── migrate() ──► next
+**
+** The two share no Lua value. So a refused upgrade leaves the running state as
+** it was, and a member that converts has the same state as one that restarts.
+** A machine with files of its own has one state only: the next version opens
+** the same files. */
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "bindings/machine/state.h"
+
+struct versioned_machine {
+  struct machine machine; /* first member */
+  /* has its own copies of the strings, which the states borrow */
+  struct binding_machine_options options;
+  struct lua_machine *running;
+  struct lua_machine *next; /* from PREPARE until SWITCH or DISCARD, or NULL */
+  lua_State *active;        /* of the state that was called last, or NULL */
+};
+
+/* ---- upgrades ---------------------------------------------------------- */
+
+static void close_state (struct lua_machine *state) {
+  struct machine_request request = { .operation = MACHINE_CLOSE };
+  machine_state_perform (state, &request);
+}
+
+static void discard (struct versioned_machine *self) {
+  if (self->next != NULL) {
+    close_state (self->next);
+    machine_state_free (self->next);
+    self->next = NULL;
+  }
+}
+
+static bool refuse (struct machine_request *request, int status,
+                    const char *text) {
+  request->status = status;
+  (void)snprintf (request->message, sizeof request->message, "%s", text);
+  return false;
+}
+
+/* Opens a state with a version. An error becomes that of 'request'. */
+static bool open_state (struct lua_machine *state,
+                        struct machine_version version,
+                        struct machine_request *request) {
+  struct machine_request open = { .operation = MACHINE_OPEN,
+                                  .version = version };
+  machine_state_perform (state, &open);
+  return open.status == RAFT_OK
+         || refuse (request,
+                    state->has_raised ? RAFT_EAPPLY_FAILED : open.status,
+                    open.message);
+}
+
+/* The old version has files of its own and the new one has none, which is known
+** only when the new one is open. */
+static bool export_files (struct machine_upgrade *upgrade) {
+  struct machine_request *request = upgrade->request;
+  bool ok;
+  if (!request->closes_first) {
+    return machine_upgrade_export (upgrade);
+  }
+  ok = open_state (upgrade->from, machine_state_version (upgrade->from),
+                   request)
+       && machine_upgrade_export (upgrade);
+  close_state (upgrade->from);
+  return ok;
+}
+
+static bool convert (struct machine_upgrade *upgrade) {
+  struct machine_request *request = upgrade->request;
+  struct lua_machine *from = upgrade->from, *to = upgrade->to;
+  if ((!from->has_files && !machine_upgrade_export (upgrade))
+      || !machine_upgrade_hash (upgrade)) {
+    return false;
+  }
+  if (request->closes_first) {
+    close_state (from);
+  }
+  if (!open_state (to, request->version, request)) {
+    return false;
+  }
+  if (to->has_files && to->has_migrate && !request->closes_first) {
+    return refuse (request, RAFT_EBUSY, "migrate changes the machine's files");
+  }
+  if (from->has_files && !to->has_files && !export_files (upgrade)) {
+    return false;
+  }
+  return machine_upgrade_import (upgrade);
+}
+
+/* The member's message already says that this is about the machine. */
+static void remove_prefix (char *message) {
+  static const char prefix[] = "machine: ";
+  size_t size = sizeof prefix - 1;
+  if (strncmp (message, prefix, size) == 0) {
+    memmove (message, message + size, strlen (message) - size + 1);
+  }
+}
+
+static void prepare (struct versioned_machine *self,
+                     struct machine_request *request) {
+  struct machine_upgrade upgrade = { .request = request,
+                                     .from = self->running };
+  discard (self);
+  if (self->running->L == NULL || self->running->halted != RAFT_OK) {
+    (void)refuse (request, RAFT_EMACHINE, "the machine is not open");
+    return;
+  }
+  upgrade.to = self->next = machine_state_new (&self->options, &self->active);
+  if (self->next == NULL) {
+    (void)refuse (request, RAFT_ENOMEM, raft_error_text (RAFT_ENOMEM));
+    return;
+  }
+  raft_buffer_init (&upgrade.image, &raft_memory_plain);
+  machine_state_watch (self->running, &request->is_cancelled);
+  machine_state_watch (self->next, &request->is_cancelled);
+  if (convert (&upgrade)) {
+    machine_state_watch (self->next, NULL);
+  } else {
+    discard (self);
+    remove_prefix (request->message);
+  }
+  machine_state_watch (self->running, NULL);
+  raft_buffer_free (&upgrade.image);
+}
+
+static void activate (struct versioned_machine *self,
+                      struct machine_request *request) {
+  struct lua_machine *old = self->running;
+  if (self->next == NULL) {
+    (void)refuse (request, RAFT_EMACHINE, "no version was prepared");
+    return;
+  }
+  self->running = self->next;
+  self->next = old;
+  discard (self);
+  request->hash = self->running->source_hash;
+}
+
+static void perform (struct machine *machine,
+                     struct machine_request *request) {
+  struct versioned_machine *self = (struct versioned_machine *)machine;
+  enum machine_operation operation = request->operation;
+  request->status = RAFT_OK;
+  request->message[0] = '\0';
+  if (operation == MACHINE_PREPARE) {
+    prepare (self, request);
+  } else if (operation == MACHINE_SWITCH) {
+    activate (self, request);
+  } else if (operation == MACHINE_DISCARD) {
+    discard (self);
+  } else {
+    if (operation == MACHINE_OPEN || operation == MACHINE_CLOSE) {
+      discard (self);
+      close_state (self->running);
+    }
+    machine_state_perform (self->running, request);
+  }
+}
+
+/* ---- making and freeing ------------------------------------------------ */
+
+static void release (struct machine *machine) {
+  struct versioned_machine *self = (struct versioned_machine *)machine;
+  machine_state_free (self->next);
+  machine_state_free (self->running);
+  free ((void *)self->options.machine);
+  free ((void *)self->options.package_path);
+  free ((void *)self->options.package_cpath);
+  free ((void *)self->options.options);
+  free (self);
+}
+
+/* Replaces the string by a copy. Returns false when out of memory. NULL stays
+** NULL. */
+static bool copy_text (const char **text) {
+  if (*text != NULL) {
+    *text = strdup (*text);
+    return *text != NULL;
+  }
+  return true;
+}
+
+static bool copy_options (struct versioned_machine *self,
+                          const struct binding_machine_options *options) {
+  uint8_t *value = NULL;
+  bool copied;
+  if (options->options_size > 0) {
+    value = malloc (options->options_size);
+    if (value != NULL) {
+      memcpy (value, options->options, options->options_size);
+    }
+  }
+  self->options.options = value;
+  copied = value != NULL || options->options_size == 0;
+  copied = copy_text (&self->options.machine) && copied;
+  copied = copy_text (&self->options.package_path) && copied;
+  return copy_text (&self->options.package_cpath) && copied;
+}
+
+int binding_machine_new (struct machine **machine,
+                         const struct binding_machine_options *options) {
+  struct versioned_machine *self = calloc (1, sizeof *self);
+  if (self == NULL) {
+    return RAFT_ENOMEM;
+  }
+  self->machine.perform = perform;
+  self->machine.free = release;
+  self->options = *options;
+  if (self->options.memory_bytes == 0) {
+    self->options.memory_bytes = BINDING_MACHINE_MEMORY;
+  }
+  if (copy_options (self, options)) {
+    self->running = machine_state_new (&self->options, &self->active);
+  }
+  if (self->running == NULL) {
+    release (&self->machine);
+    return RAFT_ENOMEM;
+  }
+  *machine = &self->machine;
+  return RAFT_OK;
+}
+
+int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
+                          struct machine **again) {
+  struct binding_machine_options options
+    = ((const struct versioned_machine *)machine)->options;
+  options.unsteady = unsteady;
+  return binding_machine_new (again, &options);
+}
+
+struct lua_machine *machine_running (const struct machine *machine) {
+  return ((const struct versioned_machine *)machine)->running;
+}
+
+uint64_t binding_machine_instructions (struct machine *machine) {
+  struct lua_machine *state = machine_running (machine);
+  uint64_t spent = state->spent;
+  state->spent = 0;
+  return spent;
+}
+
+lua_State *const *binding_machine_state (const struct machine *machine) {
+  return &((const struct versioned_machine *)machine)->active;
+}
+
+void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
+                             uint64_t *peak) {
+  *bytes = machine_running (machine)->bytes;
+  *peak = machine_running (machine)->peak;
+}

@@ -1,0 +1,168 @@
+-- SPDX-License-Identifier: MIT
+--
+-- code.lua - where the sources of a machine come from: its files, or a version
+-- in the log; and the version that describes a machine's files.
+
+local files = require "raft.machine.files"
+local semantics = require "raft.machine.semantics"
+
+local code = {}
+
+local error, next, type = error, next, type
+local string_match = string.match
+
+--- A version's code, as the log stores it (core/wire/machine_version.h).
+---@class raft.machine.Code
+---@field name string of the machine's file, without its directory
+---@field module string? the module name, if the machine was given as one
+---@field sources table<string, string> module name -> text; without a sandbox
+--- its hash. The machine's own file has the name ""
+---@field options any the options that all members share
+---@field sandbox boolean
+---@field semantics integer see semantics.lua
+---@field version string|number|nil the field 'version' of the machine's table
+
+--- The sources of a machine that is being loaded.
+---@class raft.machine.Origin
+---@field name string
+---@field module string?
+---@field sandbox boolean
+---@field semantics integer
+---@field path string of the machine's file, for error messages
+---@field beside string? templates for the files that it may require
+---@field read fun(module_name: string): string?, string the text and its path;
+--- or nil and why there is none
+
+-- Finds the file of a module that the machine requires.
+---@param name string
+---@param beside string
+---@return string? path
+---@return string message why there is none
+local function find_required(name, beside)
+  if string_match(name, "^raft%.") then
+    return nil, "of the toolkit only raft, raft.kv and raft.ordered are for"
+      .. " machines, not '" .. name .. "'"
+  elseif not files.is_module(name) then
+    return nil, "expected the name of a module beside the machine, got '"
+      .. name .. "'"
+  end
+  local path, tried = files.search(name, beside)
+  return path, "'" .. name .. "' is not beside the machine, and a machine"
+    .. " loads nothing else; looked for " .. (tried or "")
+end
+
+--- The sources in the file that a member was given, and beside it.
+---@param options raft.machine.Options
+---@param templates string as package.path
+---@return raft.machine.Origin
+function code.from_files(options, templates)
+  local path, message = files.find(options.machine, templates)
+  if not path then
+    error(message, 0)
+  end
+  local kv = options.unversioned and files.KV_MODULES[1] or "raft.kv"
+  local name = string_match(path, "[^/]*$")
+  local beside = files.beside(options.machine, path)
+  local function read(module_name)
+    if module_name == "raft.kv" then
+      return files.installed(kv, templates), "raft/kv.lua"
+    end
+    local found, why = path, nil
+    if module_name ~= "" then
+      found, why = find_required(module_name, beside)
+    end
+    if not found then
+      return nil, why
+    end
+    local text, problem = files.read(found)
+    if not text then
+      error("machine: cannot read " .. problem, 0)
+    elseif module_name == "" and name == "kv.lua" and options.unversioned
+       and text == files.installed("raft.kv", templates) then
+      text = files.installed(kv, templates)
+    end
+    return text, found
+  end
+  return {
+    name = name, path = path, beside = beside, read = read,
+    module = not files.is_path(options.machine) and options.machine or nil,
+    sandbox = options.sandbox,
+    semantics = options.unversioned and 1
+      or options.semantics or semantics.NEWEST,
+  }
+end
+
+---@param stored any
+---@return boolean
+local function is_code(stored)
+  if type(stored) ~= "table" or type(stored.sources) ~= "table" then
+    return false
+  end
+  for name, text in next, stored.sources do
+    if type(name) ~= "string" or type(text) ~= "string" then
+      return false
+    end
+  end
+  return stored.sources[""] ~= nil and type(stored.name) == "string"
+    and type(stored.sandbox) == "boolean" and type(stored.semantics) == "number"
+end
+
+--- The sources of a version.
+---@param host table functions from bindings/machine/host.c
+---@param options raft.machine.Options
+---@param templates string as package.path
+---@return raft.machine.Origin
+function code.from_version(host, options, templates)
+  local stored = options.code
+  if not stored or not is_code(stored) then
+    error("machine: expected a version with name, sources, sandbox and"
+      .. " semantics", 0)
+  elseif stored.semantics > semantics.NEWEST then
+    host.halt(stored.name .. " needs a newer luaraft: it has semantics "
+      .. stored.semantics .. ", this build knows " .. semantics.NEWEST)
+  end
+  local texts, path, beside = stored.sources, stored.name, nil
+  if not stored.sandbox then
+    texts, path, beside = require("raft.machine.plain").find_sources(host,
+      options, templates)
+  end
+  return {
+    name = stored.name, module = stored.module, path = path, beside = beside,
+    sandbox = stored.sandbox, semantics = stored.semantics,
+    read = function(name)
+      if not texts[name] then
+        return nil, "'" .. name .. "' is not part of this version"
+      end
+      return texts[name], name == "" and path or name
+    end,
+  }
+end
+
+--- Describes a machine that was loaded from its files.
+---@param loader raft.machine.Loader
+---@param class table what the machine's file returned
+---@param options any the options that all members share
+---@param is_renewed boolean? with the newest raft.kv and semantics in place of
+--- the first
+---@return string bytes an encoded raft.machine.Code
+function code.describe(loader, class, options, is_renewed)
+  local origin, sources = loader.origin, {}
+  for name, text in next, loader.sources do
+    if is_renewed and (name == "raft.kv" or name == "")
+       and text == files.installed(files.KV_MODULES[1], loader.templates) then
+      text = files.installed("raft.kv", loader.templates)
+    end
+    sources[name] = origin.sandbox and text or loader.host.hash(text)
+  end
+  local version = rawget(class, "version")
+  local ok, bytes = loader.host.encode {
+    name = origin.name, module = origin.module, sources = sources,
+    options = options, sandbox = origin.sandbox,
+    semantics = is_renewed and semantics.NEWEST or origin.semantics,
+    version = (type(version) == "number" or type(version) == "string")
+      and version or nil,
+  }
+  return ok and bytes or error("machine: " .. bytes, 0)
+end
+
+return code

@@ -1,0 +1,126 @@
+-- SPDX-License-Identifier: MIT
+--
+-- files.lua - finds and reads the source files of a machine.
+
+local files = {}
+
+local io_open = io.open
+local string_find, string_gsub = string.find, string.gsub
+local string_gmatch, string_match = string.gmatch, string.match
+local string_sub = string.sub
+local table_concat = table.concat
+local math_min = math.min
+
+-- Every released text of raft.kv, the oldest first. These files never change:
+-- logs without a version need the first, and versions without a sandbox name
+-- one by its hash.
+files.KV_MODULES = { "raft.machine.kv_1", "raft.kv" }
+
+---@param path string
+---@return string? text
+---@return string? message
+function files.read(path)
+  local file, message = io_open(path, "rb")
+  if not file then
+    return nil, message
+  end
+  local source, why = file:read("*a")
+  file:close()
+  return source, why and path .. ": " .. why
+end
+
+--- Searches a module's file in templates such as "./?.lua;./?/init.lua".
+---@param name string
+---@param templates string
+---@return string? path
+---@return string? tried the first two paths without such a file
+function files.search(name, templates)
+  local tried = {}
+  local file_name = string_gsub(name, "%.", "/")
+  for template in string_gmatch(templates, "[^;]+") do
+    local path = string_gsub(template, "%?", (string_gsub(file_name, "%%",
+      "%%%%")))
+    local file = io_open(path, "rb")
+    if file then
+      file:close()
+      return path
+    end
+    tried[#tried + 1] = path
+  end
+  local more = #tried > 2 and " and " .. #tried - 2 .. " more" or ""
+  return nil, table_concat(tried, ", ", 1, math_min(2, #tried)) .. more
+end
+
+--- The text of a module of luaraft. Raises an error if it is not installed.
+---@param name string
+---@param templates string
+---@return string
+function files.installed(name, templates)
+  local path, tried = files.search(name, templates)
+  return path and files.read(path) or error("machine: '" .. name
+    .. "' is not installed; looked for " .. (tried or path), 0)
+end
+
+--- Whether a machine is named by a path, and not as a module.
+---@param name string
+---@return boolean
+function files.is_path(name)
+  return (string_find(name, "/", 1, true) or string_find(name, "%.lua$")) ~= nil
+end
+
+--- Whether a module's file lies below the directory in which it is searched.
+---@param name string
+---@return boolean
+function files.is_module(name)
+  return not (string_find(name, "..", 1, true) or string_find(name, "[/\\%z]"))
+end
+
+--- Finds the file of a machine.
+---@param name string a module name ("raft.kv", "shop.orders") or a path
+--- ("machines/kv.lua")
+---@param templates string where to search modules, as in package.path
+---@return string? path
+---@return string? message
+function files.find(name, templates)
+  if files.is_path(name) then
+    local source, message = files.read(name)
+    if not source then
+      return nil, "machine: cannot read " .. message
+    end
+    return name
+  end
+  local path, tried = files.search(name, templates)
+  if not path then
+    return nil, "machine: expected a module name or the path of a Lua file,"
+      .. " got '" .. name .. "'; looked for " .. tried
+  end
+  return path
+end
+
+---@param path string
+---@return string folder with a slash at its end
+function files.folder(path)
+  return string_match(path, "^(.*/)[^/]*$") or "./"
+end
+
+--- Templates for the files that a machine may require: in the directory that
+-- contains its package, then in its own directory. For "shop.orders" in
+-- "lib/shop/orders.lua" these are "lib/" and "lib/shop/".
+---@param name string
+---@param path string
+---@return string
+function files.beside(name, path)
+  local folder = files.folder(path)
+  local templates = folder .. "?.lua;" .. folder .. "?/init.lua"
+  local inner = string_gsub(name, "%.", "/")
+  local at = #path - #inner - #".lua"
+  if at > 0 and string_sub(path, at + 1) == inner .. ".lua" then
+    local root = string_sub(path, 1, at)
+    if root ~= folder then
+      templates = root .. "?.lua;" .. root .. "?/init.lua;" .. templates
+    end
+  end
+  return templates
+end
+
+return files

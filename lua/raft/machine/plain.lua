@@ -1,0 +1,174 @@
+-- SPDX-License-Identifier: MIT
+--
+-- plain.lua - versions of machines without a sandbox.
+--
+-- Their code has the rights of the process, so the log holds only hashes, and
+-- each member runs files of its own. A file is found by its hash, whatever it
+-- is called: the files of two versions can lie side by side.
+
+local files = require "raft.machine.files"
+
+local plain = {}
+
+-- ---- sources ---------------------------------------------------------------
+
+-- Searches a text at 'path', then in the other Lua files of that directory.
+---@param host table
+---@param path string
+---@param hash string
+---@return string? text
+---@return string? path
+local function find_near(host, path, hash)
+  local text = files.read(path)
+  if text and host.hash(text) == hash then
+    return text, path
+  end
+  local folder = files.folder(path)
+  for _, name in ipairs(host.file_list(folder) or {}) do
+    text = name:find "%.lua$" and host.file_look(folder .. name) == "file"
+      and files.read(folder .. name) or nil
+    if text and host.hash(text) == hash then
+      return text, folder .. name
+    end
+  end
+end
+
+---@param host table
+---@param hash string
+---@param templates string
+---@return string? text
+local function find_kv(host, hash, templates)
+  for _, name in ipairs(files.KV_MODULES) do
+    local text = files.installed(name, templates)
+    if host.hash(text) == hash then
+      return text
+    end
+  end
+end
+
+---@param host table
+---@param name string of a module
+---@param hash string
+---@param beside string
+---@return string? text
+local function find_module(host, name, hash, beside)
+  local file_name = name:gsub("%.", "/")
+  for template in beside:gmatch "[^;]+" do
+    local text = files.is_module(name)
+      and find_near(host, (template:gsub("%?", { ["?"] = file_name })), hash)
+    if text then
+      return text
+    end
+  end
+end
+
+--- Reads the local files of a version. If one is missing, the machine halts.
+---@param host table functions from bindings/machine/host.c
+---@param options raft.machine.Options
+---@param templates string as package.path
+---@return table<string, string> texts by module name
+---@return string path of the machine's own file
+---@return string beside templates for files beside it
+function plain.find_sources(host, options, templates)
+  local stored, given = assert(options.code), options.machine
+  if options.sandbox or not given then
+    host.lacks(("%s runs without a sandbox: expected a member that was started"
+      .. " with that file and --no-sandbox"):format(stored.name))
+  end
+  local path = not files.is_path(given) and files.search(given, templates)
+    or given
+  local beside, texts = files.beside(given, path), {}
+  for name, hash in require("raft.ordered").pairs(stored.sources) do
+    local text, found
+    if name == "" then
+      text, found = find_near(host, path, hash)
+      path = found or path
+    else
+      text = find_module(host, name, hash, beside)
+    end
+    texts[name] = text or find_kv(host, hash, templates)
+      or host.lacks(("%s is missing: expected a Lua file with the hash %s in"
+        .. " %s"):format(name == "" and stored.name
+          or name:gsub("%.", "/") .. ".lua", hash, files.folder(path)))
+  end
+  return texts, path, beside
+end
+
+--- Adds the files that the machine may require later, inside its functions, to
+-- its sources. Only names that are written out are found.
+---@param loader raft.machine.Loader
+function plain.add_late_sources(loader)
+  local unread = {}
+  for _, text in next, loader.sources do
+    unread[#unread + 1] = text
+  end
+  while #unread > 0 do
+    for name in table.remove(unread):gmatch "require[%s(,]*[\"']([%w_.-]+)" do
+      if not loader.sources[name] and name ~= "raft" then
+        loader.sources[name] = loader.origin.read(name)
+        unread[#unread + 1] = loader.sources[name]
+      end
+    end
+  end
+end
+
+-- ---- options ---------------------------------------------------------------
+
+---@param class table
+---@return table<string, boolean>? names nil: all options are local
+local function local_names(class)
+  local list = class.local_options
+  if list == nil then
+    return nil
+  elseif type(list) ~= "table" then
+    error("machine: local_options: expected a list of names, got a "
+      .. type(list), 0)
+  end
+  local names = {}
+  for _, name in ipairs(list) do
+    names[name] = true
+  end
+  return names
+end
+
+--- The part of a member's options that belongs to the version.
+---@param class table what the machine's file returned
+---@param given any
+---@return any
+function plain.shared_options(class, given)
+  local is_local = local_names(class)
+  if not is_local then
+    return nil
+  elseif type(given) ~= "table" then
+    return given
+  end
+  local shared = {}
+  for name, value in next, given do
+    if not is_local[name] then
+      shared[name] = value
+    end
+  end
+  return next(shared) ~= nil and shared or nil
+end
+
+--- The options for new(): those of the version, and the member's local ones.
+---@param class table what the machine's file returned
+---@param shared any is changed
+---@param given any
+---@return any
+function plain.merged_options(class, shared, given)
+  local is_local = local_names(class)
+  if not is_local then
+    return given
+  elseif type(given) ~= "table" or shared ~= nil and type(shared) ~= "table"
+  then
+    return shared
+  end
+  local merged = shared or {}
+  for name in next, is_local do
+    merged[name] = given[name]
+  end
+  return merged
+end
+
+return plain
