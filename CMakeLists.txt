@@ -42,6 +42,7 @@ set (raft_sources
   core/raft/append.c
   core/raft/change.c
   core/raft/commit.c
+  core/raft/entry_time.c
   core/raft/inspect.c
   core/raft/invariant.c
   core/raft/lease.c
@@ -56,6 +57,8 @@ set (raft_sources
   core/raft/replicate.c
   core/raft/role.c
   core/raft/snapshot.c
+  core/raft/successor.c
+  core/raft/timing.c
   core/raft/transfer.c
   core/raft/vote.c
 )
@@ -71,6 +74,7 @@ set (wire_sources
   core/wire/message_decode.c
   core/wire/message_encode.c
   core/wire/params.c
+  core/wire/probe.c
   core/wire/refusal.c
   core/wire/rpc.c
   core/wire/scan.c
@@ -131,6 +135,7 @@ set (replica_sources
   core/replica/members/unreachable.c
   core/replica/message.c
   core/replica/open.c
+  core/replica/probe.c
   core/replica/replica.c
   core/replica/requests/access.c
   core/replica/requests/keep_alive.c

@@ -232,13 +232,14 @@ static const char *const event_keys[] = {
   [RAFT_EVENT_SNAPSHOT] = "kind now wall random index ",
   [RAFT_EVENT_INSTALL] = "kind now wall random from term snapshot ",
   [RAFT_EVENT_INSTALLED] = "kind now wall random failed ",
-  [RAFT_EVENT_SENT] = "kind now wall random member failed "
+  [RAFT_EVENT_SENT] = "kind now wall random member failed ",
+  [RAFT_EVENT_MEASURED] = "kind now wall random member round_trip_us report "
 };
 
 #define EVENT_KEYS                                                     \
   "kind now wall random message entries ticket is_vote damaged index ids " \
   "member yes configuration size checksum expected from term snapshot "  \
-  "failed gone read max_age_us "
+  "failed gone read max_age_us round_trip_us report "
 
 /* Leaves the value on the stack, so that it stays valid as long as the
 ** event. */
@@ -285,6 +286,24 @@ static void read_install (const struct field_table *table,
   event->as.install.value = value;
   event->as.install.from = field_required (table, "from", NUMBER_MAX);
   event->as.install.term = field_required (table, "term", NUMBER_MAX);
+}
+
+static void read_measured (const struct field_table *table,
+                           struct raft_event *event) {
+  struct raft_report *report = &event->as.measured.report;
+  struct field_table own
+    = field_child (table, "report", "sync_us backlog_us round_trip_us wall ");
+  event->as.measured.member = field_required (table, "member", NUMBER_MAX);
+  event->as.measured.round_trip_us
+    = field_number (table, "round_trip_us", 0, NUMBER_MAX);
+  event->as.measured.has_round_trip = event->as.measured.round_trip_us != 0;
+  event->as.measured.has_report = own.index != 0;
+  if (own.index != 0) {
+    report->sync_us = field_number (&own, "sync_us", 0, NUMBER_MAX);
+    report->backlog_us = field_number (&own, "backlog_us", 0, NUMBER_MAX);
+    report->round_trip_us = field_number (&own, "round_trip_us", 0, NUMBER_MAX);
+    report->wall = field_number (&own, "wall", 0, NUMBER_MAX);
+  }
 }
 
 static int read_status (const struct field_table *table) {
@@ -336,6 +355,7 @@ static void read_body (const struct field_table *table,
       event->as.snapshot.index = field_required (table, "index", NUMBER_MAX);
       break;
     case RAFT_EVENT_INSTALL: read_install (table, event); break;
+    case RAFT_EVENT_MEASURED: read_measured (table, event); break;
     case RAFT_EVENT_INSTALLED:
       event->as.installed.status = read_status (table);
       break;

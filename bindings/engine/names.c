@@ -22,7 +22,8 @@ static const char *const reads[] = { "linear", "lease", "follower", "stale" };
 static const char *const events[]
   = { "time", "message", "propose", "persisted", "loaded", "applied",
       "read", "link_up", "link_down", "disk_full", "stalled", "step_down",
-      "configure", "transfer", "snapshot", "install", "installed", "sent" };
+      "configure", "transfer", "snapshot", "install", "installed", "sent",
+      "measured" };
 
 static const char *const effects[]
   = { "append", "persist", "load", "send", "apply",
@@ -35,7 +36,7 @@ static const char *const roles[]
 _Static_assert (COUNT (entries) == RAFT_ENTRY_AGREED, "entries");
 _Static_assert (COUNT (messages) == RAFT_MESSAGE_READ_RESULT, "messages");
 _Static_assert (COUNT (reads) == RAFT_READ_STALE, "reads");
-_Static_assert (COUNT (events) == RAFT_EVENT_SENT, "events");
+_Static_assert (COUNT (events) == RAFT_EVENT_MEASURED, "events");
 _Static_assert (COUNT (effects) == RAFT_EFFECT_INSTALL, "effects");
 _Static_assert (COUNT (roles) == RAFT_LEADER, "roles");
 

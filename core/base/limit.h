@@ -60,6 +60,11 @@
   X(priority_settle_us, 5 * RAFT_SECOND, "microseconds",                      \
     "a member of higher priority must be healthy for this long before "       \
     "leadership is transferred to it")                                        \
+  X(transfer_interval_us, 2 * RAFT_SECOND, "microseconds",                    \
+    "least time from a leadership transfer to the next automatic one")        \
+  X(clock_step_us, 10 * RAFT_SECOND, "microseconds",                          \
+    "how far an entry may move the time of the log ahead, unless the "        \
+    "clocks of a majority confirm the step")                                  \
   X(catch_up_us, 30 * RAFT_SECOND, "microseconds",                            \
     "a membership change is abandoned if its new voter makes no progress "    \
     "for this long")                                                          \

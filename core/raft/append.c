@@ -146,9 +146,7 @@ static void append_entries (struct raft *raft,
     if (i >= known) {
       raft_log_append (&raft->log, entry);
       raft->unapplied_bytes += entry->size;
-      if (entry->time > raft->time_floor) {
-        raft->time_floor = entry->time;
-      }
+      raft_note_entry_time (raft, entry->time);
       if (is_configuration) {
         raft_assert (configuration < append->configuration_count);
         raft_membership_append (&raft->membership,
@@ -209,6 +207,8 @@ void raft_on_leader_contact (struct raft *raft, raft_id leader) {
   }
   raft->last_leader_contact = raft->now;
   raft->leader_has_ended = false;
+  raft->term_began = 0;
+  raft->has_stood_back = false;
   raft_reset_election (raft);
 }
 

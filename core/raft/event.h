@@ -32,7 +32,8 @@ enum raft_event_kind {
   RAFT_EVENT_SNAPSHOT,  /* a snapshot taken by this member is durable */
   RAFT_EVENT_INSTALL,   /* a snapshot from the leader was received completely */
   RAFT_EVENT_INSTALLED, /* the result of an INSTALL effect */
-  RAFT_EVENT_SENT       /* the result of a SNAPSHOT effect */
+  RAFT_EVENT_SENT,      /* the result of a SNAPSHOT effect */
+  RAFT_EVENT_MEASURED   /* a round trip or a report; has no effects */
 };
 
 enum raft_read_kind {
@@ -49,6 +50,17 @@ struct raft_snapshot {
   raft_time time;   /* of that entry */
   struct raft_configuration configuration; /* the latest one in the snapshot */
   raft_index configuration_index;
+};
+
+/* The engine expects a round trip to each voter this often. */
+#define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
+
+/* What a member measures about itself and tells the others. */
+struct raft_report {
+  raft_time sync_us;       /* duration of its latest syncs */
+  raft_time backlog_us;    /* estimated time to apply its log */
+  raft_time round_trip_us; /* from it to a majority */
+  raft_time wall;          /* its wall clock */
 };
 
 struct raft_event {
@@ -110,6 +122,13 @@ struct raft_event {
       raft_id member;
       int status;         /* 0: the member has durably installed the snapshot */
     } sent;
+    struct {
+      raft_id member; /* if it is this member, only 'report' counts */
+      bool has_round_trip;
+      bool has_report;
+      raft_time round_trip_us; /* from this member to 'member' and back */
+      struct raft_report report;
+    } measured;
   } as;
 };
 

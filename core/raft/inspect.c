@@ -24,7 +24,7 @@ static void status_members (const struct raft *raft,
     member->stalled = progress->stalled;
     member->disk_full = progress->disk_full;
     member->silent
-      = raft->now >= progress->heard + raft->options.check_quorum_us;
+      = raft->now >= progress->heard + raft_check_quorum_us (raft);
   }
 }
 
@@ -247,7 +247,9 @@ uint64_t raft_hash (const struct raft *raft) {
     raft->commit,
     raft->applied, raft->applying, raft->apply_ticket,
     raft->unapplied_bytes, raft->evicted_bytes, raft->load_ticket,
-    raft->time_floor,
+    raft->time_floor, raft->time_floor_at, raft->term_began,
+    raft->has_stood_back, raft->took_over,
+    raft_checksum (&raft->timing, sizeof raft->timing, 0),
     raft->snapshot_index, raft->awaits_snapshot, raft->is_installing,
     raft->installing.index,
     raft->installing.term, raft->installing.time, raft->disk_full,

@@ -26,25 +26,17 @@ raft_time raft_priority_pause (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint32_t own = priority_of (raft, raft->options.id);
   if (own == 0 || raft->awaits_snapshot) {
-    return 3 * (raft->options.election_us + raft->options.election_spread_us);
+    return 3 * (raft_election_us (raft) + raft_election_spread_us (raft));
   }
   if (raft->membership.latest.priority_count == 0) {
     return 0;
   }
   for (uint32_t i = 0; i < voters->count; i++) {
     if (priority_of (raft, voters->ids[i]) > own) {
-      return raft->options.election_spread_us;
+      return raft_election_spread_us (raft);
     }
   }
   return 0;
-}
-
-bool raft_is_preferred (const struct raft *raft,
-                        const struct raft_progress *one,
-                        const struct raft_progress *other) {
-  uint32_t a = priority_of (raft, one->id);
-  uint32_t b = priority_of (raft, other->id);
-  return a != b ? a > b : one->match > other->match;
 }
 
 /* Returns whether the follower has been able to take over for long enough. */
@@ -52,6 +44,7 @@ static bool priority_is_settled (const struct raft *raft,
                                  struct raft_progress *progress) {
   const struct raft_limits *limits = &raft->options.limits;
   if (!raft_can_take_over (raft, progress)
+      || raft_is_replaying (raft, progress->id)
       || raft->log.last - progress->match > limits->append_entries) {
     progress->healthy_since = 0;
   } else if (progress->healthy_since == 0) {

@@ -259,7 +259,10 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
     case RAFT_EVENT_LINK_UP:
       raft_on_link_up (raft, event->as.link.member);
       break;
-    case RAFT_EVENT_LINK_DOWN: raft_on_link_down (raft, event); break;
+    case RAFT_EVENT_LINK_DOWN:
+      raft_timing_forget (raft, event->as.link.member);
+      raft_on_link_down (raft, event);
+      break;
     case RAFT_EVENT_DISK_FULL: raft->disk_full = event->as.flag.yes; break;
     case RAFT_EVENT_STALLED: raft->stalled = event->as.flag.yes; break;
     case RAFT_EVENT_STEP_DOWN:
@@ -278,6 +281,7 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
       raft_on_installed (raft, event->as.installed.status);
       break;
     case RAFT_EVENT_SENT: raft_on_sent (raft, event); break;
+    case RAFT_EVENT_MEASURED: raft_on_measured (raft, event); break;
   }
   return RAFT_OK;
 }
@@ -380,6 +384,7 @@ static void raft_restore (struct raft *raft,
   raft->durable_term = recovered->term;
   raft->durable_vote = recovered->vote;
   raft->time_floor = recovered->last_time;
+  raft->time_floor_at = raft->now;
   raft->membership.latest = recovered->configuration;
   raft->membership.latest_index = recovered->configuration_index;
   raft->membership.previous = recovered->previous;

@@ -173,6 +173,8 @@ struct raft_options {
   raft_time election_spread_us;
   /* A leader without a majority steps down, default: 500 ms. */
   raft_time check_quorum_us;
+  /* False: these three grow with measured round trips and syncs (timing.c). */
+  bool has_fixed_timeouts;
   struct raft_limits limits;
   unsigned trace_levels; /* a bit set of enum raft_trace_level */
 };
@@ -298,6 +300,25 @@ struct raft_status {
 };
 
 void raft_get_status (const struct raft *raft, struct raft_status *status);
+
+struct raft_timing_status {
+  raft_time election_us;  /* the current election timeout */
+  raft_time vote_us;      /* how long an election or a transfer may take */
+  struct raft_report own;
+};
+
+void raft_get_timing (const struct raft *raft,
+                      struct raft_timing_status *status);
+
+/* Differences from the clocks of a majority; 0: at most clock_step_us. */
+struct raft_clock_status {
+  raft_time ahead_us;     /* of this member's wall clock */
+  raft_time behind_us;
+  raft_time log_ahead_us; /* of the time of the latest entry */
+};
+
+void raft_get_clocks (const struct raft *raft,
+                      struct raft_clock_status *status);
 
 /* Gets the term of an entry. Errors: RAFT_ENOT_FOUND: not in the log. */
 int raft_term_of (const struct raft *raft, raft_index index, raft_term *term);

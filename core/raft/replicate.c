@@ -28,15 +28,14 @@ struct raft_progress *raft_find_progress (struct raft *raft, raft_id id) {
 static void replicate_announce (struct raft *raft, uint32_t count,
                                 uint8_t kind) {
   struct raft_effect *effect = raft_outbox_add (raft, RAFT_EFFECT_APPEND);
-  raft_time time = raft->wall > raft->time_floor ? raft->wall
-                                                 : raft->time_floor + 1;
+  raft_time time = raft_next_entry_time (raft);
   effect->as.append.first = raft->log.last + 1 - count;
   effect->as.append.count = count;
   effect->as.append.term = raft->term;
   effect->as.append.time = time;
   effect->as.append.random = raft_next_random (raft);
   effect->as.append.kind = kind;
-  raft->time_floor = time + count - 1;
+  raft_note_entry_time (raft, time + count - 1);
   if (raft->written_from == 0) {
     raft->written_from = effect->as.append.first;
   }
@@ -85,7 +84,7 @@ static bool majority_can_write (const struct raft *raft) {
   since = raft_majority_value (raft, progress_can_write, raft->now + 1);
   return since > 0
          && (since > raft->now
-             || raft->now + 1 - since < raft->options.check_quorum_us);
+             || raft->now + 1 - since < raft_check_quorum_us (raft));
 }
 
 static int propose_is_allowed (const struct raft *raft,
@@ -324,7 +323,7 @@ static uint64_t progress_last_result (const struct raft_progress *progress) {
 ** time of the last response from a majority. */
 void raft_check_quorum (struct raft *raft) {
   uint64_t heard = raft_majority_value (raft, progress_last_result, raft->now);
-  raft_time limit = raft->options.check_quorum_us;
+  raft_time limit = raft_check_quorum_us (raft);
   if (raft->now >= heard && raft->now - heard >= limit) {
     raft_become_follower (raft, raft->term, RAFT_ID_NONE,
                           RAFT_REASON_QUORUM_LOST);

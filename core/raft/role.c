@@ -18,10 +18,10 @@
 #include <string.h>
 
 void raft_reset_election (struct raft *raft) {
-  raft_time spread = raft->options.election_spread_us;
+  raft_time spread = raft_election_spread_us (raft);
   raft_time drawn = spread == 0 ? 0 : raft_next_random (raft) % spread;
   raft->election_deadline
-    = raft_time_after (raft, raft->options.election_us + drawn
+    = raft_time_after (raft, raft_election_us (raft) + drawn
                                + raft_priority_pause (raft));
 }
 
@@ -42,6 +42,7 @@ static void role_await_pre_votes (struct raft *raft) {
 static void role_set_term (struct raft *raft, raft_term term) {
   raft_assert (term > raft->term);
   raft->term = term;
+  raft->term_began = raft->now;
   raft->vote = RAFT_ID_NONE;
   raft->hard_changed = true;
 }
@@ -181,13 +182,15 @@ void raft_become_leader (struct raft *raft) {
   role_reset_leader_log (raft);
   raft->role = RAFT_LEADER;
   raft->leader = raft->options.id;
+  raft->term_began = 0;
+  raft->has_stood_back = false;
   raft->round = 1;
   raft->round_began[1] = raft->now;
   raft_update_followers (raft);
   raft->heartbeat_deadline
     = raft_time_after (raft, raft->options.heartbeat_us);
   raft->quorum_deadline
-    = raft_time_after (raft, raft->options.check_quorum_us);
+    = raft_time_after (raft, raft_check_quorum_us (raft));
   role_announce (raft, from, RAFT_REASON_VOTES);
   raft_append_noop (raft);
   raft_replicate (raft); /* also serves as the first heartbeat */

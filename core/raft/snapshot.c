@@ -171,9 +171,7 @@ static void install_log (struct raft *raft,
   raft->snapshot_index = value->index;
   raft->verified = raft->leader == RAFT_ID_NONE ? 0 : value->index;
   raft->answered = 0;
-  if (raft->time_floor < value->time) {
-    raft->time_floor = value->time;
-  }
+  raft_note_entry_time (raft, value->time);
 }
 
 void raft_on_installed (struct raft *raft, int status) {

@@ -17,6 +17,7 @@
 #include "raft/progress.h"
 #include "raft/quorum.h"
 #include "raft/raft.h"
+#include "raft/timing.h"
 
 #define RAFT_ROUNDS 16 /* number of rounds whose start time is stored */
 
@@ -65,6 +66,10 @@ struct raft {
   raft_time no_vote_until;     /* a lease prevents votes until then */
   bool leader_has_ended; /* its process has ended: its connection was refused */
   raft_time election_deadline; /* unused by a leader */
+  raft_time term_began;        /* 0: before the start, or it had a leader */
+  bool has_stood_back;         /* for a better member, since the last leader */
+  raft_time took_over;         /* last campaign on a leader's request; 0: no */
+  struct raft_timing timing;
   raft_index commit;
   raft_index applied;
   raft_index applying;         /* last entry passed to the state machine */
@@ -73,6 +78,7 @@ struct raft {
   uint64_t evicted_bytes;      /* unapplied entries that must be loaded again */
   uint64_t load_ticket;        /* ticket of the newest LOAD */
   raft_time time_floor;        /* latest time of any entry so far */
+  raft_time time_floor_at;     /* when that entry was seen */
   raft_index snapshot_index;   /* last index in the newest snapshot; 0: none */
   bool awaits_snapshot;        /* see raft_recovered */
   bool is_installing;
@@ -202,8 +208,7 @@ void raft_on_installed (struct raft *raft, int status);
 int raft_on_transfer (struct raft *raft, const struct raft_event *event);
 void raft_maybe_transfer (struct raft *raft);
 void raft_end_transfer (struct raft *raft, int status);
-/* Returns the healthy voter with the highest priority and the most entries, or
-** RAFT_ID_NONE. */
+/* Returns the best healthy voter (successor.c), or RAFT_ID_NONE. */
 raft_id raft_best_successor (const struct raft *raft);
 void raft_send_timeout_now (struct raft *raft, raft_id member);
 
@@ -216,13 +221,26 @@ bool raft_can_take_over (const struct raft *raft,
 /* Returns the additional time that this member waits before it starts an
 ** election. */
 raft_time raft_priority_pause (const struct raft *raft);
+/* Returns the member to which this leader should transfer leadership because
+** of its priority, or RAFT_ID_NONE. */
+raft_id raft_preferred_successor (struct raft *raft);
+
+/* ---- successor.c ------------------------------------------------------ */
 /* Returns whether 'one' is preferred to 'other' as the next leader. */
 bool raft_is_preferred (const struct raft *raft,
                         const struct raft_progress *one,
                         const struct raft_progress *other);
-/* Returns the member to which this leader should transfer leadership because
-** of its priority, or RAFT_ID_NONE. */
-raft_id raft_preferred_successor (struct raft *raft);
+bool raft_is_replaying (const struct raft *raft, raft_id member);
+/* Returns whether a member's disk and machine are about as slow as ours. */
+bool raft_is_as_slow (const struct raft *raft, raft_id member);
+bool raft_knows_better_candidate (const struct raft *raft);
+/* Returns whether granting this pre-vote ends the member's own pre-vote. */
+bool raft_gives_way (const struct raft *raft, const struct raft_message *m);
+
+/* ---- entry_time.c ----------------------------------------------------- */
+/* Records the time of an entry or snapshot; later entries get later times. */
+void raft_note_entry_time (struct raft *raft, raft_time time);
+raft_time raft_next_entry_time (const struct raft *raft);
 
 /* ---- commit.c --------------------------------------------------------- */
 /* Returns the highest value of 'field' that a majority has reached. 'own' is

@@ -12,7 +12,11 @@
 ** transfers leadership by itself to a member without these problems. If there
 ** is none, it stays leader and reports that. It first waits for an election
 ** timeout: if one command stalls the state machine of every member, the others
-** report it within that time. */
+** report it within that time. The same holds for a new leader that still
+** replays its log.
+**
+** A member that got leadership by a transfer keeps it for transfer_interval_us,
+** unless an operator asks for another transfer. */
 
 #include "raft/state.h"
 
@@ -23,7 +27,7 @@ bool raft_can_take_over (const struct raft *raft,
   return raft_configuration_votes (&raft->membership.latest, progress->id)
          && progress->mode == RAFT_REPLICATE && !progress->stalled
          && !progress->disk_full
-         && raft->now - progress->heard < raft->options.election_us;
+         && raft->now - progress->heard < raft_election_us (raft);
 }
 
 raft_id raft_best_successor (const struct raft *raft) {
@@ -41,9 +45,14 @@ raft_id raft_best_successor (const struct raft *raft) {
 static void transfer_begin (struct raft *raft, raft_id member,
                             enum raft_reason reason) {
   raft->transferee = member;
-  raft->transfer_deadline
-    = raft_time_after (raft, raft->options.election_us);
+  raft->transfer_deadline = raft_time_after (raft, raft_vote_us (raft));
   raft_trace_event (raft, TRANSFER, member, reason);
+}
+
+static bool transfer_is_too_soon (const struct raft *raft) {
+  return raft->took_over != 0
+         && raft->now - raft->took_over
+              < raft->options.limits.transfer_interval_us;
 }
 
 static void transfer_stay (struct raft *raft, enum raft_reason reason) {
@@ -56,7 +65,10 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
 /* Transfers leadership because this member is impaired. After a failed
 ** attempt, commands are accepted for check_quorum_us before the next one. */
 static void transfer_when_unfit (struct raft *raft) {
-  bool is_stalled = raft->stalled || raft->awaits_snapshot;
+  bool is_replaying = raft->applied < raft->term_start
+                      && raft_is_replaying (raft, raft->options.id);
+  bool is_stalled = raft->stalled || raft->awaits_snapshot || is_replaying;
+  bool can_serve = !raft->awaits_snapshot && !raft->disk_full;
   enum raft_reason reason = is_stalled ? RAFT_REASON_STALLED
                                        : RAFT_REASON_DISK_FULL;
   raft_id successor;
@@ -68,17 +80,18 @@ static void transfer_when_unfit (struct raft *raft) {
   if (raft->problem_since == 0) {
     raft->problem_since = raft->now;
   }
-  if (raft->now - raft->problem_since < raft->options.election_us
-      || raft->commit < raft->term_start
+  if (raft->now - raft->problem_since < raft_election_us (raft)
+      || raft->commit < raft->term_start || transfer_is_too_soon (raft)
       || (raft->transfer_deadline != 0
           && raft->now < raft->transfer_deadline
-                           + raft->options.check_quorum_us)) {
+                           + raft_check_quorum_us (raft))) {
     return;
   }
   successor = raft_best_successor (raft);
-  if (successor != RAFT_ID_NONE) {
+  if (successor != RAFT_ID_NONE
+      && !(can_serve && raft_is_as_slow (raft, successor))) {
     transfer_begin (raft, successor, reason);
-  } else {
+  } else if (raft->stalled || !can_serve) {
     transfer_stay (raft, reason);
   }
 }
@@ -87,7 +100,7 @@ static void transfer_when_unfit (struct raft *raft) {
 ** attempt, waits for priority_settle_us. */
 static void transfer_when_preferred (struct raft *raft) {
   raft_id successor = raft_preferred_successor (raft);
-  if (successor != RAFT_ID_NONE
+  if (successor != RAFT_ID_NONE && !transfer_is_too_soon (raft)
       && (raft->transfer_deadline == 0
           || raft->now >= raft->transfer_deadline
                             + raft->options.limits.priority_settle_us)) {

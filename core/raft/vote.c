@@ -116,16 +116,34 @@ static void vote_await_lease (struct raft *raft) {
     = raft->no_vote_until + raft_next_random (raft) % spread;
 }
 
+/* Returns whether votes of the current term may still wait for slow disks. */
+static bool vote_is_under_way (const struct raft *raft) {
+  return raft->term_began != 0 && raft_vote_us (raft) > raft_election_us (raft)
+         && raft->now - raft->term_began < raft_vote_us (raft);
+}
+
+/* Lets a member that can serve sooner start first. */
+static void vote_stand_back (struct raft *raft) {
+  raft->has_stood_back = true;
+  raft->election_deadline = raft_time_after (
+    raft, raft_election_us (raft) + raft_election_spread_us (raft));
+}
+
 void raft_maybe_campaign (struct raft *raft) {
   if (raft->role == RAFT_LEADER || raft->now < raft->election_deadline) {
     return;
   }
-  if (!vote_may_campaign (raft) || raft->is_installing) {
+  if (!vote_may_campaign (raft) || raft->is_installing
+      || vote_is_under_way (raft)) {
     raft_reset_election (raft);
     return;
   }
   if (raft_lease_blocks_vote (raft)) {
     vote_await_lease (raft);
+    return;
+  }
+  if (!raft->has_stood_back && raft_knows_better_candidate (raft)) {
+    vote_stand_back (raft);
     return;
   }
   raft_become_pre_candidate (raft);
@@ -159,6 +177,7 @@ void raft_on_timeout_now (struct raft *raft, const struct raft_message *m) {
                                     raft->options.id)) {
     return;
   }
+  raft->took_over = raft->now;
   vote_campaign (raft, RAFT_REASON_TRANSFER);
   raft_on_campaign_durable (raft);
 }
@@ -214,6 +233,9 @@ static void on_pre_vote (struct raft *raft, const struct raft_message *m) {
     reason = RAFT_REASON_LOG_BEHIND;
   }
   vote_answer (raft, m, reason == RAFT_REASON_GRANTED, reason);
+  if (reason == RAFT_REASON_GRANTED && raft_gives_way (raft, m)) {
+    raft_become_follower (raft, raft->term, RAFT_ID_NONE, RAFT_REASON_GRANTED);
+  }
 }
 
 /* Returns whether this member can vote for the candidate in the current term.

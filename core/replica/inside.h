@@ -24,6 +24,7 @@
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
+#include "replica/probe.h"
 #include "replica/replica.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
@@ -86,6 +87,7 @@ struct replica {
 
   struct replica_snapshots *snapshots;
   struct replica_stall stall;
+  struct replica_probes probes;
   struct replica_trouble trouble;
   struct replica_counts counts;
   uint64_t malformed;            /* messages refused */

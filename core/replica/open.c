@@ -56,6 +56,7 @@ static int make_engine (struct replica *replica) {
   }
   if (given->election_us != 0) {
     options.election_us = given->election_us;
+    options.has_fixed_timeouts = true;
   }
   if (given->election_spread_us != 0) {
     options.election_spread_us = given->election_spread_us;

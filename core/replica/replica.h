@@ -147,6 +147,11 @@ void replica_on_link_up (struct replica *replica, raft_id member,
 void replica_on_link_down (struct replica *replica, raft_id member,
                            enum net_down why);
 
+/* Follows replica_on_link_up: the time from our greeting to its answer. The
+** member measures further round trips itself. */
+void replica_on_round_trip (struct replica *replica, raft_id member,
+                            raft_time round_trip_us);
+
 /* An attempt to connect to 'member' at 'address' has failed. 'reason' is for
 ** people: it is shown in the status and traced, once while it stays the same
 ** (members/unreachable.h). */

@@ -114,6 +114,7 @@ int replica_status_encode (struct replica *replica, struct raft_buffer *out,
   replica_snapshots_map (replica, &map);
   replica_machine_map (replica, &map);
   map_health (replica, &map);
+  replica_probes_map (replica, &map);
   map_trouble (replica, &map);
   map_extras (replica, &map);
   if (state != NULL) {

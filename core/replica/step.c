@@ -159,6 +159,10 @@ static int on_message (struct replica *replica, raft_id from,
     note_malformed (replica, from, status);
     return status;
   }
+  if (message.is_probe) {
+    replica_on_probe (replica, from, &message.probe);
+    return RAFT_OK;
+  }
   status = replica_positions_receive (replica, &message);
   if (status != RAFT_OK || message.is_position
       || !replica_takes_part (replica)) {
@@ -194,6 +198,7 @@ void replica_on_time (struct replica *replica) {
   replica_snapshots_on_time (replica);
   replica_apply_on_time (replica);
   if (replica->state == REPLICA_OPEN) {
+    replica_probes_on_time (replica);
     (void)process_time (replica);
     replica_keep_alive_on_time (replica);
   }
@@ -213,6 +218,7 @@ raft_time replica_deadline (const struct replica *replica) {
     deadline = earlier (deadline, engine);
     deadline = earlier (deadline, replica->retry_at);
     deadline = earlier (deadline, replica_stall_deadline (replica));
+    deadline = earlier (deadline, replica_probes_deadline (replica));
     deadline = earlier (deadline, replica_snapshots_deadline (replica));
     deadline = earlier (deadline, replica_apply_deadline (replica));
     deadline = earlier (deadline, replica_keep_alive_deadline (replica));

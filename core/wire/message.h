@@ -23,6 +23,8 @@
 **   SNAPSHOT_RESULT        index, salt, next, outcome
 **   SNAPSHOT_WANTED        index
 **   POSITION               none
+**   PROBE                  is_answer, sent, sync_us, backlog_us, round_trip_us,
+**                          wall
 **
 ** Each entry of an AppendEntries is a bin with the same bytes as in the log
 ** (entry.h). */
@@ -46,7 +48,8 @@ enum wire_message_kind {
   WIRE_MESSAGE_SNAPSHOT = 65,
   WIRE_MESSAGE_SNAPSHOT_RESULT = 66,
   WIRE_MESSAGE_SNAPSHOT_REQUEST = 67,
-  WIRE_MESSAGE_POSITION = 68 /* [kind, term]: only the position counts */
+  WIRE_MESSAGE_POSITION = 68, /* [kind, term]: only the position counts */
+  WIRE_MESSAGE_PROBE = 71
 };
 
 /* Maximum number of hashes in a trail. Each has 8 bytes, little-endian. */
@@ -100,6 +103,14 @@ struct wire_snapshot_request {
   raft_index index; /* the snapshot must cover this index */
 };
 
+/* Measures a round trip, and carries the report of its sender. */
+struct wire_probe {
+  raft_term term;
+  bool is_answer;
+  raft_time sent; /* on the clock of the asking member; an answer copies it */
+  struct raft_report report;
+};
+
 struct wire_message {
   uint64_t group;
   bool is_result_hash;
@@ -107,6 +118,8 @@ struct wire_message {
   bool is_snapshot_result;
   bool is_snapshot_request;
   bool is_position;
+  bool is_probe;
+  struct wire_probe probe;
   struct wire_snapshot snapshot; /* its data points into the received bytes */
   struct wire_snapshot_result snapshot_result;
   struct wire_snapshot_request snapshot_request;
@@ -161,6 +174,13 @@ int wire_snapshot_result_encode (struct raft_buffer *out, uint64_t group,
 int wire_snapshot_request_encode (struct raft_buffer *out, uint64_t group,
                                   raft_id from, raft_id to,
                                   const struct wire_snapshot_request *wanted);
+
+int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
+                       raft_id to, const struct wire_probe *probe);
+/* For wire_message_decode: reads the fields of a probe after its term. */
+struct wire_cursor;
+int wire_probe_read (struct wire_cursor *cursor, struct wire_message *message,
+                     struct raft_detail *detail);
 
 /* Appends a message that only carries the sender's position, which has to be
 ** added. */

@@ -451,6 +451,8 @@ static int read_fields (struct message_reader *reader, uint64_t kind,
       return read_snapshot_result (reader);
     case WIRE_MESSAGE_SNAPSHOT_REQUEST:
       return read_snapshot_request (reader);
+    case WIRE_MESSAGE_PROBE:
+      return wire_probe_read (&reader->cursor, reader->message, reader->detail);
     case WIRE_MESSAGE_POSITION:
       reader->message->is_position = true;
       return RAFT_OK;
@@ -463,6 +465,7 @@ static int read_fields (struct message_reader *reader, uint64_t kind,
 
 static uint32_t body_fields (uint64_t kind) {
   switch (kind) {
+    case WIRE_MESSAGE_PROBE:
     case RAFT_MESSAGE_APPEND: return 8;
     case RAFT_MESSAGE_APPEND_RESULT: return APPEND_RESULT_FIELDS;
     case RAFT_MESSAGE_PRE_VOTE_RESULT:

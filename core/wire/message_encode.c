@@ -288,6 +288,27 @@ int wire_snapshot_request_encode (struct raft_buffer *out, uint64_t group,
   return status;
 }
 
+int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
+                       raft_id to, const struct wire_probe *probe) {
+  struct message_frame frame = { out, 0, 0, group, from, to };
+  const uint64_t times[]
+    = { probe->sent, probe->report.sync_us, probe->report.backlog_us,
+        probe->report.round_trip_us, probe->report.wall };
+  int status = frame_begin (&frame, 0);
+  if (status == RAFT_OK) {
+    put (wire_value_array (out, 8));
+    put_number (&frame, WIRE_MESSAGE_PROBE);
+    put_number (&frame, probe->term);
+    put (wire_value_boolean (out, probe->is_answer));
+    for (size_t i = 0; i < 5; i++) { /* a wrong clock must not end the link */
+      put_number (&frame,
+                  times[i] < RAFT_INDEX_MAX ? times[i] : RAFT_INDEX_MAX);
+    }
+    frame_end (&frame);
+  }
+  return status;
+}
+
 int wire_position_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to, raft_term term) {
   struct message_frame frame = { out, 0, 0, group, from, to };

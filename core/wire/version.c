@@ -64,6 +64,9 @@ bool wire_version_supports_message (const struct wire_version *version,
   if (kind == RAFT_MESSAGE_READ || kind == RAFT_MESSAGE_READ_RESULT) {
     return (version->features & WIRE_FEATURE_READ) != 0;
   }
+  if (kind == WIRE_MESSAGE_PROBE) {
+    return (version->features & WIRE_FEATURE_PROBE) != 0;
+  }
   if (kind == WIRE_MESSAGE_POSITION) {
     return (version->features & WIRE_FEATURE_POSITION) != 0;
   }

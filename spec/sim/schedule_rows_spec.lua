@@ -42,7 +42,7 @@ describe("schedule: a row", function ()
       matters = matters + 1
       assert.is_nil(unknown { "drop", word })
     end
-    assert.same({ 12, 25 }, { choices, matters })
+    assert.same({ 12, 26 }, { choices, matters })
     assert.is_not_nil(unknown { "drop", "letter" })
   end)
 end)

@@ -32,7 +32,7 @@ describe("story: the leader crashes before it can commit #recorded", function()
       assert.equal(world:status(1).result_hash, world:status(id).result_hash)
     end
     story.told(world, "^raft%.truncate", [[
-      3013.468 ms 1 t3 truncate from=5 last=5
+      2984.311 ms 1 t3 truncate from=5 last=5
     ]])
   end)
 end)

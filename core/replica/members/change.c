@@ -195,10 +195,9 @@ static void new_half (const struct wire_configuration *now,
 /* ---- catching up --------------------------------------------------------- */
 
 raft_time replica_election_us (const struct replica *replica) {
-  struct raft_options options;
-  raft_options_default (&options);
-  return replica->options.election_us != 0 ? replica->options.election_us
-                                           : options.election_us;
+  struct raft_timing_status timing;
+  raft_get_timing (replica->raft, &timing);
+  return timing.vote_us;
 }
 
 static raft_index match_of (const struct raft_status *raft, raft_id id) {

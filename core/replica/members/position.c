@@ -10,7 +10,7 @@
 **
 ** Rule: the answers come first. After a start, messages are ignored until each
 **       other member has answered, has refused the connection, or has been
-**       silent for one election timeout.
+**       silent for AWAIT_US, or for the election timeout if that is fixed.
 ** Rule: a log only gains batches. A member that has lost nothing has every
 **       batch that it ever sent a position of, whatever was truncated since. */
 
@@ -20,6 +20,10 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
+/* No round trip is known yet. TCP, TLS and the greeting need one each, of up
+** to 400 ms. */
+#define AWAIT_US (1300 * RAFT_MILLISECOND)
+
 static bool has_feature (const struct wire_version *version) {
   return (version->features & WIRE_FEATURE_POSITION) != 0;
 }
@@ -28,8 +32,9 @@ static bool has_feature (const struct wire_version *version) {
 
 void replica_positions_start (struct replica *replica) {
   struct replica_positions *positions = &replica->members->positions;
+  raft_time fixed_us = replica->options.election_us;
   positions->is_awaiting = has_feature (replica_version (replica));
-  positions->await_until = replica->now + replica_election_us (replica);
+  positions->await_until = replica->now + (fixed_us != 0 ? fixed_us : AWAIT_US);
 }
 
 void replica_positions_heard (struct replica *replica, raft_id member) {

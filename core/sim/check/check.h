@@ -144,6 +144,7 @@ struct check_member {
   raft_time last_leader_event;
   /* duration of the current leadership transfer, without pauses */
   raft_time transferring;
+  raft_time transfer_us; /* its timeout when that transfer began */
   raft_index commit;
   raft_index applied;
   /* last index of the snapshot that is being installed; 0: none */

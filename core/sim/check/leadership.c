@@ -49,10 +49,16 @@ static void check_transfer (struct simulation *sim,
     own->transferring = 0;
     return;
   }
+  if (own->transferring == 0) {
+    struct raft_timing_status timing;
+    raft_get_timing (replica_raft (member->replica), &timing);
+    own->transfer_us = timing.vote_us;
+    own->transferring = 1;
+  }
   own->transferring
     += passed < engine.heartbeat_us ? passed : engine.heartbeat_us;
   if (own->transferring
-      > engine.election_us + HEARTBEATS * engine.heartbeat_us) {
+      > own->transfer_us + HEARTBEATS * engine.heartbeat_us) {
     sim_violate (sim, "transfer_ends",
                  "leader %llu of term %llu transfers leadership to member "
                  "%llu for longer than an election timeout",

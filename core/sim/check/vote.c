@@ -178,6 +178,9 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
   struct wire_message message;
   struct raft_detail detail;
   check_read_by (sim, member, to, kind);
+  if (kind == WIRE_MESSAGE_PROBE) {
+    return SIM_SUBJECT_PROBE;
+  }
   if (sim->options.checks == 0
       || (kind != RAFT_MESSAGE_VOTE && kind != RAFT_MESSAGE_VOTE_RESULT
           && kind != RAFT_MESSAGE_APPEND_RESULT)) {

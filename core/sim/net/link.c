@@ -104,6 +104,7 @@ static void dial (struct sim_net *net, struct sim_member *from, raft_id to) {
   }
   sim->counters.dials++;
   link->state = SIM_LINK_DIALLING;
+  link->dialled = sim->now;
   link->epoch++;
   if (sim_net_is_blocked (net, from->id, to)
       || sim_net_is_blocked (net, to, from->id)) {
@@ -291,6 +292,8 @@ void sim_link_on_greeted (struct sim_net *net, struct sim_member *member,
     link->has_ended = false;
     net->sim->counters.links++;
     replica_on_link_up (member->replica, event->source, incarnation);
+    replica_on_round_trip (member->replica, event->source,
+                           net->sim->now - link->dialled);
   }
 }
 

@@ -133,8 +133,10 @@ static void flip_bits (struct sim_event *event, uint64_t value) {
 /* Records a message that was not sent. */
 static void trace_unsent (struct sim_net *net, raft_id from, raft_id to,
                           enum raft_reason why) {
-  const uint64_t fields[4] = { net->messages, from, to, (uint64_t)why };
-  sim_trace_fields (net->sim, RAFT_TRACE_SIM_LOST, from, fields);
+  const uint64_t fields[4] = { net->sending, from, to, (uint64_t)why };
+  if (net->sending != 0) {
+    sim_trace_fields (net->sim, RAFT_TRACE_SIM_LOST, from, fields);
+  }
 }
 
 static void trace_sent (struct sim_net *net, raft_id from, raft_id to) {
@@ -160,17 +162,19 @@ static struct sim_event *message_new (struct sim_net *net,
   event->target = (uint32_t)to;
   event->source = (uint32_t)from->id;
   event->tag = from->incarnation;
-  event->message = net->messages;
+  event->message = net->sending;
   link->under_way++;
   return event;
 }
 
 static void send_now (struct sim_net *net, struct sim_member *from,
                       raft_id to, const struct raft_slice *message,
-                      struct sim_subject subject) {
+                      struct sim_subject subject, bool is_probe) {
   struct simulation *sim = net->sim;
   struct sim_event *event
     = message_new (net, from, to, message->data, message->size);
+  raft_time *arrived = &net->links[from->id][to].arrived;
+  raft_time unchanged = *arrived;
   raft_time copy;
   raft_time time;
   uint64_t flip;
@@ -182,8 +186,10 @@ static void send_now (struct sim_net *net, struct sim_member *from,
   if (flip > 0) {
     flip_bits (event, flip);
   }
+  /* A probe delays no other message, so schedules that were recorded without
+  ** probes keep their times. */
   time = sim_net_arrival (net, subject, net->slow[from->id][to],
-                          &net->links[from->id][to].arrived);
+                          is_probe ? &unchanged : arrived);
   sim_queue_push (&sim->queue, event, time);
   copy = sim_net_copy (net, subject);
   if (copy > 0) {
@@ -205,7 +211,11 @@ static void net_send (struct port_net *port, raft_id to,
   raft_assert (to >= 1 && to <= sim->member_count && to != from->id);
   kind = sim_check_sent (sim, from, to, message.data, message.size);
   subject = sim_next_subject (sim, kind, sim_scope_pair (from->id, to));
-  trace_sent (net, from->id, to);
+  net->sending = 0;
+  if (kind != SIM_SUBJECT_PROBE) { /* probes would only crowd the diagrams */
+    trace_sent (net, from->id, to);
+    net->sending = net->messages;
+  }
   if (net->links[from->id][to].state != SIM_LINK_UP) {
     sim->counters.strangers++;
     trace_unsent (net, from->id, to, RAFT_REASON_NO_LINK);
@@ -217,7 +227,7 @@ static void net_send (struct port_net *port, raft_id to,
     sim->counters.lost++;
     trace_unsent (net, from->id, to, RAFT_REASON_LOST);
   } else {
-    send_now (net, from, to, &message, subject);
+    send_now (net, from, to, &message, subject, kind == SIM_SUBJECT_PROBE);
   }
   raft_slice_release (&message);
 }
@@ -278,7 +288,9 @@ static void deliver (struct sim_net *net, struct sim_member *member,
   struct simulation *sim = net->sim;
   const uint64_t fields[4] = { event->message, event->source };
   int status = check_format (event);
-  sim_trace_fields (sim, RAFT_TRACE_SIM_ARRIVED, member->id, fields);
+  if (event->message != 0) {
+    sim_trace_fields (sim, RAFT_TRACE_SIM_ARRIVED, member->id, fields);
+  }
   sim->counters.messages++;
   sim->counters.corrupted += event->reason;
   member->has_taken = false;

@@ -28,6 +28,7 @@ struct sim_link {
   bool is_wanted;        /* the replica needs this link */
   bool has_ended;        /* by an end of file or a reset */
   uint64_t epoch;        /* number of the current dial or link */
+  raft_time dialled;     /* when that dial began */
   /* arrival time of the latest message that was not reordered */
   raft_time arrived;
   uint32_t under_way;    /* messages that are on their way */
@@ -58,6 +59,7 @@ struct sim_net {
   uint64_t next_connection;
   /* sent between members so far; numbers them in the trace */
   uint64_t messages;
+  uint64_t sending;      /* number of the current message; 0: not recorded */
 };
 
 RAFT_HIDDEN_BEGIN

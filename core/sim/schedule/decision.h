@@ -79,7 +79,8 @@ enum sim_scope_kind { SIM_SCOPE_PAIR, SIM_SCOPE_CLIENT, SIM_SCOPE_MEMBER };
   X(CLAIM, "claim", MEMBER) /* a vote or an acknowledgement */ \
   X(PROCESS, "process", MEMBER)                                \
   X(CLIENT, "client", CLIENT)                                  \
-  X(RUN, "run", MEMBER) /* member 0: the simulation */
+  X(RUN, "run", MEMBER) /* member 0: the simulation */         \
+  X(PROBE, "probe", PAIR)
 
 enum sim_subject_kind {
   SIM_SUBJECT_NONE = 0,

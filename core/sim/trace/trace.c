@@ -75,7 +75,9 @@ void sim_trace_lost_message (struct simulation *sim,
                              enum raft_reason why) {
   const uint64_t fields[4] = { event->message, event->source, event->target,
                                (uint64_t)why };
-  sim_trace_fields (sim, RAFT_TRACE_SIM_LOST, event->target, fields);
+  if (event->message != 0) {
+    sim_trace_fields (sim, RAFT_TRACE_SIM_LOST, event->target, fields);
+  }
 }
 
 /* ---- operations -------------------------------------------------------- */

@@ -64,6 +64,7 @@ struct real_link {
   bool is_bulk;
   raft_time used;            /* when a snapshot was last sent */
   raft_time backoff_us;
+  raft_time greeted_at;      /* when our greeting was sent */
   raft_time up_since;        /* LINK_UP */
   uv_timer_t timer; /* for the next attempt, or the timeout of this one */
   bool is_closing;
@@ -268,6 +269,8 @@ static void call_check_greeting (struct real_server *server, void *argument) {
     } else {
       replica_on_link_up (server->replica, greeting.member,
                           greeting.incarnation);
+      replica_on_round_trip (server->replica, greeting.member,
+                             link->up_since - link->greeted_at);
     }
   }
 }
@@ -291,12 +294,13 @@ static void on_object (struct real_stream *stream, const uint8_t *data,
 
 static void call_greet (struct real_server *server, void *argument) {
   struct real_stream *stream = argument;
-  const struct real_link *link = stream->owner;
+  struct real_link *link = stream->owner;
   struct wire_greeting greeting;
   struct raft_buffer bytes;
   raft_buffer_init (&bytes, &raft_memory_plain);
   replica_greeting (server->replica, RAFT_ID_NONE, &greeting);
   greeting.bulk = link->is_bulk;
+  link->greeted_at = real_server_now (server);
   if (wire_greeting_encode (&bytes, &greeting) == RAFT_OK) {
     (void)real_stream_send_bytes (stream, bytes.data, bytes.size);
   }

@@ -159,7 +159,7 @@ end
 
 local SUBJECTS = {}
 subjects(SUBJECTS, shape "from=other to=other", [[pre_vote pre_vote_result vote
-  vote_result append append_result message dial greeting down redial]])
+  probe vote_result append append_result message dial greeting down redial]])
 subjects(SUBJECTS, shape "client=client member=?other", [[connect connected
   request reply hang_up disconnected client]])
 subjects(SUBJECTS, shape "member=other", [[sync write change apply claim process

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT
+**
+** entry_time.c - the times that a leader gives to new entries.
+**
+** Times increase along the log, so a step into the future cannot be undone,
+** and it expires sessions. Two rules limit the harm of wrong clocks:
+**
+** - An entry moves the time by at most clock_step_us more than has passed on
+**   the monotonic clock, unless the clocks of a majority confirm the step.
+** - If the log is ahead of the clocks by more than that, its time does not
+**   stand still. It runs at 15/16 of the speed until the clocks catch up. */
+
+#include "raft/state.h"
+
+#define SLEW 16
+
+static bool differ (const struct raft *raft, raft_time a, raft_time b) {
+  return (a > b ? a - b : b - a) > raft->options.limits.clock_step_us;
+}
+
+/* Returns the time that most of the known clocks of voters have reached. A
+** report that was delayed makes it earlier, never later. */
+static raft_time majority_clock (const struct raft *raft) {
+  const struct raft_id_set *voters = &raft->membership.latest.voters;
+  uint64_t clocks[RAFT_MEMBERS_MAX];
+  uint32_t count = 0;
+  for (uint32_t i = 0; i < voters->count; i++) {
+    const struct raft_measured *other = raft_measured_of (raft, voters->ids[i]);
+    if (voters->ids[i] == raft->options.id) {
+      clocks[count++] = raft->wall;
+    } else if (other != NULL && other->reported != 0) {
+      clocks[count++] = other->report.wall + (raft->now - other->reported);
+    }
+  }
+  return count > 0 ? raft_quorum_reached (clocks, count) : raft->wall;
+}
+
+void raft_note_entry_time (struct raft *raft, raft_time time) {
+  if (time > raft->time_floor) {
+    raft->time_floor = time;
+    raft->time_floor_at = raft->now;
+  }
+}
+
+raft_time raft_next_entry_time (const struct raft *raft) {
+  raft_time passed = raft->now - raft->time_floor_at;
+  raft_time expected = raft->time_floor + passed;
+  raft_time time = raft->wall;
+  if (differ (raft, time, expected)) {
+    raft_time confirmed = majority_clock (raft);
+    time = differ (raft, time, confirmed) ? confirmed : time;
+  }
+  if (time < expected - passed / SLEW && differ (raft, time, expected)) {
+    time = expected - passed / SLEW;
+  }
+  return time > raft->time_floor ? time : raft->time_floor + 1;
+}
+
+static raft_time excess (const struct raft *raft, raft_time a, raft_time b) {
+  return a > b && differ (raft, a, b) ? a - b : 0;
+}
+
+void raft_get_clocks (const struct raft *raft,
+                      struct raft_clock_status *status) {
+  raft_time confirmed = majority_clock (raft);
+  status->ahead_us = excess (raft, raft->wall, confirmed);
+  status->behind_us = excess (raft, confirmed, raft->wall);
+  status->log_ahead_us = excess (raft, raft->time_floor, confirmed);
+}

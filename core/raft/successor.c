@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: MIT
+**
+** successor.c - which member can serve soonest as the next leader.
+**
+** Members are compared by, in this order:
+**   1. whether they still have to replay their log;
+**   2. their priority (priority.c);
+**   3. the time until they could answer a command, if it clearly differs.
+**
+** A leader transfers leadership to the best one. In an election a member lets
+** better ones start first, but only once: it may have the only copy of a
+** committed entry, and then no other member can win (Paper 5.4.1). */
+
+#include "raft/state.h"
+
+#define REPLAYING_US (500 * RAFT_MILLISECOND) /* the least backlog for that */
+#define NOISE_US (100 * RAFT_MILLISECOND) /* smaller differences are ignored */
+
+bool raft_is_replaying (const struct raft *raft, raft_id member) {
+  const struct raft_report *report = raft_report_of (raft, member);
+  return report != NULL && report->backlog_us >= REPLAYING_US;
+}
+
+/* The election and the first command need a sync and a round trip each. */
+static raft_time time_to_serve (const struct raft_report *report) {
+  return report->backlog_us + 2 * (report->sync_us + report->round_trip_us);
+}
+
+static bool is_clearly_shorter (raft_time one, raft_time other) {
+  return one + one / 2 + NOISE_US < other;
+}
+
+static bool serves_sooner (const struct raft *raft, raft_id one,
+                           raft_id other) {
+  const struct raft_report *a = raft_report_of (raft, one);
+  const struct raft_report *b = raft_report_of (raft, other);
+  return a != NULL && b != NULL
+         && is_clearly_shorter (time_to_serve (a), time_to_serve (b));
+}
+
+/* A member with priority 0 comes after those that replay, too. */
+static bool is_better (const struct raft *raft, raft_id one, raft_id other) {
+  uint32_t a = raft_configuration_priority (&raft->membership.latest, one);
+  uint32_t b = raft_configuration_priority (&raft->membership.latest, other);
+  if (a != 0 && b != 0
+      && raft_is_replaying (raft, one) != raft_is_replaying (raft, other)) {
+    return raft_is_replaying (raft, other);
+  }
+  return a != b ? a > b : serves_sooner (raft, one, other);
+}
+
+/* ---- transfers ---------------------------------------------------------- */
+
+bool raft_is_preferred (const struct raft *raft,
+                        const struct raft_progress *one,
+                        const struct raft_progress *other) {
+  return is_better (raft, one->id, other->id)
+         || (!is_better (raft, other->id, one->id)
+             && one->match > other->match);
+}
+
+/* If all disks are slow, each member is stalled for a part of each sync.
+** Leadership would then move in circles. */
+bool raft_is_as_slow (const struct raft *raft, raft_id member) {
+  const struct raft_report *own = &raft->timing.own;
+  const struct raft_report *report = raft_report_of (raft, member);
+  raft_time theirs = report != NULL ? report->sync_us + report->backlog_us : 0;
+  return theirs > NOISE_US
+         && !is_clearly_shorter (theirs, own->sync_us + own->backlog_us);
+}
+
+/* ---- elections ---------------------------------------------------------- */
+
+bool raft_knows_better_candidate (const struct raft *raft) {
+  const struct raft_id_set *voters = &raft->membership.latest.voters;
+  for (uint32_t i = 0; i < voters->count; i++) {
+    raft_id id = voters->ids[i];
+    if (id != raft->leader && serves_sooner (raft, id, raft->options.id)
+        && is_better (raft, id, raft->options.id)) {
+      return true;
+    }
+  }
+  return false;
+}
+
+/* On slow links pre-votes often cross. Both members would win theirs and split
+** the vote, which costs another long timeout. The one with the older log, or
+** else with the higher id, gives way. */
+bool raft_gives_way (const struct raft *raft, const struct raft_message *m) {
+  return raft->role == RAFT_PRE_CANDIDATE
+         && raft_vote_us (raft) > raft->options.election_us
+         && raft_report_of (raft, m->from) != NULL
+         && (m->as.vote.last_index != raft->log.last
+             || m->as.vote.last_term != raft_log_last_term (&raft->log)
+             || m->from < raft->options.id);
+}

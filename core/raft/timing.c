@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: MIT
+**
+** timing.c - timeouts that follow measured round trips and syncs.
+**
+** Raft needs an election timeout well above the time of a round of messages
+** (Paper 5.6). Heartbeats do not wait for a disk, but votes do. So there are
+** two timeouts, and slow disks do not delay the detection of a dead leader:
+**
+**   election timeout   silence of the leader   3 round trips
+**   vote timeout       one election            that, plus 4 syncs
+**
+** Candidate and voter sync one after the other, and each may have to finish
+** another sync first. */
+
+#include "raft/timing.h"
+
+#include "raft/state.h"
+
+#define ROUND_TRIPS 3
+#define SYNCS 4
+#define ELECTION_MAX_US (3 * RAFT_SECOND)
+#define VOTE_MAX_US (60 * RAFT_SECOND)
+/* A member responds if it has answered one of the last four probes. */
+#define RESPONDS_US (4 * RAFT_PROBE_US)
+/* Older versions answer no probes, so one slow greeting is never corrected. */
+#define GREETING_MAX_US (500 * RAFT_MILLISECOND)
+
+static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
+static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
+
+/* ---- the table ---------------------------------------------------------- */
+
+/* Returns RAFT_MEASURED_MAX if the member has no slot. */
+static uint32_t slot_of (const struct raft *raft, raft_id member) {
+  uint32_t slot = 0;
+  while (slot < RAFT_MEASURED_MAX && raft->timing.others[slot].id != member) {
+    slot++;
+  }
+  return slot;
+}
+
+/* Returns the slot of a voter. A new voter takes that of a former one. */
+static struct raft_measured *take_slot (struct raft *raft, raft_id voter) {
+  struct raft_measured *others = raft->timing.others;
+  uint32_t slot = slot_of (raft, voter);
+  if (slot == RAFT_MEASURED_MAX) {
+    slot = 0;
+    while (raft_configuration_votes (&raft->membership.latest,
+                                     others[slot].id)) {
+      slot++;
+      raft_assert (slot < RAFT_MEASURED_MAX);
+    }
+    others[slot] = (struct raft_measured){ .id = voter };
+  }
+  return &others[slot];
+}
+
+const struct raft_measured *raft_measured_of (const struct raft *raft,
+                                              raft_id member) {
+  uint32_t slot = slot_of (raft, member);
+  return slot < RAFT_MEASURED_MAX ? &raft->timing.others[slot] : NULL;
+}
+
+static bool responds (const struct raft *raft,
+                      const struct raft_measured *other) {
+  return other != NULL && other->answered != 0
+         && (other->reported == 0 || raft->now - other->answered < RESPONDS_US);
+}
+
+const struct raft_report *raft_report_of (const struct raft *raft,
+                                          raft_id member) {
+  const struct raft_measured *other;
+  if (member == raft->options.id) {
+    return &raft->timing.own;
+  }
+  other = raft_measured_of (raft, member);
+  return responds (raft, other) && other->reported != 0 ? &other->report : NULL;
+}
+
+/* ---- what a majority achieves ------------------------------------------- */
+
+/* Durations in ascending order. */
+struct ranking {
+  raft_time values[RAFT_MEMBERS_MAX + 1];
+  uint32_t count;
+};
+
+static void ranking_add (struct ranking *ranking, raft_time value) {
+  uint32_t at = ranking->count++;
+  while (at > 0 && ranking->values[at - 1] > value) {
+    ranking->values[at] = ranking->values[at - 1];
+    at--;
+  }
+  ranking->values[at] = value;
+}
+
+/* Returns the longest of the 'count' shortest durations. */
+static raft_time ranking_get (const struct ranking *ranking, uint32_t count) {
+  return ranking->values[shorter (count, ranking->count) - 1];
+}
+
+/* The election timeout counts one voter more than a majority, because the
+** next election has to succeed without the leader. */
+static void update (struct raft *raft) {
+  const struct raft_id_set *voters = &raft->membership.latest.voters;
+  struct raft_timing *timing = &raft->timing;
+  struct ranking trips = { { 0 }, 1 };
+  struct ranking syncs = { { timing->own.sync_us }, 1 };
+  uint32_t majority = voters->count / 2 + 1;
+  raft_time election;
+  for (uint32_t i = 0; i < voters->count; i++) {
+    const struct raft_measured *other = raft_measured_of (raft, voters->ids[i]);
+    if (responds (raft, other)) {
+      ranking_add (&trips, other->round_trip_us);
+      ranking_add (&syncs, other->report.sync_us);
+    }
+  }
+  timing->own.round_trip_us = ranking_get (&trips, majority);
+  timing->sync_us = ranking_get (&syncs, majority);
+  election = shorter (ROUND_TRIPS * ranking_get (&trips, majority + 1),
+                      ELECTION_MAX_US);
+  timing->stretched_us
+    = !raft->options.has_fixed_timeouts && election > raft->options.election_us
+        ? election : 0;
+}
+
+/* A single late answer, as after a pause of a process, changes nothing. */
+static void add_sample (struct raft_measured *other, raft_time sample_us,
+                        raft_time now) {
+  other->round_trip_us = shorter (
+    sample_us, other->answered != 0 ? other->sample_us : GREETING_MAX_US);
+  other->sample_us = sample_us;
+  other->answered = now;
+}
+
+void raft_on_measured (struct raft *raft, const struct raft_event *event) {
+  raft_id member = event->as.measured.member;
+  if (member == raft->options.id) {
+    raft->timing.own = event->as.measured.report;
+  } else if (raft_configuration_votes (&raft->membership.latest, member)) {
+    struct raft_measured *other = take_slot (raft, member);
+    if (event->as.measured.has_round_trip) {
+      add_sample (other, event->as.measured.round_trip_us, raft->now);
+    }
+    if (event->as.measured.has_report) {
+      other->report = event->as.measured.report;
+      other->reported = raft->now;
+    }
+  }
+  update (raft);
+}
+
+void raft_timing_forget (struct raft *raft, raft_id member) {
+  uint32_t slot = slot_of (raft, member);
+  if (slot < RAFT_MEASURED_MAX) {
+    raft->timing.others[slot].answered = 0;
+    update (raft);
+  }
+}
+
+/* ---- timeouts ----------------------------------------------------------- */
+
+raft_time raft_election_us (const struct raft *raft) {
+  return longer (raft->options.election_us, raft->timing.stretched_us);
+}
+
+raft_time raft_election_spread_us (const struct raft *raft) {
+  return longer (raft->options.election_spread_us,
+                 raft->timing.stretched_us / 2);
+}
+
+raft_time raft_check_quorum_us (const struct raft *raft) {
+  return longer (raft->options.check_quorum_us, 2 * raft->timing.stretched_us);
+}
+
+/* The successor of a leader does not need that leader's disk. Syncs that fit
+** into half of the election timeout add nothing. */
+raft_time raft_vote_us (const struct raft *raft) {
+  raft_time own = raft->role == RAFT_LEADER ? 0 : raft->timing.own.sync_us;
+  raft_time syncs = SYNCS * longer (own, raft->timing.sync_us);
+  raft_time election = raft_election_us (raft);
+  if (raft->options.has_fixed_timeouts || syncs <= election / 2) {
+    return election;
+  }
+  return longer (election, shorter (election + syncs, VOTE_MAX_US));
+}
+
+void raft_get_timing (const struct raft *raft,
+                      struct raft_timing_status *status) {
+  status->election_us = raft_election_us (raft);
+  status->vote_us = raft_vote_us (raft);
+  status->own = raft->timing.own;
+}

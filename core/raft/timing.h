@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT
+**
+** timing.h - measured round trips and syncs, and the timeouts that follow them.
+**
+** Measurements decide when a member starts an election and which member is
+** asked to lead. They never decide who may win or how long a lease lasts, so a
+** wrong measurement costs time, but not safety. */
+
+#ifndef RAFT_RAFT_TIMING_H
+#define RAFT_RAFT_TIMING_H
+
+#include "raft/raft.h"
+
+/* The voters of a joint configuration. */
+#define RAFT_MEASURED_MAX (2 * RAFT_MEMBERS_MAX)
+
+/* What is known about another voter. */
+struct raft_measured {
+  raft_id id;              /* RAFT_ID_NONE: the slot is free */
+  raft_time answered;      /* end of the last round trip; 0: no link */
+  raft_time sample_us;     /* the last round trip */
+  raft_time round_trip_us; /* the shorter one of the last two */
+  raft_time reported;      /* when 'report' arrived; 0: never */
+  struct raft_report report;
+};
+
+/* Has 64-bit fields only, so that it can be hashed as a whole. */
+struct raft_timing {
+  struct raft_report own;
+  raft_time stretched_us; /* the election timeout; 0: as in the options */
+  raft_time sync_us;      /* the sync time that a majority achieves */
+  struct raft_measured others[RAFT_MEASURED_MAX];
+};
+
+RAFT_HIDDEN_BEGIN
+
+void raft_on_measured (struct raft *raft, const struct raft_event *event);
+/* The link to a member is down: its round trip and syncs count no more. */
+void raft_timing_forget (struct raft *raft, raft_id member);
+
+/* Returns what is known about another voter, however old; or NULL. */
+const struct raft_measured *raft_measured_of (const struct raft *raft,
+                                              raft_id member);
+/* Returns the report of this member, or of a voter that responds; or NULL. */
+const struct raft_report *raft_report_of (const struct raft *raft,
+                                          raft_id member);
+
+/* The current values of the options with these names. */
+raft_time raft_election_us (const struct raft *raft);
+raft_time raft_election_spread_us (const struct raft *raft);
+raft_time raft_check_quorum_us (const struct raft *raft);
+/* Returns how long an election may take, including the syncs of its votes. */
+raft_time raft_vote_us (const struct raft *raft);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: MIT
+**
+** probe.c - measures links, disk, machine and clock for the engine.
+**
+** Each member sends a probe to each voter every RAFT_PROBE_US, which answers at
+** once. Both messages carry the report of their sender. Heartbeats would not
+** do: an election depends on the links between followers, and measurements are
+** needed most while there is no leader.
+**
+** A probe promises nothing, so it waits for no disk and changes no term. */
+
+#include "replica/probe.h"
+
+#include "replica/inside.h"
+#include "replica/status_map.h"
+
+/* The assumed time to apply one entry: that of a small machine in Lua. */
+#define APPLY_ENTRY_US 10
+/* After a pause of the process, the first reports are outdated. */
+#define WARN_AFTER_PROBES 2
+
+/* ---- measuring ---------------------------------------------------------- */
+
+/* The event has no effects and needs no random number. Without memory it is
+** dropped; the next measurement replaces it. */
+static void step_measured (struct replica *replica, struct raft_event *event) {
+  struct port_clock *clock = replica->options.clock;
+  event->kind = RAFT_EVENT_MEASURED;
+  event->now = replica->now;
+  event->wall = clock->wall (clock);
+  (void)raft_step (replica->raft, event);
+}
+
+/* A sync that is under way counts as soon as it is the slower one. */
+static raft_time measure_sync (struct replica *replica) {
+  struct replica_probes *probes = &replica->probes;
+  struct wal_status log;
+  replica_log_get_status (replica, &log);
+  if (log.syncs > probes->syncs) {
+    probes->sync_us
+      = (log.took.total - probes->synced_us) / (log.syncs - probes->syncs);
+  }
+  probes->syncs = log.syncs;
+  probes->synced_us = log.took.total;
+  if (log.sync_started != 0
+      && replica->now > log.sync_started + probes->sync_us) {
+    return replica->now - log.sync_started;
+  }
+  return probes->sync_us;
+}
+
+/* After a start nothing is known to be committed, so the number of entries
+** counts, too. */
+static raft_time measure_backlog (const struct replica *replica) {
+  struct raft_status raft;
+  raft_time assumed, waited;
+  raft_get_status (replica->raft, &raft);
+  assumed = (raft.last - raft.applied) * APPLY_ENTRY_US;
+  waited = raft.applied < raft.stable ? replica->stall.apply_age : 0;
+  return assumed > waited ? assumed : waited;
+}
+
+static void measure_own (struct replica *replica) {
+  struct port_clock *clock = replica->options.clock;
+  struct raft_event event = { .as.measured.member = replica->identity.member };
+  event.as.measured.report.sync_us = measure_sync (replica);
+  event.as.measured.report.backlog_us = measure_backlog (replica);
+  event.as.measured.report.wall = clock->wall (clock);
+  step_measured (replica, &event);
+}
+
+/* ---- messages ----------------------------------------------------------- */
+
+static void send_probe (struct replica *replica, raft_id to, raft_time sent,
+                        bool is_answer) {
+  struct wire_probe probe
+    = { .term = replica->term, .is_answer = is_answer, .sent = sent };
+  struct raft_timing_status timing;
+  int status;
+  if (!wire_version_supports_message (&replica->version, WIRE_MESSAGE_PROBE)
+      || !replica_peer_can_read (replica, to, WIRE_MESSAGE_PROBE)) {
+    return;
+  }
+  raft_get_timing (replica->raft, &timing);
+  probe.report = timing.own;
+  status = wire_probe_encode (replica_message_begin (replica),
+                              replica->options.group, replica->identity.member,
+                              to, &probe);
+  replica_message_send (replica, to, NET_NORMAL, status);
+}
+
+void replica_on_round_trip (struct replica *replica, raft_id member,
+                            raft_time round_trip_us) {
+  struct raft_event event = { .as.measured.member = member };
+  replica_enter (replica);
+  if (replica->state == REPLICA_OPEN) {
+    event.as.measured.has_round_trip = true;
+    event.as.measured.round_trip_us = round_trip_us;
+    step_measured (replica, &event);
+    if (replica->probes.due == 0) {
+      replica->probes.since = replica->now;
+      replica->probes.due = replica->now + RAFT_PROBE_US;
+    }
+    measure_own (replica);
+    send_probe (replica, member, replica->now, false);
+  }
+  replica_leave (replica);
+}
+
+/* An answer to an earlier process may carry any time. */
+void replica_on_probe (struct replica *replica, raft_id from,
+                       const struct wire_probe *probe) {
+  struct raft_event event = { .as.measured.member = from };
+  event.as.measured.has_report = true;
+  event.as.measured.report = probe->report;
+  if (probe->is_answer && replica->probes.due != 0
+      && probe->sent >= replica->probes.since && probe->sent <= replica->now) {
+    event.as.measured.has_round_trip = true;
+    event.as.measured.round_trip_us = replica->now - probe->sent;
+  }
+  step_measured (replica, &event);
+  if (!probe->is_answer) {
+    measure_own (replica);
+    send_probe (replica, from, probe->sent, true);
+  }
+}
+
+/* ---- time --------------------------------------------------------------- */
+
+static void maybe_warn_of_clock (struct replica *replica) {
+  unsigned *count = &replica->probes.wrong_clocks;
+  struct raft_clock_status clocks;
+  struct raft_detail why;
+  raft_time own;
+  raft_get_clocks (replica->raft, &clocks);
+  own = clocks.ahead_us + clocks.behind_us;
+  *count = own + clocks.log_ahead_us > 0 ? *count + 1 : 0;
+  if (*count != WARN_AFTER_PROBES) {
+    return;
+  }
+  (void)raft_fail (&why, RAFT_OK, "the %s is %llu s %s the clocks of the "
+                   "majority: check the time synchronisation",
+                   own > 0 ? "clock of this member" : "time of the log",
+                   (unsigned long long)((own > 0 ? own : clocks.log_ahead_us)
+                                        / RAFT_SECOND),
+                   clocks.behind_us > 0 ? "behind" : "ahead of");
+  replica_trace_text (replica, RAFT_TRACE_WARNING, 0, 0, why.text);
+}
+
+void replica_probes_on_time (struct replica *replica) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  measure_own (replica);
+  if (replica->now < replica_probes_deadline (replica)) {
+    return;
+  }
+  replica->probes.due = replica->now + RAFT_PROBE_US;
+  for (uint32_t i = 0; i < voters->count; i++) {
+    send_probe (replica, voters->ids[i], replica->now, false);
+  }
+  maybe_warn_of_clock (replica);
+}
+
+raft_time replica_probes_deadline (const struct replica *replica) {
+  return replica->probes.due != 0 ? replica->probes.due : RAFT_TIME_MAX;
+}
+
+void replica_probes_map (const struct replica *replica,
+                         struct status_map *map) {
+  struct raft_timing_status timing;
+  struct raft_clock_status clocks;
+  raft_get_timing (replica->raft, &timing);
+  raft_get_clocks (replica->raft, &clocks);
+  map_number (map, "election_timeout_us", timing.election_us);
+  map_number (map, "vote_timeout_us", timing.vote_us);
+  map_number (map, "round_trip_us", timing.own.round_trip_us);
+  map_number (map, "clock_ahead_us", clocks.ahead_us);
+  map_number (map, "clock_behind_us", clocks.behind_us);
+  map_number (map, "log_time_ahead_us", clocks.log_ahead_us);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: MIT
+**
+** probe.h - measures links, disk, machine and clock for the engine. */
+
+#ifndef RAFT_REPLICA_PROBE_H
+#define RAFT_REPLICA_PROBE_H
+
+#include "wire/message.h"
+
+struct replica;
+struct status_map;
+
+struct replica_probes {
+  raft_time due;         /* of the next probes; 0: no link was up yet */
+  raft_time since;       /* when the first probe was sent */
+  uint64_t syncs;        /* counters of the log when they were last read */
+  raft_time synced_us;
+  raft_time sync_us;     /* mean of the syncs that had finished by then */
+  unsigned wrong_clocks; /* consecutive probes at which a clock was wrong */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Tells the engine how slow the own disk and machine are, and sends the probes
+** that are due. */
+void replica_probes_on_time (struct replica *replica);
+raft_time replica_probes_deadline (const struct replica *replica);
+void replica_on_probe (struct replica *replica, raft_id from,
+                       const struct wire_probe *probe);
+/* Adds timeouts and clocks to the status page. */
+void replica_probes_map (const struct replica *replica, struct status_map *map);
+
+RAFT_HIDDEN_END
+
+#endif
