@@ -123,18 +123,13 @@ static void *allocate (void *context, void *block, size_t old_size,
   if (block == NULL) {
     old_size = 0; /* for a new block Lua passes its type here */
   }
-  if (size == 0) {
-    free (block);
-    self->bytes -= old_size;
-    return NULL;
-  }
   if (size > old_size
       && (self->bytes > self->limit
           || size - old_size > self->limit - self->bytes)) {
     return NULL;
   }
-  moved = realloc (block, size);
-  if (moved == NULL) {
+  moved = machine_heap_resize (&self->heap, block, old_size, size);
+  if (moved == NULL && size > 0) {
     return NULL;
   }
   self->bytes = self->bytes - old_size + size;
@@ -194,6 +189,7 @@ static void close_state (struct lua_machine *self) {
     lua_close (self->L);
     self->L = NULL;
   }
+  machine_heap_clear (&self->heap);
 }
 
 /* require() wraps a lack of memory in an ordinary error. */

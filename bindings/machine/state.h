@@ -7,6 +7,7 @@
 
 #include <locale.h>
 
+#include "bindings/machine/heap.h"
 #include "bindings/machine/machine.h"
 
 /* Values that are always on the stack of an open machine, and at the same
@@ -54,6 +55,7 @@ struct lua_machine {
   uint64_t limit;         /* for 'bytes' */
   uint64_t bytes;         /* memory that the state uses */
   uint64_t peak;
+  struct machine_heap heap;
   int halted;             /* 0, or the reason why the machine cannot continue */
   char why[256];
   struct machine_job *job; /* the current protected call */
