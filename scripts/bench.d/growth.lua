@@ -1,0 +1,116 @@
+-- SPDX-License-Identifier: MIT
+--
+-- growth.lua [members|clients|restart] - how costs grow with the cluster.
+--
+-- The cost of a put is the processor time of all members together, with 64 puts
+-- under way. 10,000 clients need `ulimit -n` to be higher than that.
+
+local Cluster = require("cluster")
+local core = require("raft.core")
+local load = require("lib.load")
+local shell = require("raft.support.shell")
+
+local SECONDS, OUTSTANDING = 3, 64
+local ENTRIES, KEYS = 5000000, 1000000
+
+local parts = {}
+
+local function start(name, count, limits)
+  return load.cluster { dir = arg[1] .. "/" .. name, count = count,
+    flags = { "--limits", limits } }
+end
+
+-- 'run' makes puts and returns how many.
+local function print_cost(cluster, title, run)
+  local before = load.processor_time(cluster)
+  local count = run()
+  print(("%-16s %7.1f us per put"):format(title,
+    (load.processor_time(cluster) - before) / count * 1e6))
+  io.flush()
+end
+
+function parts.members()
+  for count = 3, 7, 2 do
+    local cluster = start("members" .. count, count, "{}")
+    local client = cluster:client("10s")
+    print_cost(cluster, count .. " members", function()
+      return load.run(client, "propose", OUTSTANDING, SECONDS).count
+    end)
+    client:close()
+    cluster:stop()
+  end
+end
+
+local function encode(value)
+  return select(2, assert(core.encode(value)))
+end
+
+-- The sockets take turns. Each put is one write of a socket, and has no
+-- session.
+local function put_through(sockets, command)
+  local request = encode { 0, 1, "propose", { command } }
+  local answer = encode { 1, 1, core.null, command[3] }
+  local count, ends = 0, Cluster.now() + SECONDS
+  while Cluster.now() < ends do
+    for i = count, count + OUTSTANDING - 1 do
+      assert(sockets[i % #sockets + 1]:send(request))
+    end
+    for i = count, count + OUTSTANDING - 1 do
+      assert(sockets[i % #sockets + 1]:receive(#answer) == answer,
+        "a put failed")
+    end
+    count = count + OUTSTANDING
+  end
+  return count
+end
+
+function parts.clients()
+  assert(shell.run("scripts/setup bench > /dev/null"))
+  local cluster = start("clients", 3, '{"connections":11000}')
+  local host, port = cluster.addresses[cluster:leader()]:match("(.+):(%d+)")
+  local sockets, command = {}, { "set", "key", ("x"):rep(load.BYTES - 3) }
+  assert(cluster.watcher:propose(command))
+  for _, count in ipairs { 1, 100, 1000, 10000 } do
+    for i = #sockets + 1, count do
+      sockets[i] = assert(require("socket").connect(host, port))
+      sockets[i]:setoption("tcp-nodelay", true)
+      sockets[i]:settimeout(10)
+      -- A member closes connections that never send a request.
+      assert(sockets[i]:send(encode { 0, 1, "query", { { "size" }, "stale" } }))
+      assert(sockets[i]:receive(#encode { 1, 1, core.null, 1 }))
+    end
+    print_cost(cluster, count .. " clients", function()
+      return put_through(sockets, command)
+    end)
+  end
+  cluster:stop()
+end
+
+function parts.restart()
+  local cluster = start("restart", 1, '{"snapshot_bytes":"64GiB"}')
+  local client, sent = cluster:client("60s"), 0
+  local function put(ok, message)
+    assert(ok, message)
+    sent = sent + 1
+    if sent <= ENTRIES then
+      client:propose({ "set", "key" .. sent % KEYS, "val" .. sent }, put)
+    end
+  end
+  for _ = 1, 1000 do
+    put(true)
+  end
+  client:run()
+  cluster:kill(1)
+  shell.run("sleep 1") -- until the process has released its directory
+  local started = Cluster.now()
+  cluster:start(1)
+  assert(select(2, assert(client:query { "size" })) == KEYS)
+  print(("restart with %d entries for %d keys: %.1f s to the first read")
+    :format(ENTRIES, KEYS, Cluster.now() - started))
+  cluster:stop()
+end
+
+local all = { "members", "clients", "restart" }
+for _, name in ipairs(arg[2] and { arg[2] } or all) do
+  assert(parts[name], "expected members, clients or restart")()
+end
