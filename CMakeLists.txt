@@ -99,6 +99,7 @@ set (wal_sources
   core/wal/snapshot/write.c
   core/wal/spare.c
   core/wal/wal.c
+  core/wal/walk.c
   core/wal/writer.c
 )
 
@@ -106,6 +107,7 @@ set (session_sources
   core/session/codec.c
   core/session/contents.c
   core/session/hash_table.c
+  core/session/keys.c
   core/session/session.c
 )
 
@@ -119,6 +121,7 @@ set (replica_sources
   core/replica/machine/apply.c
   core/replica/machine/divergence.c
   core/replica/machine/machine.c
+  core/replica/machine/plan.c
   core/replica/machine/result_hash.c
   core/replica/members/admin.c
   core/replica/members/bootstrap.c
@@ -147,6 +150,7 @@ set (replica_sources
   core/replica/requests/reply.c
   core/replica/requests/requests.c
   core/replica/requests/retries.c
+  core/replica/requests/sender.c
   core/replica/snapshot/choose.c
   core/replica/snapshot/install.c
   core/replica/snapshot/rate_limit.c

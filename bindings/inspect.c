@@ -31,6 +31,7 @@
 #include "uv/disk.h"
 #include "wal/recovery/survey.h"
 #include "wal/snapshot/format.h"
+#include "wal/walk.h"
 #include "wire/entry.h"
 
 #define SURVEY "raft.survey"
@@ -332,6 +333,13 @@ static const char *const ENTRY_WORDS[]
       "agreed" };
 static const struct field_words entry_words = { ENTRY_WORDS, 6, 1 };
 
+static void set_text (lua_State *L, const char *name, struct wire_view text) {
+  if (text.size > 0) {
+    lua_pushlstring (L, (const char *)text.data, text.size);
+    lua_setfield (L, -2, name);
+  }
+}
+
 static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   struct wire_entry entry;
   if (wire_entry_decode (body, size, &entry) != RAFT_OK) {
@@ -345,6 +353,9 @@ static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   field_set_number (L, "session", entry.session);
   field_set_number (L, "sequence", entry.sequence);
   field_set_number (L, "first_unacknowledged", entry.first_unacknowledged);
+  field_set_number (L, "format", entry.is_compact ? 2 : 1);
+  set_text (L, "client", entry.client);
+  set_text (L, "key", entry.key);
   field_push_hex (L, entry.random);
   lua_setfield (L, -2, "random");
   field_set_boolean (L, "intact", wire_entry_is_intact (&entry));
@@ -370,11 +381,9 @@ static bool is_removed_within (const struct wal_batch_head *head,
 
 static void push_record (lua_State *L, const struct inspection *box,
                          uint64_t at, const struct wal_batch_head *head,
-                         uint32_t position, const uint8_t **body) {
+                         const struct wal_walk *walk) {
   const uint8_t *data = box->bytes.data + at;
-  struct wal_record record;
-  wal_record_decode (
-    data + WAL_BATCH_HEAD + (size_t)position * WAL_RECORD_HEAD, &record);
+  struct wal_record record = walk->record;
   lua_newtable (L);
   field_set_word (L, "record",
                   record.kind >= WAL_MUST_UNDERSTAND ? &optional_words
@@ -383,21 +392,20 @@ static void push_record (lua_State *L, const struct inspection *box,
   field_set_bits (L, "a", record.a);
   field_set_bits (L, "b", record.b);
   if (record.kind == WAL_ENTRY) {
-    set_entry (L, *body, record.size);
+    set_entry (L, walk->body, record.size);
     field_set_boolean (L, "stands",
                        wal_survey_has_entry (&box->survey, record.a,
                                              box->number, at)
-                         && !is_removed_within (head, data, position,
+                         && !is_removed_within (head, data, walk->position,
                                                 record.a));
   }
-  *body += record.size;
 }
 
 static int inspect_batch (lua_State *L) {
   struct inspection *box = check (L);
   uint64_t at = (uint64_t)luaL_checknumber (L, 2);
   struct wal_batch_head head;
-  const uint8_t *body;
+  struct wal_walk walk;
   if (box->bytes.size < WAL_SECTOR || at < WAL_SECTOR
       || !wal_survey_batch (&box->view, at, &head)) {
     lua_pushnil (L);
@@ -410,11 +418,10 @@ static int inspect_batch (lua_State *L) {
   field_set_number (L, "term", head.term);
   field_set_number (L, "vote", head.vote);
   lua_createtable (L, (int)head.record_count, 0);
-  body = box->bytes.data + at + WAL_BATCH_HEAD
-         + (size_t)head.record_count * WAL_RECORD_HEAD;
-  for (uint32_t i = 0; i < head.record_count; i++) {
-    push_record (L, box, at, &head, i, &body);
-    lua_rawseti (L, -2, (int)i + 1);
+  wal_walk_begin (&walk, &head, box->bytes.data + at);
+  for (int i = 1; wal_walk_next (&walk); i++) {
+    push_record (L, box, at, &head, &walk);
+    lua_rawseti (L, -2, i);
   }
   lua_setfield (L, -2, "records");
   return 1;

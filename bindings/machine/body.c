@@ -146,6 +146,10 @@ void machine_body_apply (lua_State *L, struct machine_job *job) {
   (void)machine_push_method (L, "apply");
   decode (L, entry);
   machine_push_entry (L, self, entry);
+  if (entry->client_size > 0) {
+    lua_pushlstring (L, (const char *)entry->client, entry->client_size);
+    lua_setfield (L, -2, "client");
+  }
   self->in_apply = true;
   lua_call (L, 3, 1);
   self->in_apply = false;

@@ -157,6 +157,12 @@ static void read_entry (lua_State *L, const struct field_table *table,
   entry->index = field_number (table, "index", 0, RAFT_INDEX_MAX);
   entry->time = field_number (table, "time", 0, RAFT_TIME_MAX);
   entry->random = field_bits (table, "random");
+  lua_getfield (L, table->index, "client");
+  entry->client_size = 0;
+  if (lua_type (L, -1) == LUA_TSTRING) { /* the table keeps it alive */
+    entry->client = (const uint8_t *)lua_tolstring (L, -1, &entry->client_size);
+  }
+  lua_pop (L, 1);
   lua_getfield (L, table->index, "bytes");
   if (lua_isnil (L, -1)) {
     lua_getfield (L, table->index, "command");
@@ -185,7 +191,7 @@ static int machine_apply (lua_State *L) {
     struct field_table table;
     lua_rawgeti (L, 2, (int)i + 1);
     table = field_open (L, lua_gettop (L), "entry",
-                        "index time random command bytes ");
+                        "index time random client command bytes ");
     read_entry (L, &table, &entries[i]);
     lua_rawseti (L, 5, (int)i + 1);
     lua_settop (L, 5);

@@ -3,10 +3,26 @@
 ** checksum.c - the only file that includes the implementation of XXH3. */
 
 #define XXH_INLINE_ALL
+#include <string.h>
 #include <xxhash.h>
 
 #include "base/checksum.h"
+#include "base/slice.h"
 
 uint64_t raft_checksum (const void *data, size_t size, uint64_t salt) {
   return XXH3_64bits_withSeed (data, size, salt);
+}
+
+uint64_t raft_checksum_slices (const struct raft_slice *slices, size_t count,
+                               uint64_t salt) {
+  XXH3_state_t state;
+  if (count == 1) {
+    return raft_checksum (slices[0].data, slices[0].size, salt);
+  }
+  memset (&state, 0, sizeof state); /* the reset reads the previous seed */
+  (void)XXH3_64bits_reset_withSeed (&state, salt);
+  for (size_t i = 0; i < count; i++) {
+    (void)XXH3_64bits_update (&state, slices[i].data, slices[i].size);
+  }
+  return XXH3_64bits_digest (&state);
 }

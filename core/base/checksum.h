@@ -13,6 +13,11 @@ RAFT_HIDDEN_BEGIN
 ** gives the standard, unseeded XXH3-64. */
 uint64_t raft_checksum (const void *data, size_t size, uint64_t salt);
 
+/* The same for the bytes of 'count' slices, one after the other. */
+struct raft_slice;
+uint64_t raft_checksum_slices (const struct raft_slice *slices, size_t count,
+                               uint64_t salt);
+
 /* Mixes the bits of a number (the finaliser of splitmix64). Used to derive
 ** several random numbers from one, and to chain hashes. */
 static inline uint64_t raft_mix (uint64_t value) {

@@ -51,6 +51,10 @@
   X(session_expire_us, 3600 * RAFT_SECOND, "microseconds",                    \
     "a session expires after this time without a command, measured by "       \
     "the times of log entries")                                               \
+  X(key_bytes, 64 * RAFT_MIB, "bytes",                                        \
+    "idempotency keys with their results; new keys are refused beyond it")    \
+  X(key_expire_us, 600 * RAFT_SECOND, "microseconds",                         \
+    "an idempotency key is kept for this time after its first command")       \
   X(segment_bytes, 16 * RAFT_MIB, "bytes", "one preallocated log segment")    \
   X(batch_bytes, 4 * RAFT_MIB, "bytes", "one write and sync of the log")      \
   X(apply_stall_us, 10 * RAFT_SECOND, "microseconds",                         \

@@ -31,7 +31,7 @@ void client_retry (struct client *client, struct client_request *request,
 static int encode_propose (struct client *client,
                            const struct client_request *request,
                            struct wire_view body) {
-  struct wire_propose propose;
+  struct wire_propose propose = { 0 };
   uint64_t first = client_first_unacknowledged (client);
   propose.command = body;
   propose.session = request->session;

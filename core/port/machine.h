@@ -33,6 +33,8 @@ struct machine_entry {
   uint64_t random;        /* the same on every member */
   const uint8_t *payload; /* one canonical value; valid during the call */
   size_t payload_size;
+  const uint8_t *client;  /* its name, as stored in the log */
+  size_t client_size;     /* 0: it has none */
 };
 
 /* Maximum size of one encoded result. A larger result is replaced by an error.

@@ -11,7 +11,7 @@
 #include "base/checksum.h"
 #include "base/panic.h"
 #include "recover/inside.h"
-#include "wal/record.h"
+#include "wal/walk.h"
 #include "wire/entry.h"
 
 #define RESCUE_BATCHES 4 /* full batches that may wait for the disk */
@@ -117,23 +117,20 @@ static bool note_entries (const struct rescue *rescue, uint64_t at,
                           raft_index end, struct raft_slice *entries) {
   const uint8_t *data = rescue->bytes.data + at;
   struct wal_batch_head head;
-  const uint8_t *body;
+  struct wal_walk walk;
   raft_index noted = rescue->next;
   if (!wal_survey_batch (&rescue->view, at, &head)) {
     return false;
   }
-  body = data + WAL_BATCH_HEAD + (size_t)head.record_count * WAL_RECORD_HEAD;
-  for (uint32_t i = 0; i < head.record_count; i++) {
-    struct wal_record record;
-    wal_record_decode (data + WAL_BATCH_HEAD + (size_t)i * WAL_RECORD_HEAD,
-                       &record);
+  wal_walk_begin (&walk, &head, data);
+  while (wal_walk_next (&walk)) {
+    struct wal_record record = walk.record;
     if (record.kind == WAL_ENTRY && record.a >= rescue->next
         && record.a < end && record.a <= noted) {
       entries[record.a - rescue->next]
-        = raft_slice_borrowed (body, record.size);
+        = raft_slice_borrowed (walk.body, record.size);
       noted = record.a + 1 > noted ? record.a + 1 : noted;
     }
-    body += record.size;
   }
   return noted == end;
 }

@@ -10,7 +10,7 @@
 
 #include "base/buffer.h"
 
-#define STATUS_PAIRS_MAX 112
+#define STATUS_PAIRS_MAX 160
 
 struct status_pair {
   const char *key;

@@ -9,6 +9,7 @@
 #include "base/error.h"
 #include "port/machine.h"
 #include "session/contents.h"
+#include "session/keys.h"
 #include "wire/value.h"
 
 /* ---- out --------------------------------------------------------------- */
@@ -51,12 +52,15 @@ static int put_record (struct replica_meta_writer *writer,
 }
 
 static int put_session (struct raft_buffer *out,
-                        const struct session *session) {
+                        const struct session *session, bool has_owner) {
   const uint64_t numbers[] = { session->id, session->first_unacknowledged,
                                session->used };
-  int status = wire_value_array (out, 4);
+  int status = wire_value_array (out, has_owner ? 5 : 4);
   if (status == RAFT_OK) {
     status = put_numbers (out, numbers, 3);
+  }
+  if (status == RAFT_OK && has_owner) {
+    status = wire_value_binary (out, session->owner, session->owner_size);
   }
   return status != RAFT_OK ? status
                            : wire_value_array (out, session->record_count);
@@ -66,6 +70,7 @@ int replica_session_encode (const struct session_table *table,
                             struct replica_meta_writer *writer) {
   writer->sessions.session = table->least_recent;
   writer->sessions.record = NULL;
+  writer->sessions.keys = writer->sessions.is_format_2 ? &table->keys : NULL;
   writer->sessions.is_open = false;
   return wire_value_array (&writer->bytes, (uint32_t)table->session_count);
 }
@@ -75,7 +80,7 @@ static int put_next (struct replica_meta_writer *writer) {
   struct session_writer *at = &writer->sessions;
   int status;
   if (!at->is_open) {
-    status = put_session (&writer->bytes, at->session);
+    status = put_session (&writer->bytes, at->session, at->is_format_2);
     at->record = at->session->oldest;
     at->is_open = true;
   } else {
@@ -89,13 +94,48 @@ static int put_next (struct replica_meta_writer *writer) {
   return status;
 }
 
+static int put_key (struct replica_meta_writer *writer,
+                    const struct session_key *key) {
+  const uint64_t numbers[] = { key->checksum, key->expires };
+  struct raft_buffer *out = &writer->bytes;
+  if (wire_value_array (out, 5) != RAFT_OK
+      || wire_value_binary (out, key->text, key->client_size) != RAFT_OK
+      || wire_value_binary (out, key->text + key->client_size, key->key_size)
+           != RAFT_OK
+      || put_numbers (out, numbers, 2) != RAFT_OK) {
+    return RAFT_ENOMEM;
+  }
+  return put_record (writer, &key->record);
+}
+
+/* Encodes the number of keys, or one key. */
+static int put_next_key (struct replica_meta_writer *writer) {
+  struct session_writer *at = &writer->sessions;
+  int status;
+  if (at->keys != NULL) {
+    status = wire_value_array (&writer->bytes, (uint32_t)at->keys->count);
+    at->key = at->keys->oldest;
+    at->keys = NULL;
+  } else {
+    status = put_key (writer, at->key);
+    at->key = at->key->next;
+  }
+  return status;
+}
+
+bool replica_session_is_encoded (const struct replica_meta_writer *writer) {
+  const struct session_writer *at = &writer->sessions;
+  return at->session == NULL && at->keys == NULL && at->key == NULL;
+}
+
 int replica_session_encode_more (struct replica_meta_writer *writer) {
   size_t end = writer->bytes.size + SNAPSHOT_PART;
   int status = RAFT_OK;
   for (uint32_t i = 0; i < SNAPSHOT_PART_ITEMS && status == RAFT_OK
-         && writer->sessions.session != NULL && writer->bytes.size < end;
+         && !replica_session_is_encoded (writer) && writer->bytes.size < end;
        i++) {
-    status = put_next (writer);
+    status = writer->sessions.session != NULL ? put_next (writer)
+                                              : put_next_key (writer);
   }
   return status;
 }
@@ -132,7 +172,8 @@ static int get_record (struct wire_cursor *cursor,
   }
   image->has_result = value.type == WIRE_STRING;
   image->result = (struct wire_view){ value.data, value.count };
-  return (image->has_result && value.count == image->size)
+  return (image->has_result && value.count == image->size
+          && image->status != -RAFT_ERESULT_LOST)
              || value.type == WIRE_NIL
            ? RAFT_OK : RAFT_EMALFORMED;
 }
@@ -159,17 +200,25 @@ static int add_record (struct session_table *table, uint64_t id,
   return RAFT_OK;
 }
 
+static bool get_text (struct wire_cursor *cursor, struct wire_view *text) {
+  return wire_cursor_string (cursor, text) == RAFT_OK
+         && text->size <= WIRE_ENTRY_TEXT_MAX;
+}
+
 static int get_session (struct session_table *table,
                         struct session_reader *reader,
                         struct wire_cursor *cursor) {
   uint32_t count;
-  if (wire_cursor_array (cursor, &count) != RAFT_OK || count != 4
+  struct wire_view owner = { NULL, 0 };
+  if (wire_cursor_array (cursor, &count) != RAFT_OK
+      || count != (reader->is_format_2 ? 5 : 4)
       || wire_cursor_unsigned (cursor, RAFT_INDEX_MAX, &reader->id)
            != RAFT_OK
       || wire_cursor_unsigned (cursor, RAFT_INDEX_MAX,
                                &reader->first_unacknowledged) != RAFT_OK
       || wire_cursor_unsigned (cursor, RAFT_TIME_MAX, &reader->used)
            != RAFT_OK
+      || (reader->is_format_2 && !get_text (cursor, &owner))
       || wire_cursor_array (cursor, &reader->records) != RAFT_OK
       || reader->id == 0 || replica_session_has (table, reader->id)) {
     return RAFT_EMALFORMED;
@@ -178,6 +227,7 @@ static int get_session (struct session_table *table,
     return RAFT_ENOMEM;
   }
   (void)replica_session_open (table, reader->id);
+  replica_session_set_owner (table, owner);
   reader->sessions--;
   reader->is_open = true;
   return RAFT_OK;
@@ -192,11 +242,57 @@ static void end_session (struct session_table *table,
   reader->is_open = false;
 }
 
+static int get_key (struct session_table *table, struct session_reader *reader,
+                    struct wire_cursor *cursor) {
+  struct wire_entry entry = { 0 }; /* of time 0, kept until it expires */
+  struct session_record *record;
+  struct record_image image;
+  uint32_t count;
+  if (wire_cursor_array (cursor, &count) != RAFT_OK || count != 5
+      || !get_text (cursor, &entry.client) || !get_text (cursor, &entry.key)
+      || wire_cursor_unsigned (cursor, UINT64_MAX, &entry.payload_checksum)
+           != RAFT_OK
+      || wire_cursor_unsigned (cursor, UINT64_MAX, &entry.keep_us) != RAFT_OK
+      || get_record (cursor, &image) != RAFT_OK) {
+    return RAFT_EMALFORMED;
+  }
+  if (replica_keys_reserve (table, &entry) != RAFT_OK) {
+    return RAFT_ENOMEM;
+  }
+  reader->keys--;
+  record = replica_keys_add (table);
+  if (image.has_result) {
+    replica_keys_keep (table, record, -(int)image.status, image.result);
+  }
+  return record->has_result == image.has_result ? RAFT_OK : RAFT_ENOMEM;
+}
+
+/* A cursor refuses an array with more elements than it has bytes, and these
+** bytes have not arrived. So the head of a long array is read here. */
+static int get_key_count (struct session_reader *reader,
+                          struct wire_cursor *cursor) {
+  int status = RAFT_OK;
+  if (cursor->size - cursor->at >= 5 && cursor->data[cursor->at] == 0xdd) {
+    for (size_t i = 1; i < 5; i++) {
+      reader->keys = reader->keys << 8 | cursor->data[cursor->at + i];
+    }
+    cursor->at += 5;
+  } else {
+    status = wire_cursor_array (cursor, &reader->keys);
+  }
+  reader->has_key_count = status == RAFT_OK;
+  return status;
+}
+
 static int get_next (struct session_table *table,
                      struct session_reader *reader,
                      struct wire_cursor *cursor) {
   struct record_image image;
   int status;
+  if (!reader->is_open && reader->sessions == 0) {
+    return reader->has_key_count ? get_key (table, reader, cursor)
+                                 : get_key_count (reader, cursor);
+  }
   if (!reader->is_open) {
     return get_session (table, reader, cursor);
   }
@@ -219,13 +315,17 @@ static int get_count (struct session_reader *reader,
   return status;
 }
 
+static bool is_decoded (const struct session_reader *reader) {
+  return reader->is_begun && reader->sessions == 0 && !reader->is_open
+         && reader->has_key_count == reader->is_format_2 && reader->keys == 0;
+}
+
 int replica_session_decode (struct session_table *table,
                             struct session_reader *reader,
                             struct wire_cursor *cursor, bool more,
                             bool *is_whole) {
   int status = RAFT_OK;
-  while (status == RAFT_OK
-         && (!reader->is_begun || reader->sessions > 0 || reader->is_open)) {
+  while (status == RAFT_OK && !is_decoded (reader)) {
     size_t before = cursor->at;
     status = reader->is_begun ? get_next (table, reader, cursor)
                               : get_count (reader, cursor);

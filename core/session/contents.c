@@ -18,7 +18,8 @@ static uint64_t head_max (const struct session_table *like) {
 }
 
 /* Sessions, their stored results, and one batch of results above the limit. A
-** member with these limits cannot write more. */
+** member with these limits cannot write more in format 1. In format 2 the size
+** depends on the limits of past leaders. */
 static uint64_t meta_max (const struct session_table *like) {
   return head_max (like) + like->bounds.sessions_max * 64
          + like->bounds.bytes_max
@@ -72,7 +73,7 @@ static int put_configuration (struct raft_buffer *out,
 static int put_meta (struct raft_buffer *out,
                      const struct replica_meta *meta) {
   uint32_t format = replica_meta_format (meta);
-  int status = wire_value_array (out, format == 1 ? 8 : 9);
+  int status = wire_value_array (out, format == 1 ? 8 : 10);
   if (status == RAFT_OK) {
     status = wire_value_unsigned (out, format);
   }
@@ -150,6 +151,7 @@ int replica_meta_encode (struct replica_meta_writer *writer,
   uint8_t prefix[SNAPSHOT_PREFIX] = { 0 };
   int status;
   raft_assert (writer->count == 0 && writer->bytes.size == 0);
+  writer->sessions.is_format_2 = replica_meta_format (meta) == 2;
   status = raft_buffer_append (&writer->bytes, prefix, sizeof prefix);
   if (status == RAFT_OK) {
     status = end_part (writer);
@@ -167,7 +169,7 @@ int replica_meta_encode_more (struct replica_meta_writer *writer,
   if (status == RAFT_OK) {
     status = end_part (writer);
   }
-  *is_whole = status == RAFT_OK && writer->sessions.session == NULL;
+  *is_whole = status == RAFT_OK && replica_session_is_encoded (writer);
   if (*is_whole) {
     raft_store_u64 (writer->parts[0].block->bytes,
                     writer->size - SNAPSHOT_PREFIX);
@@ -239,8 +241,7 @@ static int collect_up_to (struct raft_buffer *bytes, struct wire_view *data,
 
 /* Reads the size of all parts. */
 static int get_size (struct replica_meta_reader *reader,
-                     struct wire_view *data,
-                     const struct session_table *like) {
+                     struct wire_view *data) {
   int status = collect_up_to (&reader->bytes, data, SNAPSHOT_PREFIX);
   if (status != RAFT_OK || reader->bytes.size < SNAPSHOT_PREFIX) {
     return status;
@@ -248,7 +249,7 @@ static int get_size (struct replica_meta_reader *reader,
   reader->left = raft_load_u64 (reader->bytes.data);
   reader->has_size = true;
   reader->bytes.size = 0;
-  return reader->left <= meta_max (like) ? RAFT_OK : RAFT_EMALFORMED;
+  return reader->left <= RAFT_INDEX_MAX ? RAFT_OK : RAFT_EMALFORMED;
 }
 
 static int get_first (struct wire_cursor *cursor, uint64_t cluster,
@@ -281,7 +282,7 @@ static int get_meta (struct wire_cursor *cursor, uint64_t cluster,
   int status;
   if (wire_cursor_array (cursor, &count) != RAFT_OK
       || wire_cursor_unsigned (cursor, UINT32_MAX, &version) != RAFT_OK
-      || count != (version == 1 ? 8 : 9)) {
+      || count != (version == 1 ? 8 : 10)) {
     return RAFT_EMALFORMED;
   }
   status = get_first (cursor, cluster, meta);
@@ -312,6 +313,11 @@ static int get_head (struct replica_meta_reader *reader,
   replica_session_table_init (&meta->sessions, like->memory, &like->bounds);
   status = get_meta (cursor, cluster, meta);
   reader->has_head = status == RAFT_OK;
+  reader->sessions.is_format_2 = replica_meta_format (meta) == 2;
+  if (reader->has_head && !reader->sessions.is_format_2
+      && reader->left > meta_max (like)) {
+    return RAFT_EMALFORMED;
+  }
   if (status == RAFT_EMALFORMED
       && reader->left > 0 && cursor->size < head_max (like)) {
     replica_meta_free (meta);
@@ -353,7 +359,7 @@ int replica_meta_read (struct replica_meta_reader *reader,
   size_t before;
   int status = RAFT_OK;
   if (!reader->has_size) {
-    status = get_size (reader, data, like);
+    status = get_size (reader, data);
   }
   if (status != RAFT_OK || !reader->has_size) {
     return status;

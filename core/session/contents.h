@@ -15,8 +15,11 @@
 **                     [[id, first_unacknowledged, used,
 **                       [[sequence, -status, size, result or nil], …]], …]]
 **
-** Once the agreed features contain FORMAT_2, the first number is 2, and the
-** machine's version follows the features, as a string of bytes.
+**   once the agreed features contain FORMAT_2:
+**                    [2, first, …, agreed features, the machine's version,
+**                     [[id, first_unacknowledged, used, owner,
+**                       [record, …]], …],
+**                     [[client, key, checksum, expires, record], …]]
 **
 ** 'first' is entry 1, which identifies the cluster. Members that join get it
 ** from any member, even if the log was compacted. Sessions are sorted by last
@@ -58,11 +61,17 @@ struct session_writer {
   const struct session *session;
   const struct session_record *record;
   bool is_open;           /* the head of the session is encoded */
+  bool is_format_2;
+  const struct session_keys *keys; /* NULL: their number is encoded */
+  const struct session_key *key;   /* the next one */
 };
 
 /* The position while a table is decoded. */
 struct session_reader {
+  bool is_format_2;
   bool is_begun;
+  bool has_key_count;
+  uint32_t keys;          /* not decoded yet */
   uint32_t sessions;      /* not decoded yet */
   uint32_t records;       /* of the current session */
   bool is_open;           /* there is a current session */
@@ -146,9 +155,9 @@ int replica_meta_read (struct replica_meta_reader *reader,
 ** RAFT_ENOMEM. */
 int replica_session_encode (const struct session_table *table,
                             struct replica_meta_writer *writer);
-/* Encodes another part. writer->sessions.session is NULL after the last.
-** Errors: RAFT_ENOMEM. */
+/* Encodes another part. Errors: RAFT_ENOMEM. */
 int replica_session_encode_more (struct replica_meta_writer *writer);
+bool replica_session_is_encoded (const struct replica_meta_writer *writer);
 /* Decodes into an empty table, starting with a zeroed reader. more: further
 ** bytes will follow. *is_whole: the table is complete. Errors: RAFT_ENOMEM,
 ** RAFT_EMALFORMED. */

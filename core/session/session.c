@@ -14,6 +14,7 @@
 #include "base/checksum.h"
 #include "base/error.h"
 #include "base/panic.h"
+#include "session/keys.h"
 
 #define SESSION_POOL_BYTES 8192 /* allocated at a time for sessions or
                                    records */
@@ -47,6 +48,7 @@ void replica_session_table_init (struct session_table *table,
   table->bounds = copy;
   replica_slots_init (&table->sessions, memory);
   replica_slots_init (&table->records, memory);
+  replica_slots_init (&table->keys.slots, memory);
 }
 
 void replica_session_table_free (struct session_table *table) {
@@ -210,6 +212,7 @@ void replica_session_batch_end (struct session_table *table) {
     table->limbo = NULL;
   }
   (void)replica_session_sweep (table);
+  replica_keys_sweep (table, table->time);
 }
 
 /* ---- sessions, least recently used first ------------------------------ */
@@ -289,6 +292,32 @@ uint64_t replica_session_open (struct session_table *table, uint64_t id) {
     session_drop (table, table->least_recent);
   }
   return expired;
+}
+
+void replica_session_set_owner (struct session_table *table,
+                                struct wire_view client) {
+  struct session *session = table->most_recent;
+  raft_assert (client.size <= sizeof session->owner);
+  session->owner_size = (uint8_t)client.size;
+  if (client.size > 0) {
+    memcpy (session->owner, client.data, client.size);
+  }
+}
+
+struct wire_view replica_session_owner (const struct session_table *table,
+                                        uint64_t id) {
+  const struct session *session = session_find (table, id);
+  return session != NULL
+           ? (struct wire_view){ session->owner, session->owner_size }
+           : (struct wire_view){ NULL, 0 };
+}
+
+bool replica_session_is_foreign (const struct session_table *table, uint64_t id,
+                                 struct wire_view client) {
+  struct wire_view owner = replica_session_owner (table, id);
+  return owner.size > 0
+         && (owner.size != client.size
+             || memcmp (owner.data, client.data, owner.size) != 0);
 }
 
 bool replica_session_close (struct session_table *table, uint64_t id) {
@@ -436,6 +465,13 @@ void replica_session_keep (struct session_table *table,
     return; /* too large: only the status is kept, on every member */
   }
   replica_session_keep_lost (table, record, status, size);
+  replica_session_copy_result (table, record, data);
+}
+
+void replica_session_copy_result (struct session_table *table,
+                                  struct session_record *record,
+                                  const uint8_t *data) {
+  size_t size = record->size;
   if (size <= SESSION_INLINE_BYTES) {
     if (size > 0) {
       memcpy (record->small, data, size);
@@ -508,7 +544,9 @@ bool replica_session_table_free_some (struct session_table *table) {
     session_drop (table, table->least_recent);
   }
   replica_session_batch_end (table);
-  if (table->least_recent != NULL || !replica_session_is_swept (table)) {
+  replica_keys_sweep (table, UINT64_MAX);
+  if (table->least_recent != NULL || !replica_session_is_swept (table)
+      || table->keys.count > 0) {
     return false;
   }
   for (i = 0; i < SESSION_SHED && table->pools != NULL; i++) {
@@ -519,6 +557,7 @@ bool replica_session_table_free_some (struct session_table *table) {
   }
   replica_slots_free (&table->sessions);
   replica_slots_free (&table->records);
+  replica_slots_free (&table->keys.slots);
   replica_session_table_init (table, table->memory, &table->bounds);
   return true;
 }

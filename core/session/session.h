@@ -32,6 +32,7 @@
 #include "base/types.h"
 #include "port/machine.h"
 #include "session/hash_table.h"
+#include "wire/entry.h"
 
 /* Sessions expire by bytes only at indexes that are a multiple of this. */
 #define SESSION_TRIM_ENTRIES 256
@@ -74,6 +75,19 @@ struct session {
   uint32_t record_count;
   uint64_t bytes;        /* counted for its records */
   bool is_dropped;       /* expired: its records are being freed */
+  uint8_t owner_size;    /* 0: opened without a name; any client may use it */
+  uint8_t owner[WIRE_ENTRY_TEXT_MAX]; /* name of the client that opened it */
+};
+
+/* The idempotency keys (keys.h), in the order of their first commands. */
+struct session_keys {
+  struct session_slots slots;
+  struct session_key *oldest;
+  struct session_key *newest;
+  struct session_key *spare; /* reserved for the batch, in log order */
+  struct session_key *spare_last;
+  uint64_t count;
+  uint64_t bytes;
 };
 
 struct session_pool; /* memory for sessions or records */
@@ -106,6 +120,7 @@ struct session_table {
   struct session_record *garbage; /* dropped, to be freed */
   struct session *dropped; /* expired sessions with records to be freed */
   struct session_pool *pools;
+  struct session_keys keys;
 };
 
 /* What to do with a command. */
@@ -115,7 +130,8 @@ enum session_verdict {
   SESSION_DUPLICATE, /* already applied: 'record' has the result, or will
                         get it */
   SESSION_LOST,      /* already applied, but the result is lost */
-  SESSION_EXPIRED    /* there is no such session */
+  SESSION_EXPIRED,   /* there is no such session */
+  SESSION_CONFLICT   /* its key belongs to another command */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -144,6 +160,17 @@ uint64_t replica_session_time (struct session_table *table, raft_time time);
 ** that expires for it; 0: none. */
 uint64_t replica_session_open (struct session_table *table, uint64_t id);
 bool replica_session_has (const struct session_table *table, uint64_t id);
+/* Names the client of the session that was just opened. */
+void replica_session_set_owner (struct session_table *table,
+                                struct wire_view client);
+/* Returns the name of the client that opened a session; empty if it had none,
+** or the session does not exist. Once the batch has a new command of the
+** session, the name stays valid until the batch ends. */
+struct wire_view replica_session_owner (const struct session_table *table,
+                                        uint64_t id);
+/* Whether a session belongs to a client with another name. */
+bool replica_session_is_foreign (const struct session_table *table, uint64_t id,
+                                 struct wire_view client);
 /* Closes a session. False: there was none. */
 bool replica_session_close (struct session_table *table, uint64_t id);
 
@@ -169,6 +196,10 @@ void replica_session_keep (struct session_table *table,
 bool replica_session_keep_apart (struct session_table *table,
                                  struct session_record *record,
                                  const struct machine_result *result);
+/* Copies record->size bytes of a result into a record, if there is memory. */
+void replica_session_copy_result (struct session_table *table,
+                                  struct session_record *record,
+                                  const uint8_t *data);
 const uint8_t *replica_session_result (const struct session_record *record);
 /* The result if it has a block of its own, without a new reference; else
 ** empty. */

@@ -34,6 +34,7 @@ void wal_batch_clear (struct wal_batch *batch) {
   batch->next = NULL;
   batch->last_ticket = 0;
   batch->record_count = 0;
+  batch->joined_count = 0;
   batch->body_bytes = 0;
   batch->entry_count = 0;
   batch->slice_count = 0;
@@ -94,15 +95,21 @@ void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
   pending->record.b = b;
   pending->record.checksum = 0;
   pending->body = raft_slice_retain (body);
+  if (kind == WAL_ENTRIES && batch->record_count > 0
+      && pending[-1].record.kind == WAL_ENTRIES) {
+    raft_assert (a == pending[-1].record.a + 1);
+    batch->joined_count++;
+  }
   batch->record_count++;
   batch->body_bytes += body.size;
-  if (kind == WAL_ENTRY) {
+  if (kind == WAL_ENTRY || kind == WAL_ENTRIES) {
     batch->entry_count++;
   }
 }
 
 uint64_t wal_batch_used (const struct wal_batch *batch) {
-  return WAL_BATCH_HEAD + batch->record_count * WAL_RECORD_HEAD
+  return WAL_BATCH_HEAD
+         + (batch->record_count - batch->joined_count) * WAL_RECORD_HEAD
          + batch->body_bytes;
 }
 
@@ -134,15 +141,48 @@ struct sealing {
   uint64_t bytes;   /* total size of bodies */
 };
 
+static void seal_record_head (struct sealing *sealing,
+                              const struct wal_record *record) {
+  size_t at = WAL_BATCH_HEAD + sealing->count * WAL_RECORD_HEAD;
+  raft_assert (at + WAL_RECORD_HEAD <= sealing->batch->heads_capacity);
+  wal_record_encode (record, sealing->batch->heads + at);
+  sealing->count++;
+  sealing->bytes += record->size;
+}
+
+/* Makes one record of the entries from position 'first' on, and returns their
+** number. Entries that are adjacent in memory also share a slice. */
+static size_t seal_run (struct sealing *sealing, size_t first) {
+  struct wal_batch *batch = sealing->batch;
+  struct raft_slice *slices = batch->slices + batch->slice_count;
+  struct wal_record run
+    = { .kind = WAL_ENTRIES, .a = batch->records[first].record.a };
+  size_t count = 0;
+  for (size_t i = first; i < batch->record_count
+         && batch->records[i].record.kind == WAL_ENTRIES; i++) {
+    struct raft_slice body = batch->records[i].body;
+    if (count > 0 && slices[count - 1].block == body.block
+        && slices[count - 1].data + slices[count - 1].size == body.data) {
+      slices[count - 1].size += body.size;
+    } else {
+      raft_assert (batch->slice_count + count < batch->slice_capacity);
+      slices[count++] = body;
+    }
+    raft_assert (body.size <= UINT32_MAX - run.size);
+    run.size += (uint32_t)body.size;
+    run.b++;
+  }
+  batch->slice_count += count;
+  run.checksum = raft_checksum_slices (slices, count, sealing->salt);
+  seal_record_head (sealing, &run);
+  return (size_t)run.b;
+}
+
 static void seal_record (struct sealing *sealing, struct wal_record record,
                          struct raft_slice body) {
   struct wal_batch *batch = sealing->batch;
-  size_t at = WAL_BATCH_HEAD + sealing->count * WAL_RECORD_HEAD;
-  raft_assert (at + WAL_RECORD_HEAD <= batch->heads_capacity);
   record.checksum = raft_checksum (body.data, body.size, sealing->salt);
-  wal_record_encode (&record, batch->heads + at);
-  sealing->count++;
-  sealing->bytes += body.size;
+  seal_record_head (sealing, &record);
   if (body.size > 0) {
     raft_assert (batch->slice_count < batch->slice_capacity);
     batch->slices[batch->slice_count] = body;
@@ -239,7 +279,11 @@ void wal_batch_seal (struct wal_batch *batch,
     if (record.kind == WAL_START) {
       record.a = place->number;
     }
-    seal_record (&sealing, record, batch->records[i].body);
+    if (record.kind == WAL_ENTRIES) {
+      i += seal_run (&sealing, i) - 1;
+    } else {
+      seal_record (&sealing, record, batch->records[i].body);
+    }
   }
   if (!place->begins_segment) {
     seal_notes (&sealing, place->note_count, contents);
@@ -294,6 +338,7 @@ void wal_batch_apply (const struct wal_batch *batch,
                                 true);
         break;
       case WAL_ENTRY:
+      case WAL_ENTRIES:
         apply_entry (pending, &where, contents);
         break;
       case WAL_PEER:

@@ -33,6 +33,7 @@ struct wal_batch {
   bool is_position;
   struct wal_pending_record *records;
   size_t record_count;
+  size_t joined_count; /* records that share the head of the one before */
   size_t record_capacity;
   uint64_t body_bytes;
   uint32_t entry_count;
@@ -78,7 +79,9 @@ int wal_batch_reserve (struct wal_batch *batch, size_t records,
 ** before. */
 size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 
-/* Adds a record and a reference to its body. Memory must be reserved. */
+/* Adds a record and a reference to its body. Memory must be reserved. An entry
+** in format 2 is added like WAL_ENTRY, but as WAL_ENTRIES: sealing makes one
+** record of consecutive ones. */
 void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
                     uint64_t a, uint64_t b, struct raft_slice body);
 

@@ -11,6 +11,7 @@
 
 #include "base/panic.h"
 #include "wal/inside.h"
+#include "wal/walk.h"
 #include "wire/entry.h"
 
 static void serve (struct wal *wal);
@@ -94,44 +95,44 @@ static uint32_t find_entries (struct wal *wal,
                               const struct wal_batch_head *head) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
-  const uint8_t *data = reader->bytes.data;
-  const uint8_t *body
-    = data + WAL_BATCH_HEAD + (size_t)head->record_count * WAL_RECORD_HEAD;
+  struct wal_walk walk;
   raft_index end = load->first + load->count;
   uint32_t count = 0;
   end = end < reader->reading_end ? end : reader->reading_end;
-  for (uint32_t i = 0; i < head->record_count; i++) {
-    struct wal_record record;
-    wal_record_decode (data + WAL_BATCH_HEAD + (size_t)i * WAL_RECORD_HEAD,
-                       &record);
+  wal_walk_begin (&walk, head, reader->bytes.data);
+  while (wal_walk_next (&walk)) {
+    struct wal_record record = walk.record;
     if (record.kind == WAL_ENTRY && record.a >= reader->next
         && record.a < end) {
       uint32_t at = (uint32_t)(record.a - reader->next);
       if (at <= count) {
         load->entries[load->loaded + at]
-          = raft_slice_borrowed (body, record.size);
+          = raft_slice_borrowed (walk.body, record.size);
         count = at + 1 > count ? at + 1 : count;
       }
     }
-    body += record.size;
   }
   return count;
 }
 
-/* Returns how many of these entries fit into the load. */
-static uint32_t count_fitting (const struct wal *wal, uint32_t count,
-                               size_t *bytes) {
-  const struct wal_load *load = wal->reader.first;
+/* Counts as many of these entries towards the load as fit, by their weight.
+** Returns their number, and sets *bytes to their size. */
+static uint32_t count_fitting (struct wal *wal, uint32_t count, size_t *bytes) {
+  struct wal_reader *reader = &wal->reader;
+  const struct wal_load *load = reader->first;
   uint32_t taken = 0;
   *bytes = 0;
   while (taken < count) {
-    size_t size = load->entries[load->loaded + taken].size;
+    struct raft_slice next = load->entries[load->loaded + taken];
     bool is_first = load->loaded + taken == 0;
-    if (!is_first
-        && wal->reader.bytes_loaded + *bytes + size > load->max_bytes) {
+    struct wire_entry entry;
+    int status = wire_entry_decode (next.data, next.size, &entry);
+    raft_assert (status == RAFT_OK);
+    reader->bytes_loaded += wire_entry_weight (&entry);
+    if (!is_first && reader->bytes_loaded > load->max_bytes) {
       break;
     }
-    *bytes += size;
+    *bytes += next.size;
     taken++;
   }
   return taken;
@@ -155,7 +156,6 @@ static int copy_entries (struct wal *wal, uint32_t taken, size_t bytes) {
   raft_block_release (block);
   load->loaded += taken;
   wal->reader.next += taken;
-  wal->reader.bytes_loaded += bytes;
   return RAFT_OK;
 }
 

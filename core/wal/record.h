@@ -64,6 +64,7 @@
 **   5 ENTRY         index               term         the entry (wire/entry.h)
 **   6 RESET         index               its term     -
 **   7 RETIRED       member              batch        -
+**   8 ENTRIES       first index         count        entries in format 2
 ** 128 MEMBERS       index               1            like CONFIGURATION
 ** 129 START         its first batch     start number -
 ** 130 PEER_START    member              start number -
@@ -76,6 +77,11 @@
 ** the term and vote in the batch head, it contains everything that is needed
 ** from earlier segments besides their entries. These segments can therefore be
 ** removed, oldest first, once a snapshot covers their entries.
+**
+** ENTRIES holds consecutive entries back to back. It is all that stored format
+** 2 adds to the log, and may follow older records in the same batch. Its
+** checksum is that of any record, so a build without format 2 reports an
+** unsupported kind, not damage or an incomplete batch.
 **
 ** RESET empties the log after a snapshot was installed. The snapshot covers
 ** the entries up to 'index', and the log continues after it. (Earlier versions
@@ -156,6 +162,7 @@ enum wal_record_kind {
   WAL_ENTRY = 5,
   WAL_RESET = 6,
   WAL_RETIRED = 7,
+  WAL_ENTRIES = 8,
   WAL_MEMBERS = 128,
   WAL_START = 129,
   WAL_PEER_START = 130,

@@ -130,8 +130,8 @@ static void add_entries (struct wal *wal, struct wal_batch *batch,
     int status = wire_entry_decode (write->entries[i].data,
                                     write->entries[i].size, &entry);
     raft_assert (status == RAFT_OK && entry.index == write->first + i);
-    wal_batch_add (batch, WAL_ENTRY, entry.index, entry.term,
-                   write->entries[i]);
+    wal_batch_add (batch, entry.is_compact ? WAL_ENTRIES : WAL_ENTRY,
+                   entry.index, entry.term, write->entries[i]);
   }
   wal->queued_last = write->first + write->count - 1;
 }
@@ -149,7 +149,7 @@ int wal_persist (struct wal *wal, const struct wal_write *write) {
   raft_assert (write->is_reset || write->first <= wal->queued_last + 1);
   for (uint32_t i = 0; i < write->count; i++) {
     bytes += write->entries[i].size;
-    raft_assert (write->entries[i].size >= WIRE_ENTRY_HEAD);
+    raft_assert (write->entries[i].size >= WIRE_ENTRY_MIN);
     if (write->entries[i].data[0] == RAFT_ENTRY_CONFIGURATION) {
       more.configurations++;
     }

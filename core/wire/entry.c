@@ -8,8 +8,81 @@
 
 #include "base/bytes.h"
 #include "base/checksum.h"
+#include "raft/message.h"
 
-void wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes) {
+#define COMPACT_MASK 0xc0 /* of the first byte */
+#define COMPACT_MARK 0x40
+#define COMPACT_FIXED 18 /* bytes before the first number of variable size */
+
+enum entry_field {
+  FIELD_SESSION = 1,
+  FIELD_CLIENT = 2,
+  FIELD_GROUP = 4,
+  FIELD_KEY = 8,
+  FIELD_OWNER = 16
+};
+
+static uint8_t fields_of (const struct wire_entry *entry) {
+  return (uint8_t)((entry->session != 0 ? FIELD_SESSION : 0)
+                   | (entry->client.size > 0 ? FIELD_CLIENT : 0)
+                   | (entry->group != 0 ? FIELD_GROUP : 0)
+                   | (entry->key.size > 0 ? FIELD_KEY : 0)
+                   | (entry->is_from_owner ? FIELD_OWNER : 0));
+}
+
+/* A number from 128 on is the byte 0xcc + order, and 2^order bytes. */
+static unsigned order_of (uint64_t number) {
+  return number <= UINT8_MAX ? 0
+         : number <= UINT16_MAX ? 1 : number <= UINT32_MAX ? 2 : 3;
+}
+
+/* ---- encoding ---------------------------------------------------------- */
+
+static uint8_t *put_number (uint8_t *at, uint64_t number) {
+  unsigned order = order_of (number);
+  if (number >= 0x80) {
+    *at++ = (uint8_t)(0xcc + order);
+  }
+  for (unsigned left = 1u << order; left > 0; left--) {
+    *at++ = (uint8_t)(number >> (8 * (left - 1)));
+  }
+  return at;
+}
+
+static uint8_t *put_text (uint8_t *at, struct wire_view text) {
+  *at = (uint8_t)text.size;
+  memcpy (at + 1, text.data, text.size);
+  return at + 1 + text.size;
+}
+
+static size_t put_compact (const struct wire_entry *entry, uint8_t *bytes) {
+  uint8_t *at = bytes + COMPACT_FIXED;
+  bytes[0] = COMPACT_MARK | entry->kind;
+  bytes[1] = fields_of (entry) | entry->flags;
+  raft_store_u64 (bytes + 2, entry->random);
+  raft_store_u64 (bytes + 10, entry->payload_checksum);
+  at = put_number (at, entry->payload_size);
+  at = put_number (at, entry->term);
+  at = put_number (at, entry->index);
+  at = put_number (at, entry->time);
+  if (entry->session != 0) {
+    at = put_number (at, entry->session);
+    at = put_number (at, entry->sequence);
+    at = put_number (at, entry->sequence - entry->first_unacknowledged);
+  }
+  if (entry->client.size > 0) {
+    at = put_text (at, entry->client);
+  }
+  if (entry->group != 0) {
+    at = put_number (at, entry->group);
+  }
+  if (entry->key.size > 0) {
+    at = put_number (put_text (at, entry->key), entry->keep_us);
+  }
+  return (size_t)(at - bytes);
+}
+
+static size_t put_fixed (const struct wire_entry *entry, uint8_t *bytes) {
   memset (bytes, 0, WIRE_ENTRY_HEAD);
   bytes[0] = entry->kind;
   bytes[1] = entry->flags;
@@ -23,9 +96,121 @@ void wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes) {
   raft_store_u64 (bytes + 56, entry->time);
   raft_store_u64 (bytes + 64, entry->random);
   raft_store_u64 (bytes + 72, entry->payload_checksum);
+  return WIRE_ENTRY_HEAD;
+}
+
+size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes) {
+  size_t head = entry->is_compact ? put_compact (entry, bytes)
+                                  : put_fixed (entry, bytes);
   if (entry->payload_size > 0) {
-    memcpy (bytes + WIRE_ENTRY_HEAD, entry->payload, entry->payload_size);
+    memcpy (bytes + head, entry->payload, entry->payload_size);
   }
+  return head + entry->payload_size;
+}
+
+/* ---- decoding ---------------------------------------------------------- */
+
+/* Each get_ function returns false for invalid or missing bytes, and otherwise
+** removes what it has read from *rest. */
+static bool get_bytes (struct wire_view *rest, size_t size,
+                       const uint8_t **bytes) {
+  if (size > rest->size) {
+    return false;
+  }
+  *bytes = rest->data;
+  rest->data += size;
+  rest->size -= size;
+  return true;
+}
+
+static bool get_number (struct wire_view *rest, uint64_t *number) {
+  const uint8_t *bytes;
+  uint64_t value = 0;
+  unsigned order;
+  if (!get_bytes (rest, 1, &bytes)) {
+    return false;
+  }
+  if (bytes[0] < 0x80) {
+    *number = bytes[0];
+    return true;
+  }
+  order = bytes[0] & 3u;
+  if (bytes[0] != 0xcc + order || !get_bytes (rest, 1u << order, &bytes)) {
+    return false;
+  }
+  for (unsigned i = 0; i < 1u << order; i++) {
+    value = value << 8 | bytes[i];
+  }
+  *number = value;
+  return value >= 0x80 && order_of (value) == order;
+}
+
+static bool get_text (struct wire_view *rest, struct wire_view *text) {
+  const uint8_t *size;
+  if (!get_bytes (rest, 1, &size)) {
+    return false;
+  }
+  text->size = *size;
+  return get_bytes (rest, text->size, &text->data);
+}
+
+static bool get_session (struct wire_view *rest, struct wire_entry *read) {
+  uint64_t distance;
+  if (!get_number (rest, &read->session) || !get_number (rest, &read->sequence)
+      || !get_number (rest, &distance) || distance > read->sequence) {
+    return false;
+  }
+  read->first_unacknowledged = read->sequence - distance;
+  return true;
+}
+
+static bool get_optional (struct wire_view *rest, uint8_t fields,
+                          struct wire_entry *read) {
+  read->is_from_owner = (fields & FIELD_OWNER) != 0;
+  return ((fields & FIELD_SESSION) == 0 || get_session (rest, read))
+         && ((fields & FIELD_CLIENT) == 0 || get_text (rest, &read->client))
+         && ((fields & FIELD_GROUP) == 0 || get_number (rest, &read->group))
+         && ((fields & FIELD_KEY) == 0
+             || (get_text (rest, &read->key)
+                 && get_number (rest, &read->keep_us)))
+         && fields == fields_of (read);
+}
+
+static bool get_compact (struct wire_view *rest, struct wire_entry *read) {
+  const uint8_t *bytes;
+  uint64_t size;
+  if (!get_bytes (rest, COMPACT_FIXED, &bytes) || !get_number (rest, &size)
+      || size > UINT32_MAX || !get_number (rest, &read->term)
+      || !get_number (rest, &read->index) || !get_number (rest, &read->time)
+      || !get_optional (rest, bytes[1], read)) {
+    return false;
+  }
+  read->kind = (uint8_t)(bytes[0] - COMPACT_MARK);
+  read->random = raft_load_u64 (bytes + 2);
+  read->payload_checksum = raft_load_u64 (bytes + 10);
+  read->payload_size = (uint32_t)size;
+  return read->kind >= RAFT_ENTRY_COMMAND
+         && (read->key.size == 0
+             || (read->kind == RAFT_ENTRY_COMMAND && read->session == 0));
+}
+
+static bool get_fixed (struct wire_view *rest, struct wire_entry *read) {
+  const uint8_t *bytes;
+  if (!get_bytes (rest, WIRE_ENTRY_HEAD, &bytes)) {
+    return false;
+  }
+  read->kind = bytes[0];
+  read->payload_size = raft_load_u32 (bytes + 4);
+  read->group = raft_load_u64 (bytes + 8);
+  read->term = raft_load_u64 (bytes + 16);
+  read->index = raft_load_u64 (bytes + 24);
+  read->session = raft_load_u64 (bytes + 32);
+  read->sequence = raft_load_u64 (bytes + 40);
+  read->first_unacknowledged = raft_load_u64 (bytes + 48);
+  read->time = raft_load_u64 (bytes + 56);
+  read->random = raft_load_u64 (bytes + 64);
+  read->payload_checksum = raft_load_u64 (bytes + 72);
+  return read->kind != 0 && bytes[1] == 0 && bytes[2] == 0 && bytes[3] == 0;
 }
 
 /* Returns whether Lua can represent all numbers exactly. */
@@ -34,33 +219,20 @@ static bool entry_numbers_fit (const struct wire_entry *entry) {
          && entry->session <= RAFT_INDEX_MAX
          && entry->sequence <= RAFT_INDEX_MAX
          && entry->first_unacknowledged <= RAFT_INDEX_MAX
-         && entry->time <= RAFT_TIME_MAX;
+         && entry->time <= RAFT_TIME_MAX && entry->keep_us <= RAFT_TIME_MAX;
 }
 
 int wire_entry_decode (const uint8_t *bytes, size_t size,
                        struct wire_entry *entry) {
-  struct wire_entry read;
-  if (size < WIRE_ENTRY_HEAD) {
-    return RAFT_EMALFORMED;
-  }
-  read.kind = bytes[0];
-  read.flags = bytes[1];
-  read.payload_size = raft_load_u32 (bytes + 4);
-  read.group = raft_load_u64 (bytes + 8);
-  read.term = raft_load_u64 (bytes + 16);
-  read.index = raft_load_u64 (bytes + 24);
-  read.session = raft_load_u64 (bytes + 32);
-  read.sequence = raft_load_u64 (bytes + 40);
-  read.first_unacknowledged = raft_load_u64 (bytes + 48);
-  read.time = raft_load_u64 (bytes + 56);
-  read.random = raft_load_u64 (bytes + 64);
-  read.payload_checksum = raft_load_u64 (bytes + 72);
-  read.payload = bytes + WIRE_ENTRY_HEAD;
-  if (read.kind == 0 || read.flags != 0 || bytes[2] != 0 || bytes[3] != 0
+  struct wire_view rest = { bytes, size };
+  struct wire_entry read = { 0 };
+  read.is_compact = size > 0 && (bytes[0] & COMPACT_MASK) == COMPACT_MARK;
+  if (!(read.is_compact ? get_compact (&rest, &read) : get_fixed (&rest, &read))
       || read.term == 0 || read.index == 0 || !entry_numbers_fit (&read)
-      || read.payload_size > size - WIRE_ENTRY_HEAD) {
+      || !get_bytes (&rest, read.payload_size, &read.payload)) {
     return RAFT_EMALFORMED;
   }
+  read.size = size - rest.size;
   *entry = read;
   return RAFT_OK;
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** entry.h - the encoding of a log entry: an envelope of 80 bytes and a
-** payload.
+** entry.h - the encoding of a log entry: an envelope and a payload.
 **
 ** The leader encodes each entry once. The same bytes are sent to followers,
 ** written to every log and kept in caches.
 **
+** Format 1:
 **   offset  size  field
 **        0     1  kind               enum raft_entry_kind
 **        1     1  flags              0
@@ -24,15 +24,36 @@
 **                                    the first member, never recomputed
 **       80        payload            one canonical value, or empty
 **
-** All numbers are little-endian. */
+** Format 2, once the members have agreed on it. NOOP, CONFIGURATION and AGREED
+** stay in format 1 (the cluster's id is a hash of entry 1), and so do the kinds
+** that a member may skip.
+**        0     1  0x40 + kind        a kind from 3 to 63
+**        1     1  fields             bits: which optional fields follow
+**        2     8  random
+**       10     8  payload checksum
+**       18        payload size, term, index, time
+**    bit 1        session, sequence, sequence - first unacknowledged
+**    bit 2        the client's name: its length in one byte, its bytes
+**    bit 4        group
+**    bit 8        an idempotency key, like a name; microseconds to keep it
+**    bit 16       (no bytes) the client is the one that opened the session
+**                 payload
+**
+** Numbers of a fixed size are little-endian. The others are unsigned numbers of
+** MessagePack in their shortest form. An optional field is never 0 or empty, so
+** an entry has one encoding in each format. */
 
 #ifndef RAFT_WIRE_ENTRY_H
 #define RAFT_WIRE_ENTRY_H
 
 #include "base/error.h"
 #include "base/types.h"
+#include "wire/rpc.h"
 
-#define WIRE_ENTRY_HEAD 80 /* in bytes */
+#define WIRE_ENTRY_HEAD 80 /* bytes of an envelope in format 1 */
+#define WIRE_ENTRY_MIN 22  /* bytes of the shortest entry in any format */
+#define WIRE_ENTRY_SLACK 32 /* an encoding exceeds its weight by fewer bytes */
+#define WIRE_ENTRY_TEXT_MAX 255 /* bytes of a client's name, and of a key */
 
 struct wire_entry {
   uint8_t kind;
@@ -48,14 +69,27 @@ struct wire_entry {
   uint64_t payload_checksum;
   const uint8_t *payload; /* after decoding: points into the input */
   uint32_t payload_size;
+  bool is_compact;         /* in format 2, which alone has these fields: */
+  bool is_from_owner;      /* the client is the one that opened the session */
+  struct wire_view client; /* otherwise its name; empty: it has none */
+  struct wire_view key;    /* of a command without a session; empty: none */
+  raft_time keep_us;       /* for how long the key is kept */
+  size_t size;             /* after decoding: bytes of envelope and payload */
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Writes envelope and payload to 'bytes', which must have space for
-** WIRE_ENTRY_HEAD + payload_size bytes. Uses entry->payload_checksum as
-** given. */
-void wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
+/* Returns what an entry counts towards limits in bytes. It is the same in both
+** formats, so that no member refuses what another one accepts. */
+static inline size_t wire_entry_weight (const struct wire_entry *entry) {
+  return WIRE_ENTRY_HEAD + entry->client.size + entry->key.size
+         + entry->payload_size;
+}
+
+/* Writes envelope and payload, and returns their size. 'bytes' must have space
+** for the entry's weight, in format 2 for WIRE_ENTRY_SLACK more. Uses
+** entry->payload_checksum as given. */
+size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 
 /* Decodes the entry at the start of 'bytes'. More bytes may follow it.
 ** Errors: RAFT_EMALFORMED: incomplete, index, term or kind is 0, a number is

@@ -17,7 +17,7 @@
 
 /* Minimum size of an entry in a message: the header of a bin and an
 ** envelope. */
-#define ENTRY_BYTES_MIN (2 + WIRE_ENTRY_HEAD)
+#define ENTRY_BYTES_MIN (2 + WIRE_ENTRY_MIN)
 
 struct message_reader {
   struct wire_cursor cursor; /* position in the body */
@@ -345,8 +345,7 @@ static int read_entry (struct message_reader *reader, uint32_t i,
   if (status == RAFT_OK) {
     status = wire_entry_decode (view.data, view.size, &entry);
   }
-  if (status != RAFT_OK
-      || view.size != WIRE_ENTRY_HEAD + (size_t)entry.payload_size) {
+  if (status != RAFT_OK || view.size != entry.size) {
     return raft_fail (reader->detail, RAFT_EMALFORMED, "message: entry %llu "
                       "cannot be decoded", (unsigned long long)place->index);
   }
@@ -360,7 +359,7 @@ static int read_entry (struct message_reader *reader, uint32_t i,
     scratch->entries[i].term = entry.term;
     scratch->entries[i].checksum = entry.payload_checksum;
     scratch->entries[i].time = entry.time;
-    scratch->entries[i].size = (uint32_t)view.size;
+    scratch->entries[i].size = (uint32_t)wire_entry_weight (&entry);
     scratch->entries[i].kind = entry.kind;
     place->index++;
     place->term_before = entry.term;

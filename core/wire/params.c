@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "wire/entry.h"
 #include "wire/value.h"
 
 #define PARAMS_DETAIL_PAIRS 64 /* maximum number of pairs in a detail map */
@@ -30,9 +31,15 @@ static int params_end (struct raft_buffer *out, size_t start, int status) {
 int wire_propose_encode (struct raft_buffer *out,
                          const struct wire_propose *propose) {
   size_t start = out->size;
-  int status = wire_value_array (out, 5);
+  int status = wire_value_array (out, propose->key.size > 0 ? 2 : 5);
   status |= raft_buffer_append (out, propose->command.data,
                                 propose->command.size);
+  if (propose->key.size > 0) {
+    status |= wire_value_map (out, 1);
+    status |= wire_value_string (out, "key", 3);
+    status |= wire_value_string (out, propose->key.data, propose->key.size);
+    return params_end (out, start, status);
+  }
   status |= wire_value_unsigned (out, propose->session);
   status |= wire_value_unsigned (out, propose->sequence);
   status |= wire_value_unsigned (out, propose->first_unacknowledged);
@@ -60,6 +67,24 @@ static int propose_read_numbers (struct wire_cursor *cursor, int count,
   read->sequence = numbers[1];
   read->first_unacknowledged = numbers[2];
   read->checksum = numbers[3];
+  return RAFT_OK;
+}
+
+static int propose_read_key (struct wire_cursor *cursor, struct wire_view *key,
+                             struct raft_detail *detail) {
+  struct wire_view name;
+  uint32_t count;
+  if (wire_cursor_map (cursor, &count) != RAFT_OK || count != 1
+      || wire_cursor_string (cursor, &name) != RAFT_OK
+      || wire_key_compare (name.data, name.size, "key", 3) != 0
+      || wire_cursor_string (cursor, key) != RAFT_OK) {
+    return raft_fail (detail, RAFT_EMALFORMED, "propose: got 2 params, "
+                      "expected the second to be { key = a string }");
+  }
+  if (key->size < 1 || key->size > WIRE_ENTRY_TEXT_MAX) {
+    return raft_fail (detail, RAFT_EMALFORMED, "propose: expected a key of 1 "
+                      "to %d bytes, got %zu", WIRE_ENTRY_TEXT_MAX, key->size);
+  }
   return RAFT_OK;
 }
 
@@ -96,7 +121,7 @@ static int propose_read (struct wire_cursor *cursor,
     return raft_fail (detail, RAFT_EMALFORMED,
                       "propose: params must be an array");
   }
-  if (count != 1 && count != 4 && count != 5) {
+  if (count != 1 && count != 2 && count != 4 && count != 5) {
     return raft_fail (detail, RAFT_EMALFORMED,
                       "propose: expected [command] or [command, session, "
                       "sequence, first] and a checksum, got %u params",
@@ -116,6 +141,9 @@ static int propose_read (struct wire_cursor *cursor,
   read->checksum = checksum;
   if (count == 1) {
     return RAFT_OK;
+  }
+  if (count == 2) {
+    return propose_read_key (cursor, &read->key, detail);
   }
   status = propose_read_numbers (cursor, (int)count - 1, read, detail);
   return status != RAFT_OK ? status

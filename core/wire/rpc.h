@@ -45,7 +45,7 @@ struct wire_rpc {
 };
 
 /* The params of the method "propose": [command], [command, session, sequence,
-** first] or [command, session, sequence, first, checksum]. The command may be
+** first], that and a checksum, or [command, { key = "…" }]. The command may be
 ** any value; its bytes become the payload of the log entry. */
 struct wire_propose {
   struct wire_view command;
@@ -53,6 +53,7 @@ struct wire_propose {
   uint64_t sequence;
   uint64_t first_unacknowledged;
   uint64_t checksum; /* of the command; computed if not sent */
+  struct wire_view key; /* an idempotency key instead of a session; or empty */
 };
 
 enum wire_read {

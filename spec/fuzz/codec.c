@@ -75,10 +75,11 @@ static void try_configuration (struct wire_view view) {
 static void try_entry (struct wire_view view) {
   struct wire_entry entry;
   if (wire_entry_decode (view.data, view.size, &entry) == RAFT_OK) {
-    size_t size = WIRE_ENTRY_HEAD + (size_t)entry.payload_size;
+    size_t size = entry.size;
     uint8_t *bytes = malloc (size);
     raft_assert (bytes != NULL);
-    wire_entry_encode (&entry, bytes);
+    raft_assert (size < wire_entry_weight (&entry) + WIRE_ENTRY_SLACK);
+    raft_assert (wire_entry_encode (&entry, bytes) == size);
     raft_assert (memcmp (bytes, view.data, size) == 0);
     (void)wire_entry_is_intact (&entry);
     free (bytes);

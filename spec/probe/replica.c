@@ -276,7 +276,7 @@ static int cluster_l_propose (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
   uint32_t id = (uint32_t)luaL_checknumber (L, 4);
-  struct wire_propose propose;
+  struct wire_propose propose = { 0 };
   struct raft_buffer params, message;
   struct wire_view view;
   int status;

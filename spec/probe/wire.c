@@ -255,7 +255,7 @@ static int probe_propose_encode (lua_State *L) {
   struct field_table table
     = field_open (L, 2, "propose", "session sequence first checksum ");
   struct raft_buffer *out = binding_buffer_push (L);
-  struct wire_propose propose;
+  struct wire_propose propose = { 0 };
   propose.command = view_at (L, 1);
   propose.session = field_bits (&table, "session");
   propose.sequence = field_bits (&table, "sequence");

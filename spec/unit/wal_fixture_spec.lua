@@ -87,10 +87,10 @@ describe("wal: a snapshot file in format version 1", function ()
 
   it("of a newer format is refused: file, expected, found", function ()
     local disk = probe.disk {}
-    local newer = bytes:sub(1, 8) .. "\2\0\0\0" .. bytes:sub(13, 512)
+    local newer = bytes:sub(1, 8) .. "\3\0\0\0" .. bytes:sub(13, 512)
     disk:put(file.name, probe.wal_seal_head(newer, true) .. bytes:sub(513))
     assert.same({ "unsupported", file.name .. ": expected format version 1 "
-      .. "without features, got version 2, features 0" },
+      .. "to 2 without features, got version 3, features 0" },
       { probe.snapshot_read(disk, file.index) })
   end)
 end)

@@ -129,12 +129,12 @@ describe("wal: open", function ()
     log = desk.opened(disk, { seed = 2 })
     assert.equal(2, log:told().last)
     log:persist { ticket = 1, term = 2, first = 3,
-      entries = { desk.entry(3, 2, 10, 99) } }
+      entries = { desk.entry(3, 2, 10, 59) } }
     disk:drain()
     desk.close(log, disk)
     local status, text = desk.refused(disk)
     assert.equal("unsupported", status)
-    assert.truthy(text:find "got kind 99", text)
+    assert.truthy(text:find "got kind 59", text)
   end)
 end)
 

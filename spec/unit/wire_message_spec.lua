@@ -311,7 +311,7 @@ describe("wire_message: what no honest member sends", function ()
     -- a count that no bytes stand behind
     local body = append_body(fields, {}):sub(1, -2) .. "\221\255\255\255\255"
     assert.equal("malformed", (refusal(body)))
-    body = append_body(fields, {}):sub(1, -2) .. "\146" .. ("\192"):rep(100)
+    body = append_body(fields, {}):sub(1, -2) .. "\146" .. ("\192"):rep(40)
     assert.matches("more entries than the received bytes",
       (select(2, refusal(body))))
   end)
@@ -328,9 +328,9 @@ describe("wire_message: what no honest member sends", function ()
   it("has an entry of a kind that must be understood", function ()
     local fields = { term = 5, previous_index = 3, previous_term = 2 }
     local code, message = refusal(append_body(fields,
-      { entry(4, 2, "", { number = 77 }) }))
+      { entry(4, 2, "", { number = 57 }) }))
     assert.equal("unsupported", code)
-    assert.matches("entry 4 is of kind 77", message)
+    assert.matches("entry 4 is of kind 57", message)
     local read = decode_body(append_body(fields,
       { entry(4, 2, "", { number = 128 }) }))
     assert.equal(1, read.message.entry_count)

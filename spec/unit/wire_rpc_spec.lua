@@ -135,8 +135,7 @@ describe("wire_propose", function ()
     assert.same({ command = command, session = 7, sequence = 9, first = 8,
       checksum = checksum }, probe.propose_decode("\148" .. command
       .. "\7\9\8"))
-    for _, params in ipairs { "\146" .. command .. "\7",
-      "\147" .. command .. "\7\9",
+    for _, params in ipairs { "\147" .. command .. "\7\9",
       "\150" .. command .. "\7\9\8\1\1" } do
       local _, message = refused(probe.propose_decode, params)
       assert.matches("expected %[command%] or %[command, session, sequence, "

@@ -85,7 +85,7 @@ static int load_describe (struct replica *replica,
       entries[i].term = entry.term;
       entries[i].checksum = entry.payload_checksum;
       entries[i].time = entry.time;
-      entries[i].size = WIRE_ENTRY_HEAD + entry.payload_size;
+      entries[i].size = (uint32_t)wire_entry_weight (&entry);
       entries[i].kind = entry.kind;
     }
   }

@@ -21,6 +21,7 @@
 
 #include "replica/inside.h"
 #include "replica/machine/inside.h"
+#include "session/keys.h"
 
 #define RESULTS_KEPT_BYTES (256 * RAFT_KIB) /* kept between two requests */
 /* Bytes that one loop iteration plans, or whose results it handles. */
@@ -85,80 +86,23 @@ static bool apply_read (struct replica *replica, raft_index index,
 
 /* Reserves memory in the session table for all that the batch may add. */
 static int plan_reserve (struct replica *replica, raft_index end) {
+  struct session_table *table = &replica->machine->sessions;
   size_t sessions = 0, commands = 0;
   raft_index i;
+  replica_keys_sweep (table, table->time); /* of an attempt that failed */
   for (i = replica->machine->apply.next; i < end; i++) {
     struct raft_slice bytes = apply_bytes (replica, i);
     struct wire_entry entry;
     if (wire_entry_decode (bytes.data, bytes.size, &entry) == RAFT_OK) {
       sessions += entry.kind == RAFT_ENTRY_SESSION_OPEN;
       commands += entry.kind == RAFT_ENTRY_COMMAND && entry.session != 0;
+      if (entry.key.size > 0
+          && replica_keys_reserve (table, &entry) != RAFT_OK) {
+        return RAFT_ENOMEM;
+      }
     }
   }
-  return replica_session_table_reserve (&replica->machine->sessions, sessions,
-                                        commands);
-}
-
-static void plan_machine (struct replica *replica,
-                          const struct wire_entry *entry,
-                          struct replica_plan *plan) {
-  struct replica_apply *apply = &replica->machine->apply;
-  struct machine_entry *given = &apply->entries[apply->count];
-  if (entry->index <= replica->machine->held_index) {
-    plan->kind = PLAN_REFUSED; /* the machine has applied it; its result was
-                                  not stored */
-    plan->status = RAFT_ERESULT_LOST;
-    return;
-  }
-  plan->kind = PLAN_MACHINE;
-  plan->slot = apply->count++;
-  apply->results[plan->slot].separate_block = NULL;
-  given->index = entry->index;
-  given->time = entry->time;
-  given->random = entry->random;
-  given->payload = entry->payload;
-  given->payload_size = entry->payload_size;
-}
-
-static void plan_command (struct replica *replica,
-                          const struct wire_entry *entry,
-                          struct replica_plan *plan) {
-  enum session_verdict verdict = SESSION_FRESH;
-  if (entry->session != 0) {
-    verdict = replica_session_command (
-      &replica->machine->sessions, entry->session, entry->sequence,
-      entry->first_unacknowledged, &plan->record);
-  }
-  switch (verdict) {
-    case SESSION_FRESH:
-      plan_machine (replica, entry, plan);
-      return;
-    case SESSION_DUPLICATE:
-      plan->kind = PLAN_DUPLICATE;
-      return;
-    case SESSION_LOST:
-      plan->kind = PLAN_REFUSED;
-      plan->status = RAFT_ERESULT_LOST;
-      return;
-    case SESSION_EXPIRED:
-      plan->kind = PLAN_REFUSED;
-      plan->status = RAFT_ESESSION_EXPIRED;
-      return;
-  }
-}
-
-static void plan_open (struct replica *replica,
-                       const struct wire_entry *entry,
-                       struct replica_plan *plan) {
-  uint64_t expired = replica_session_open (&replica->machine->sessions,
-                                           entry->index);
-  plan->kind = PLAN_NUMBER;
-  replica_trace (replica, RAFT_TRACE_SESSION, entry->index, true,
-                 RAFT_REASON_ASKED);
-  if (expired != 0) {
-    replica_trace (replica, RAFT_TRACE_SESSION, expired, false,
-                   RAFT_REASON_LIMIT);
-  }
+  return replica_session_table_reserve (table, sessions, commands);
 }
 
 /* Expires sessions before the entry is looked up. */
@@ -169,18 +113,6 @@ static void plan_time (struct replica *replica, raft_time time) {
     replica_trace (replica, RAFT_TRACE_SESSION, expired, false,
                    RAFT_REASON_IDLE);
   }
-}
-
-static void plan_close (struct replica *replica,
-                        const struct wire_entry *entry,
-                        struct replica_plan *plan) {
-  if (replica_session_close (&replica->machine->sessions, entry->session)) {
-    replica_trace (replica, RAFT_TRACE_SESSION, entry->session, false,
-                   RAFT_REASON_ASKED);
-    return;
-  }
-  plan->kind = PLAN_REFUSED;
-  plan->status = RAFT_ESESSION_EXPIRED;
 }
 
 /* False: the member has stopped. */
@@ -194,16 +126,16 @@ static bool plan_one (struct replica *replica, raft_index index,
   plan->kind = PLAN_SKIP;
   plan->term = entry.term;
   plan->time = entry.time;
-  plan->size = WIRE_ENTRY_HEAD + entry.payload_size;
+  plan->size = (uint32_t)wire_entry_weight (&entry);
   plan->session = entry.kind == RAFT_ENTRY_COMMAND ? entry.session : 0;
   plan->sequence = entry.sequence;
   plan_time (replica, entry.time);
   if (entry.kind == RAFT_ENTRY_COMMAND) {
-    plan_command (replica, &entry, plan);
+    replica_plan_command (replica, &entry, plan);
   } else if (entry.kind == RAFT_ENTRY_SESSION_OPEN) {
-    plan_open (replica, &entry, plan);
+    replica_plan_open (replica, &entry, plan);
   } else if (entry.kind == RAFT_ENTRY_SESSION_CLOSE) {
-    plan_close (replica, &entry, plan);
+    replica_plan_close (replica, &entry, plan);
   } else if (entry.kind == RAFT_ENTRY_AGREED) {
     return replica_apply_features (replica, &entry);
   } else if (entry.kind != RAFT_ENTRY_NOOP
@@ -298,7 +230,13 @@ static void keep_result (struct replica *replica,
                          struct machine_result *result,
                          struct apply_outcome *outcome) {
   struct session_table *sessions = &replica->machine->sessions;
-  if (result->separate_block == NULL) {
+  if (plan->session == 0) {
+    /* Of a key. Commands that were accepted below the limit may exceed it. */
+    if (sessions->keys.bytes / 2 < replica->options.limits.key_bytes) {
+      replica_keys_keep (sessions, plan->record, outcome->status,
+                         (struct wire_view){ outcome->data, outcome->size });
+    }
+  } else if (result->separate_block == NULL) {
     replica_session_keep (sessions, plan->record, outcome->status,
                           outcome->data, outcome->size);
   } else if (replica_session_keep_apart (sessions, plan->record, result)) {
@@ -400,6 +338,9 @@ static void answer_one (struct replica *replica,
     replica_answer_kept (replica, caller, outcome->kept);
   } else if (outcome->status == RAFT_OK) {
     replica_answer_value (replica, caller, outcome->data, outcome->size);
+  } else if (outcome->status == RAFT_ECONFLICT) {
+    replica_answer_error (replica, caller, RAFT_ECONFLICT, "the idempotency "
+                          "key was used with another command");
   } else {
     answer_failed (replica, caller, outcome);
   }

@@ -77,6 +77,16 @@ RAFT_HIDDEN_BEGIN
 /* ---- apply.c ---------------------------------------------------------- */
 void replica_apply_free (struct replica *replica);
 
+/* ---- plan.c: one function for each kind of entry ---------------------- */
+void replica_plan_command (struct replica *replica,
+                           const struct wire_entry *entry,
+                           struct replica_plan *plan);
+void replica_plan_open (struct replica *replica, const struct wire_entry *entry,
+                        struct replica_plan *plan);
+void replica_plan_close (struct replica *replica,
+                         const struct wire_entry *entry,
+                         struct replica_plan *plan);
+
 /* ---- divergence.c ----------------------------------------------------- */
 /* The result hash has reached an index at which members compare it. */
 void replica_report_hash (struct replica *replica);

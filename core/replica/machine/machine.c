@@ -213,6 +213,8 @@ void replica_machine_map (const struct replica *replica,
   map_text (map, "vm", machine->vm);
   map_number (map, "applied", machine->applied);
   map_number (map, "sessions", machine->sessions.session_count);
+  map_number (map, "keys", machine->sessions.keys.count);
+  map_number (map, "key_bytes", machine->sessions.keys.bytes);
   map_number (map, "session_bytes", machine->sessions.bytes);
   map_boolean (map, "diverged", machine->is_diverged);
   if (machine->is_diverged) {

@@ -52,6 +52,21 @@ uint64_t replica_features (const struct replica *replica) {
   return replica->members->features.agreed;
 }
 
+uint32_t replica_format (const struct replica *replica) {
+  return (replica_features (replica) & WIRE_FEATURE_FORMAT_2) != 0 ? 2 : 1;
+}
+
+raft_id replica_format_lacking (struct replica *replica) {
+  const struct wire_configuration *value = &replica->members->configuration;
+  for (uint32_t i = 0; i < value->member_count; i++) {
+    raft_id id = value->members[i].id;
+    if ((announced_by (replica, id) & WIRE_FEATURE_FORMAT_2) == 0) {
+      return id;
+    }
+  }
+  return RAFT_ID_NONE;
+}
+
 /* False: this build lacks a feature in use, and the member has stopped. */
 static bool has_all_features (struct replica *replica) {
   struct raft_detail why;
@@ -65,6 +80,10 @@ static bool has_all_features (struct replica *replica) {
                    "features %llx, this version lacks %llx: run a newer one",
                    (unsigned long long)replica->members->features.agreed,
                    (unsigned long long)unknown);
+  if ((unknown & WIRE_FEATURE_FORMAT_2) != 0) {
+    (void)raft_fail (&why, RAFT_EUNSUPPORTED, "the members have agreed on "
+                     "stored format 2: start without --format 1");
+  }
   replica_stop (replica, RAFT_EUNSUPPORTED, why.text);
   return false;
 }

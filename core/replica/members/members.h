@@ -131,6 +131,10 @@ int replica_positions_receive (struct replica *replica,
 /* ---- features.c ------------------------------------------------------- */
 /* Features that are in use: all members have agreed on them. */
 uint64_t replica_features (const struct replica *replica);
+/* The stored format that is in use: 1 or 2. */
+uint32_t replica_format (const struct replica *replica);
+/* A member that has not announced format 2 to this one; 0: there is none. */
+raft_id replica_format_lacking (struct replica *replica);
 /* As the leader, proposes features that all members have announced. */
 bool replica_process_features (struct replica *replica);
 /* An entry that agrees on features was appended to the own log. */

@@ -42,6 +42,19 @@ void replica_answer_denied (struct replica *replica,
                             const struct raft_client *client,
                             const char *method, enum raft_right right);
 
+/* ---- sender.c --------------------------------------------------------- */
+/* The name of a connection's client; empty: it has none. */
+struct wire_view replica_sender_name (
+  const struct replica_connection *connection);
+/* Whether this client may get results of a session without a new entry. */
+bool replica_sender_may_join (const struct replica *replica, uint64_t session,
+                              struct wire_view client);
+/* Checks session, client and key of an entry that the leader is to propose, and
+** removes the name where it is not stored. Errors, some of them explained in
+** *why: RAFT_EDENIED, RAFT_EOVERLOADED, RAFT_EUNSUPPORTED. */
+int replica_sender_check (struct replica *replica, struct wire_entry *entry,
+                          struct raft_detail *why);
+
 /* ---- query.c ---------------------------------------------------------- */
 void replica_fail_reads (struct replica *replica, int status);
 

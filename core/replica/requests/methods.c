@@ -3,7 +3,7 @@
 ** methods.c - the requests that a member serves, as MessagePack-RPC.
 **
 **   propose        [command] or [command, session, sequence, first] or that
-**                  and a checksum
+**                  and a checksum, or [command, { key }]
 **   query          [question], [question, "linear" | "lease" | "follower" |
 **                  "stale"] or [question, "stale", { max_age_us, index }]
 **   open_session   []                  -> the session's id
@@ -92,21 +92,29 @@ static int propose_is_allowed (const struct replica *replica,
 
 static void propose (struct replica *replica,
                      struct service_request *request,
-                     struct replica_proposal *proposal,
-                     struct wire_view payload) {
-  int status = propose_is_allowed (replica, payload.size);
+                     struct wire_entry *entry) {
+  struct raft_detail why;
+  size_t size;
+  int status;
+  why.text[0] = '\0';
+  entry->client = replica_sender_name (request->connection);
+  size = wire_entry_weight (entry) - WIRE_ENTRY_HEAD;
+  status = propose_is_allowed (replica, size);
+  if (status == RAFT_OK) {
+    status = replica_sender_check (replica, entry, &why);
+  }
   if (status == RAFT_OK) {
     service_admit (replica, request);
-    proposal->caller = request->caller;
-    proposal->size = (uint32_t)payload.size;
-    status = replica_calls_propose (&replica->requests->calls, proposal,
-                                    payload.data);
+    status = replica_calls_propose (&replica->requests->calls,
+                                    &request->caller, entry);
     if (status != RAFT_OK) {
       service_withdraw (request);
     }
   }
-  if (status != RAFT_OK) {
-    service_refuse (replica, request, status, payload.size);
+  if (why.text[0] != '\0') {
+    replica_answer_refused (replica, &request->caller, status, why.text);
+  } else if (status != RAFT_OK) {
+    service_refuse (replica, request, status, size);
   }
 }
 
@@ -117,7 +125,9 @@ static bool join_earlier (struct replica *replica,
                           const struct wire_propose *asked) {
   struct replica_commands *commands = &replica->requests->commands;
   struct replica_command *command;
-  if (replica->role != RAFT_LEADER || asked->session == 0) {
+  if (replica->role != RAFT_LEADER || asked->session == 0
+      || !replica_sender_may_join (replica, asked->session,
+                                   replica_sender_name (request->connection))) {
     return false;
   }
   if (replica_answer_applied (replica, &request->caller, asked->session,
@@ -139,7 +149,7 @@ static bool join_earlier (struct replica *replica,
 static void serve_propose (struct replica *replica,
                            struct service_request *request) {
   struct wire_propose asked;
-  struct replica_proposal proposal;
+  struct wire_entry entry = { 0 };
   struct raft_detail why;
   int status = wire_propose_decode (request->params, &asked, &why);
   if (status != RAFT_OK) {
@@ -149,25 +159,25 @@ static void serve_propose (struct replica *replica,
   if (join_earlier (replica, request, &asked)) {
     return;
   }
-  memset (&proposal, 0, sizeof proposal);
-  proposal.kind = RAFT_ENTRY_COMMAND;
-  proposal.session = asked.session;
-  proposal.sequence = asked.sequence;
-  proposal.first_unacknowledged = asked.first_unacknowledged;
-  proposal.checksum = asked.checksum;
-  propose (replica, request, &proposal, asked.command);
+  entry.kind = RAFT_ENTRY_COMMAND;
+  entry.session = asked.session;
+  entry.sequence = asked.sequence;
+  entry.first_unacknowledged = asked.first_unacknowledged;
+  entry.key = asked.key;
+  entry.payload = asked.command.data;
+  entry.payload_size = (uint32_t)asked.command.size;
+  entry.payload_checksum = asked.checksum;
+  propose (replica, request, &entry);
 }
 
 static void propose_session (struct replica *replica,
                              struct service_request *request, uint8_t kind,
                              uint64_t session) {
-  struct replica_proposal proposal;
-  struct wire_view nothing = { NULL, 0 };
-  memset (&proposal, 0, sizeof proposal);
-  proposal.kind = kind;
-  proposal.session = session;
-  proposal.checksum = raft_checksum (NULL, 0, 0);
-  propose (replica, request, &proposal, nothing);
+  struct wire_entry entry = { 0 };
+  entry.kind = kind;
+  entry.session = session;
+  entry.payload_checksum = raft_checksum (NULL, 0, 0);
+  propose (replica, request, &entry);
 }
 
 static void serve_open_session (struct replica *replica,

@@ -13,6 +13,7 @@
 #include "base/memory.h"
 #include "base/types.h"
 #include "replica/requests/requests.h"
+#include "wire/entry.h"
 
 struct replica_connection {
   uint64_t number;   /* given by the runtime; 0: a free slot */
@@ -35,9 +36,12 @@ struct replica_proposal {
   uint64_t sequence;
   uint64_t first_unacknowledged;
   uint64_t checksum;
-  size_t offset;       /* of its payload in 'payloads' */
+  size_t offset;       /* in 'payloads' of its payload, name and key */
   uint32_t size;       /* bytes of the payload */
   uint8_t kind;        /* enum raft_entry_kind */
+  uint8_t client_size;
+  uint8_t key_size;
+  bool is_from_owner;
 };
 
 /* A request that waits for the result of an entry. */
@@ -81,10 +85,15 @@ struct replica_connection *replica_connection_make (
 void replica_connection_remove (struct replica_calls *calls,
                                 uint64_t number);
 
-/* Adds a proposal with a copy of its payload. Errors: RAFT_ENOMEM. */
+/* Adds a proposal with a copy of what the caller decides of an entry. Errors:
+** RAFT_ENOMEM. */
 int replica_calls_propose (struct replica_calls *calls,
-                           const struct replica_proposal *proposal,
-                           const uint8_t *payload);
+                           const struct replica_caller *caller,
+                           const struct wire_entry *entry);
+/* Sets those fields of *entry again. They are valid until the next proposal. */
+void replica_calls_describe (const struct replica_calls *calls,
+                             const struct replica_proposal *proposal,
+                             struct wire_entry *entry);
 
 /* Reserves memory for 'count' more waiting requests. Errors: RAFT_ENOMEM. */
 int replica_calls_reserve (struct replica_calls *calls, size_t count);

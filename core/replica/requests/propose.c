@@ -20,6 +20,12 @@
 #define INHERITED_MAX 65536
 #define INTAKE_KEPT_BYTES (4 * RAFT_MIB) /* kept between loop iterations */
 
+/* As wire_entry_weight. */
+static uint32_t weight_of (const struct replica_proposal *proposal) {
+  return WIRE_ENTRY_HEAD + proposal->size + proposal->client_size
+         + proposal->key_size;
+}
+
 /* How many proposals from 'first' on fit one event. */
 static size_t batch_size (const struct replica *replica, size_t first,
                           size_t *bytes) {
@@ -28,7 +34,7 @@ static size_t batch_size (const struct replica *replica, size_t first,
   size_t i;
   *bytes = 0;
   for (i = first; i < calls->proposal_count; i++) {
-    size_t size = WIRE_ENTRY_HEAD + (size_t)calls->proposals[i].size;
+    size_t size = weight_of (&calls->proposals[i]);
     if (i > first && (*bytes + size > limits->append_bytes
                       || i - first >= limits->append_entries)) {
       break;
@@ -52,7 +58,8 @@ static int batch_reserve (struct replica *replica, size_t count,
     status = replica_commands_reserve (&replica->requests->commands, count);
   }
   if (status == RAFT_OK) {
-    replica->requests->batch = raft_block_new (replica->memory, bytes);
+    replica->requests->batch
+      = raft_block_new (replica->memory, bytes + count * WIRE_ENTRY_SLACK);
     status = replica->requests->batch != NULL ? RAFT_OK : RAFT_ENOMEM;
   }
   return status;
@@ -71,7 +78,7 @@ static int batch_step (struct replica *replica) {
     entry->term = 0; /* set by the engine */
     entry->time = 0; /* likewise */
     entry->checksum = proposal->checksum;
-    entry->size = WIRE_ENTRY_HEAD + proposal->size;
+    entry->size = weight_of (proposal);
     entry->kind = proposal->kind;
   }
   memset (&event, 0, sizeof event);
@@ -158,13 +165,13 @@ void replica_flush_proposals (struct replica *replica) {
 
 int replica_propose (struct replica *replica, uint8_t kind,
                      const uint8_t *payload, size_t size) {
-  struct replica_proposal proposal;
-  memset (&proposal, 0, sizeof proposal);
-  proposal.kind = kind;
-  proposal.size = (uint32_t)size;
-  proposal.checksum = raft_checksum (payload, size, 0);
-  return replica_calls_propose (&replica->requests->calls, &proposal,
-                                payload);
+  struct replica_caller nobody = { 0 };
+  struct wire_entry entry = { 0 };
+  entry.kind = kind;
+  entry.payload = payload;
+  entry.payload_size = (uint32_t)size;
+  entry.payload_checksum = raft_checksum (payload, size, 0);
+  return replica_calls_propose (&replica->requests->calls, &nobody, &entry);
 }
 
 /* ---- accepted ---------------------------------------------------------- */
@@ -175,18 +182,15 @@ static size_t append_one (struct replica *replica,
   struct replica_calls *calls = &replica->requests->calls;
   const struct replica_proposal *proposal
     = &calls->proposals[replica->requests->batch_first + i];
-  size_t size = WIRE_ENTRY_HEAD + (size_t)proposal->size;
+  size_t size;
   struct wire_entry entry;
   replica_fill_entry (replica, effect, i, &entry);
-  entry.kind = proposal->kind;
-  entry.session = proposal->session;
-  entry.sequence = proposal->sequence;
-  entry.first_unacknowledged = proposal->first_unacknowledged;
-  entry.payload_checksum = proposal->checksum;
-  entry.payload
-    = proposal->size == 0 ? NULL : calls->payloads.data + proposal->offset;
-  entry.payload_size = proposal->size;
-  wire_entry_encode (&entry, replica->requests->batch->bytes + offset);
+  replica_calls_describe (calls, proposal, &entry);
+  entry.keep_us = replica->options.limits.key_expire_us;
+  entry.is_compact = replica_format (replica) == 2
+                     && entry.kind != RAFT_ENTRY_AGREED
+                     && entry.kind < RAFT_ENTRY_MUST_UNDERSTAND;
+  size = wire_entry_encode (&entry, replica->requests->batch->bytes + offset);
   replica_log_push (replica,
                       raft_slice_of (replica->requests->batch, offset, size));
   if (entry.kind == RAFT_ENTRY_AGREED) {
@@ -201,7 +205,7 @@ static size_t append_one (struct replica *replica,
     call.caller = proposal->caller;
     call.index = entry.index;
     call.term = entry.term;
-    call.may_repeat = entry.session != 0
+    call.may_repeat = entry.session != 0 || entry.key.size > 0
                       || entry.kind == RAFT_ENTRY_SESSION_OPEN;
     replica_calls_push (calls, &call);
   }

@@ -166,6 +166,8 @@ static bool take_meta (struct replica *replica, struct wire_view data) {
                                 replica->identity.cluster,
                                 replica_sessions (replica), &receive->meta);
     receive->has_meta = status == RAFT_OK && receive->decoding.is_whole;
+    receive->writer.head.is_format_2
+      = replica_meta_format (&receive->meta) == 2;
   }
   if (status == RAFT_OK && !receive->has_meta
       && receive->next + 1 == blocks_of (&receive->what)) {

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "wal/walk.h"
 #include "wire/entry.h"
 #include "wire/version.h"
 
@@ -239,7 +240,7 @@ static int replay_entry (struct replaying *now) {
     return status;
   }
   if (wire_entry_decode (now->body, now->record.size, &envelope) != RAFT_OK
-      || envelope.payload_size + WIRE_ENTRY_HEAD != now->record.size) {
+      || envelope.size != now->record.size) {
     return corrupt (now, "an entry with an invalid envelope");
   }
   if (envelope.index != now->record.a || envelope.term != now->record.b
@@ -267,6 +268,7 @@ static int replay_record (struct replaying *now, uint32_t position) {
     case WAL_CONFIGURATION: return replay_configuration (now);
     case WAL_TRUNCATE: return replay_truncate (now);
     case WAL_ENTRY: return replay_entry (now);
+    case WAL_ENTRIES: return corrupt (now, "an invalid run of entries");
     case WAL_RESET: return replay_reset (now);
     case WAL_RETIRED: return replay_retired (now);
     case WAL_MEMBERS: return replay_members (now);
@@ -279,7 +281,7 @@ static int replay_record (struct replaying *now, uint32_t position) {
       }
       return raft_fail (now->replay->detail, RAFT_EUNSUPPORTED,
                         "%s: expected records of kinds 1 to %d at offset "
-                        "%llu, got kind %d", now->replay->name, WAL_RETIRED,
+                        "%llu, got kind %d", now->replay->name, WAL_ENTRIES,
                         (unsigned long long)now->place.offset,
                         now->record.kind);
   }
@@ -293,27 +295,26 @@ static int replay_batch (struct wal_replay *replay,
                          const uint8_t *data, uint64_t offset) {
   struct wal_contents *contents = replay->contents;
   struct replaying now;
+  struct wal_walk walk;
   now.replay = replay;
   now.place.first = 0;
   now.place.segment = replay->head.number;
   now.place.offset = offset;
   now.place.size = head->size;
   now.begins_segment = offset == WAL_SECTOR;
-  now.body
-    = data + WAL_BATCH_HEAD + (size_t)head->record_count * WAL_RECORD_HEAD;
   if (head->term < contents->term
       || (now.begins_segment && head->record_count == 0)) {
     return corrupt (&now, "a batch that does not match the previous ones");
   }
-  for (uint32_t i = 0; i < head->record_count; i++) {
+  wal_walk_begin (&walk, head, data);
+  while (wal_walk_next (&walk)) {
     int status;
-    wal_record_decode (data + WAL_BATCH_HEAD + (size_t)i * WAL_RECORD_HEAD,
-                       &now.record);
-    status = replay_record (&now, i);
+    now.record = walk.record;
+    now.body = walk.body;
+    status = replay_record (&now, walk.position);
     if (status != RAFT_OK) {
       return status;
     }
-    now.body += now.record.size;
   }
   contents->term = head->term;
   contents->vote = head->vote;

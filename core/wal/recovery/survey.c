@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "wal/walk.h"
 #include "wire/entry.h"
 
 void wal_survey_init (struct wal_survey *survey,
@@ -40,6 +41,7 @@ static void count_entry (struct wal_segment_summary *summary,
     return; /* replay has already reported it */
   }
   summary->entries++;
+  summary->compact_entries += entry.is_compact;
   summary->payload_bytes += entry.payload_size;
   if (summary->first_index == 0 || entry.index < summary->first_index) {
     summary->first_index = entry.index;
@@ -60,21 +62,17 @@ static void count_entry (struct wal_segment_summary *summary,
 static void count_batch (struct wal_segment_summary *summary,
                          const struct wal_batch_head *head,
                          const uint8_t *data, uint64_t at) {
-  const uint8_t *body
-    = data + WAL_BATCH_HEAD + (size_t)head->record_count * WAL_RECORD_HEAD;
+  struct wal_walk walk;
   summary->batches++;
   summary->last_batch = head->number;
   if (summary->first_batch == 0) {
     summary->first_batch = head->number;
   }
-  for (uint32_t i = 0; i < head->record_count; i++) {
-    struct wal_record record;
-    wal_record_decode (data + WAL_BATCH_HEAD + (size_t)i * WAL_RECORD_HEAD,
-                       &record);
-    if (record.kind == WAL_ENTRY) {
-      count_entry (summary, &record, body, at);
+  wal_walk_begin (&walk, head, data);
+  while (wal_walk_next (&walk)) {
+    if (walk.record.kind == WAL_ENTRY) {
+      count_entry (summary, &walk.record, walk.body, at);
     }
-    body += record.size;
   }
 }
 

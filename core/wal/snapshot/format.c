@@ -35,7 +35,7 @@ void wal_snapshot_head_encode (const struct wal_snapshot_head *head,
                                uint8_t *bytes) {
   memset (bytes, 0, WAL_SNAPSHOT_HEAD);
   memcpy (bytes, WAL_SNAPSHOT_MAGIC, 8);
-  raft_store_u32 (bytes + 8, WAL_SNAPSHOT_VERSION);
+  raft_store_u32 (bytes + 8, head->is_format_2 ? 2 : 1);
   raft_store_u32 (bytes + 12, WAL_SNAPSHOT_FEATURES);
   raft_store_u64 (bytes + 16, head->identity.cluster);
   raft_store_u64 (bytes + 24, head->identity.member);
@@ -61,10 +61,11 @@ static int head_is_ours (const uint8_t *bytes, size_t size, const char *name,
     return raft_fail (detail, RAFT_ECORRUPT, "%s: the head at offset 0 is "
                       "damaged", name);
   }
-  if (raft_load_u32 (bytes + 8) != WAL_SNAPSHOT_VERSION
+  if (raft_load_u32 (bytes + 8) < 1
+      || raft_load_u32 (bytes + 8) > WAL_SNAPSHOT_VERSION
       || raft_load_u32 (bytes + 12) != WAL_SNAPSHOT_FEATURES) {
     return raft_fail (detail, RAFT_EUNSUPPORTED, "%s: expected format version "
-                      "%d without features, got version %u, features %x",
+                      "1 to %d without features, got version %u, features %x",
                       name, WAL_SNAPSHOT_VERSION,
                       (unsigned)raft_load_u32 (bytes + 8),
                       (unsigned)raft_load_u32 (bytes + 12));
@@ -87,6 +88,7 @@ int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
   head->term = raft_load_u64 (bytes + 48);
   head->time = raft_load_u64 (bytes + 56);
   head->size = raft_load_u64 (bytes + 64);
+  head->is_format_2 = raft_load_u32 (bytes + 8) == 2;
   head->salt = raft_load_u64 (bytes + 72);
   if (head->index != wal_snapshot_index (name)) {
     return raft_fail (detail, RAFT_ECORRUPT, "%s: the head at offset 0 "

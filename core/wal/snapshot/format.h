@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** format.h - the file format of snapshots, version 1, with a writer and a
-** reader. This comment is the specification.
+** format.h - the file format of snapshots, with a writer and a reader. This
+** comment is the specification.
 **
 ** A directory contains snapshots "snapshot-0000000000000042", named after the
 ** last index that they cover. The file "snapshot-new" is a snapshot that is
@@ -14,7 +14,7 @@
 **   head, 512 bytes
 **   offset  size  field
 **        0     8  magic           "luasnap" and a zero byte
-**        8     4  format version  1
+**        8     4  format version  1 or 2: that of the content
 **       12     4  feature bits    0; unknown bits must not be ignored
 **       16     8  cluster
 **       24     8  member
@@ -50,7 +50,7 @@
 #include "wal/record.h"
 
 #define WAL_SNAPSHOT_MAGIC "luasnap" /* followed by a zero byte */
-#define WAL_SNAPSHOT_VERSION 1
+#define WAL_SNAPSHOT_VERSION 2 /* the newest */
 #define WAL_SNAPSHOT_FEATURES 0
 #define WAL_SNAPSHOT_SALT 0x6c7561736e617031u
 #define WAL_SNAPSHOT_HEAD 512        /* in bytes */
@@ -72,6 +72,7 @@ struct wal_snapshot_head {
   raft_time time;
   uint64_t size; /* of the content, in bytes */
   uint64_t salt;
+  bool is_format_2;
 };
 
 RAFT_HIDDEN_BEGIN

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: MIT
+**
+** sender.c - what an entry says about its client: the name and the idempotency
+** key. Both need stored format 2.
+**
+** A name is stored when a session is opened, and with each command that has no
+** session. A command of a session only says that it is from the owner, if the
+** leader has checked that. Otherwise it has the name, and each member compares
+** it when it applies the entry.
+**
+** Rule: a leader that is about to use format 2 does not write the command of a
+**       named client in format 1, where it would lose its name. */
+
+#include <string.h>
+
+#include "replica/inside.h"
+#include "replica/requests/inside.h"
+#include "session/keys.h"
+
+struct wire_view replica_sender_name (
+  const struct replica_connection *connection) {
+  const char *name = connection->client.name;
+  return (struct wire_view){ (const uint8_t *)name, strlen (name) };
+}
+
+static bool has_format_2 (const struct replica *replica) {
+  return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0;
+}
+
+bool replica_sender_may_join (const struct replica *replica, uint64_t session,
+                              struct wire_view client) {
+  const struct session_table *sessions = replica_sessions (replica);
+  return replica_session_has (sessions, session)
+           ? !replica_session_is_foreign (sessions, session, client)
+           : !has_format_2 (replica); /* no session has an owner */
+}
+
+/* Until then an agreement may be among the entries of earlier leaders. */
+static bool has_applied_own_term (const struct replica *replica) {
+  raft_term term;
+  return raft_term_of (replica->raft, replica_applied (replica), &term)
+           == RAFT_OK
+         && term == replica->term;
+}
+
+static int check_format_1 (struct replica *replica,
+                           const struct wire_entry *entry,
+                           struct raft_detail *why) {
+  raft_id lacking = replica_format_lacking (replica);
+  if (has_format_2 (replica)
+      && (lacking == RAFT_ID_NONE || !has_applied_own_term (replica))) {
+    return RAFT_EOVERLOADED;
+  }
+  return entry->key.size == 0
+           ? RAFT_OK
+           : raft_fail (why, RAFT_EUNSUPPORTED, "idempotency keys need stored "
+                        "format 2, which member %llu has not announced: it is "
+                        "down, older, or runs with --format 1",
+                        (unsigned long long)lacking);
+}
+
+static int check_key (const struct replica *replica, struct wire_entry entry,
+                      struct raft_detail *why) {
+  const struct session_table *sessions = replica_sessions (replica);
+  struct port_clock *clock = replica->options.clock;
+  uint64_t limit = replica->options.limits.key_bytes;
+  entry.time = clock->wall (clock);
+  return replica_keys_have_space (sessions, &entry, limit)
+           ? RAFT_OK
+           : raft_fail (why, RAFT_EOVERLOADED, "%llu idempotency keys fill "
+                        "the limit key_bytes of %llu: try again when some "
+                        "have expired",
+                        (unsigned long long)sessions->keys.count,
+                        (unsigned long long)limit);
+}
+
+int replica_sender_check (struct replica *replica, struct wire_entry *entry,
+                          struct raft_detail *why) {
+  const struct session_table *sessions = replica_sessions (replica);
+  int status = RAFT_OK;
+  if (replica_format (replica) == 1) {
+    if (entry->client.size > 0 || entry->key.size > 0) {
+      status = check_format_1 (replica, entry, why);
+    }
+    entry->client.size = 0;
+    return status;
+  }
+  if (entry->key.size > 0) {
+    return check_key (replica, *entry, why);
+  }
+  if (replica_session_is_foreign (sessions, entry->session, entry->client)) {
+    status = raft_fail (why, RAFT_EDENIED, "session %llu belongs to another "
+                        "client", (unsigned long long)entry->session);
+    replica_deny (replica, why->text);
+  } else if (replica_session_owner (sessions, entry->session).size > 0) {
+    entry->is_from_owner = true;
+    entry->client.size = 0;
+  }
+  return status;
+}

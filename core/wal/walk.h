@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT
+**
+** walk.h - reads the records of a verified batch in order.
+**
+** A record ENTRIES appears as one record ENTRY for each of its entries, so
+** readers need not know the stored format. It appears under its own kind only
+** if its body does not match its head. */
+
+#ifndef RAFT_WAL_WALK_H
+#define RAFT_WAL_WALK_H
+
+#include "wal/record.h"
+
+struct wal_walk {
+  struct wal_record record; /* the current one */
+  const uint8_t *body;      /* of that record */
+  uint32_t position;        /* of its head in the batch, from 0 */
+  const uint8_t *heads;
+  uint32_t head_count;
+  uint32_t heads_read;
+  struct wal_record run;    /* the unread part of a record ENTRIES */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* 'data' is the first byte of a batch that has passed wal_batch_check. */
+void wal_walk_begin (struct wal_walk *walk, const struct wal_batch_head *head,
+                     const uint8_t *data);
+/* Moves to the first or next record. Returns false after the last. */
+bool wal_walk_next (struct wal_walk *walk);
+
+RAFT_HIDDEN_END
+
+#endif
