@@ -13,6 +13,7 @@ local shell = require("raft.support.shell")
 ---@class scripts.Cluster
 ---@field dir string
 ---@field machine string
+---@field flags string[] further words for luaraft serve
 ---@field hosts table? network namespaces, see raft/chaos/hosts.lua
 ---@field addresses string[] by member id
 ---@field pids table<integer, string> processes that run, by member id
@@ -56,12 +57,13 @@ end
 
 --- Makes the directories of the members; does not start them.
 ---@param given table { dir = "…", count = 3, machine = "raft.kv", hosts = a
---- result of raft.chaos.hosts: each member gets its own network namespace }
+--- result of raft.chaos.hosts: each member gets its own network namespace,
+--- flags = further words for luaraft serve }
 ---@return scripts.Cluster
 function Cluster.new(given)
   local self = setmetatable({
     dir = given.dir, machine = given.machine or "raft.kv",
-    hosts = given.hosts,
+    hosts = given.hosts, flags = given.flags or {},
     addresses = {}, pids = {}, rows = {}, asked = {}, lives = {},
   }, Cluster)
   local host, members = random_host(), {}
@@ -99,7 +101,7 @@ end
 local function serve(self, id)
   return shell.run("%s serve %s --dir %s/%d %s >> %s/%d.log 2>&1"
     .. " < /dev/null & echo $! > %s/%d.pid", LUARAFT, self.machine, self.dir,
-    id, { self.hosts and "--insecure" }, self.dir, id, self.dir, id)
+    id, { self.flags, self.hosts and "--insecure" }, self.dir, id, self.dir, id)
 end
 
 --- Starts the process of a member; does not wait until it answers.

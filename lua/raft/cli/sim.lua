@@ -10,6 +10,7 @@
 --             cannot be read; 3: unknown, not applicable or interrupted.
 
 local core = require "raft.core"
+local jobs = require "raft.cli.sim.jobs"
 local json = require "raft.support.json"
 local prints = require "raft.support.prints"
 local processes = require "raft.scenario.processes"
@@ -150,9 +151,8 @@ local function sweep(io, subject, seeds, total, given)
   local all, count = given.all, seeds.last - seeds.first + 1
   all.totals[#all.totals + 1], all.asked = total, all.asked + count
   given.ends = given.time and core.now() + given.time
-  if given.jobs and given.jobs > 1 and seeds.last > seeds.first then
-    failure = require("raft.cli.sim.jobs").sweep(subject, seeds, total, given,
-      progress)
+  if jobs.count(given, seeds) > 1 then
+    failure = jobs.sweep(subject, seeds, total, given, progress)
   else
     failure = sweep_here(subject, seeds, total, given, progress)
   end

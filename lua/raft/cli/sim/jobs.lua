@@ -16,6 +16,7 @@ local totals = require "raft.cli.sim.totals"
 local jobs = {}
 
 local SEEDS_FIRST, SEEDS_MAX = 8, 512 -- seeds that one process runs at a time
+local SEEDS_MANY = 200 -- from here on, all cores are used by default
 
 -- The interpreter and the script of this command line.
 local function command()
@@ -26,6 +27,23 @@ local function command()
     at = at - 1
   end
   return words
+end
+
+--- How many processes run these seeds. Without --jobs that is one per core,
+--- unless the run is short, must end on time, is itself such a process, or is
+--- part of another program, which cannot be started again.
+---@param given table the parsed command line
+---@param seeds { first: integer, last: integer }
+---@return number
+function jobs.count(given, seeds)
+  local count, words = seeds.last - seeds.first + 1, command()
+  if given.jobs then
+    return math.min(given.jobs, count)
+  elseif count < SEEDS_MANY or given.time or given.lines
+         or not (words[#words] or ""):find("luaraft$") then
+    return 1
+  end
+  return tonumber((select(2, shell.finish("nproc")))) or 1
 end
 
 -- Starts a process. The shell prints its process id and then becomes the
@@ -114,7 +132,7 @@ local function run_parts(subject, parts, total, given)
   return failure
 end
 
---- Runs the seeds of a subject in given.jobs processes.
+--- Runs the seeds of a subject in several processes.
 ---@param subject table see cli/sim/subjects.lua
 ---@param seeds { first: integer, last: integer }
 ---@param total table see cli/sim/totals.lua
@@ -123,10 +141,10 @@ end
 ---@return table? failure of the lowest seed that fails
 function jobs.sweep(subject, seeds, total, given, progress)
   local from, size, failure = seeds.first, SEEDS_FIRST, nil
+  local count = math.floor(jobs.count(given, seeds))
   while not failure and from <= seeds.last
         and not (given.ends and core.now() >= given.ends) do
-    local parts = jobs.parts({ first = from, last = seeds.last }, given.jobs,
-      size)
+    local parts = jobs.parts({ first = from, last = seeds.last }, count, size)
     failure = run_parts(subject, parts, total, given)
     from = parts[#parts].last + 1
     size = math.min(size * 2, SEEDS_MAX)
