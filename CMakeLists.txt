@@ -243,19 +243,32 @@ set (uv_sources
   core/uv/disk.c
   core/uv/engine.c
   core/uv/faults.c
+  core/uv/incoming/accept.c
+  core/uv/incoming/admission.c
+  core/uv/incoming/connection.c
+  core/uv/incoming/handler.c
+  core/uv/incoming/opening.c
+  core/uv/incoming/rpc.c
   core/uv/loop_time.c
   core/uv/net/address.c
-  core/uv/net/connection.c
   core/uv/net/dialer.c
+  core/uv/net/failure.c
   core/uv/net/link.c
   core/uv/net/listener.c
+  core/uv/net/receive.c
   core/uv/net/stream.c
   core/uv/prefill.c
+  core/uv/security.c
   core/uv/server.c
   core/uv/thread/machine.c
   core/uv/thread/mailbox.c
   core/uv/thread/wakeup.c
   core/uv/thread/worker.c
+  core/uv/tls/certificate.c
+  core/uv/tls/files.c
+  core/uv/tls/folder.c
+  core/uv/tls/identity.c
+  core/uv/tls/session.c
 )
 
 set (check_sources
@@ -352,6 +365,7 @@ endif ()
 find_package (PkgConfig REQUIRED)
 find_package (Threads REQUIRED)
 pkg_check_modules (UV REQUIRED IMPORTED_TARGET libuv)
+pkg_check_modules (OPENSSL REQUIRED IMPORTED_TARGET openssl>=3)
 # The header of msgpack-c, not its library. The package is named msgpack-c
 # since 6.0, and msgpack before.
 pkg_search_module (MSGPACK REQUIRED msgpack-c msgpack)
@@ -429,7 +443,7 @@ raft_library (check base)
 raft_library (history wire raft base)
 raft_library (sim check fault client replica session wal wire raft base)
 raft_library (uv fault client recover replica session wal wire raft base
-  PkgConfig::UV Threads::Threads)
+  PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
 
 # ---- modules --------------------------------------------------------------
 

@@ -42,6 +42,16 @@
   X(apply_entries, 4096, "entries", "number of entries in one apply call")    \
   X(reads, 16384, "reads", "linear reads waiting in the engine")              \
   X(connections, 1024, "connections", "client connections of one member")     \
+  X(greeting_us, 10 * RAFT_SECOND, "microseconds",                            \
+    "from accepting a connection to the end of its first message")            \
+  X(greeting_bytes, 32 * RAFT_KIB, "bytes",                                   \
+    "received on a connection before its certificate is verified")            \
+  X(address_connections, 128, "connections",                                  \
+    "unauthenticated connections from one address")                           \
+  X(address_failures, 64, "handshakes",                                       \
+    "failed handshakes from one address within greeting_us")                  \
+  X(unauthenticated_bytes, 64 * RAFT_MIB, "bytes",                            \
+    "memory of all unauthenticated connections")                              \
   X(connection_requests, 1024, "requests",                                    \
     "unanswered requests of one connection")                                  \
   X(connection_bytes, 8 * RAFT_MIB, "bytes",                                  \

@@ -28,7 +28,7 @@ int real_admin_path (int directory, const char *place, char *path,
 
 static void on_operator (uv_stream_t *listener, int status) {
   if (status == 0) {
-    real_connection_accept (listener->data, listener, true);
+    real_connection_accept (listener->data, listener, REAL_ENTRANCE_ADMIN);
   }
 }
 

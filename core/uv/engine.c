@@ -347,6 +347,7 @@ static void on_iteration_end (uv_prepare_t *prepare) {
 }
 
 static void on_sweep (uv_timer_t *timer) {
+  real_security_refresh (timer->data);
   real_connections_sweep (timer->data);
 }
 
@@ -423,6 +424,7 @@ static void fill_options (struct real_server *server,
   add_extra (server, "writes", &server->writes, 0);
   add_extra (server, "links_up", &server->links_up, 0);
   add_extra (server, "bulk_links_up", &server->bulk_up, 0);
+  real_security_describe (server, add_extra);
   options->extras = server->extras;
   while (options->extra_count < REAL_EXTRAS
          && server->extras[options->extra_count].key != NULL) {

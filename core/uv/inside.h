@@ -19,8 +19,11 @@
 #include "uv/admin_socket.h"
 #include "uv/disk.h"
 #include "uv/faults.h"
+#include "uv/incoming/admission.h"
+#include "uv/incoming/connection.h"
 #include "uv/loop_time.h"
 #include "uv/net/listener.h"
+#include "uv/security.h"
 #include "uv/server.h"
 #include "uv/thread/machine.h"
 #include "uv/thread/mailbox.h"
@@ -30,8 +33,8 @@
 #define REAL_END_LEAST_US (100 * RAFT_MILLISECOND)
 #define REAL_FLUSH_MS 1000 /* time for clients to read the last responses */
 #define REAL_SWEEP_MS 1000 /* interval of the search for idle connections */
-/* Time for the first message to arrive. */
-#define REAL_GREETING_US (10 * RAFT_SECOND)
+/* Time for the last data of a connection that is being closed. */
+#define REAL_LINGER_US (10 * RAFT_SECOND)
 /* How long a client may read nothing while responses wait. */
 #define REAL_STUCK_US (60 * RAFT_SECOND)
 /* Number of the host's own requests. */
@@ -60,11 +63,12 @@ struct real_notice {
   struct raft_detail detail;
 };
 
-#define REAL_EXTRAS 16 /* maximum number of values added to the status */
+#define REAL_EXTRAS 32 /* maximum number of values added to the status */
 
 struct real_server {
   struct real_server_options options; /* its strings are owned by the server */
   char *dir;
+  char *tls;                          /* NULL: without TLS */
   char *listen;                       /* NULL: not given */
   char address[WIRE_ADDRESS_MAX];     /* the address it listens at */
   uv_thread_t thread;
@@ -113,6 +117,13 @@ struct real_server {
   uint64_t client_count;          /* connections of clients */
   uint64_t clients_most;
   uint64_t connections_refused;
+  uint64_t descriptors_reserved;  /* see real_connection_reserve */
+  uint64_t tls_connections;       /* of members and of clients with rights */
+  uint64_t plain_connections;
+  uint64_t handshakes_failed;
+  struct real_admission admission;
+  struct real_security security;
+  const struct real_handler *http_handler; /* NULL: HTTP is not served */
   bool has_unaccepted; /* connections could not be accepted, out of memory */
   uint64_t writes;                /* number of writes to sockets */
   uint64_t next_number;
@@ -158,13 +169,14 @@ void real_link_connect_now (struct real_server *server, raft_id member,
 /* Closes the connection to a member, as if its process had ended. */
 void real_link_reset (struct real_server *server, raft_id member);
 
-/* ---- connection.c ------------------------------------------------------- */
+/* ---- incoming/ ---------------------------------------------------------- */
 int real_connections_init (struct real_server *server);
 void real_connections_free (struct real_server *server);
 void real_connection_init_port (struct port_net *net);
-/* Accepts a connection. 'is_admin' is set for the admin socket. */
-void real_connection_accept (struct real_server *server,
-                             uv_stream_t *listener, bool is_admin);
+void real_connection_accept (struct real_server *server, uv_stream_t *listener,
+                             enum real_entrance entrance);
+bool real_connections_have_tls_from (const struct real_server *server,
+                                     raft_id member);
 void real_connections_set_removed (struct real_server *server, raft_id member,
                                    bool yes);
 void real_connections_flush (struct real_server *server);

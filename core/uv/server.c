@@ -13,6 +13,7 @@
 
 static void free_strings (struct real_server *server) {
   free (server->dir);
+  free (server->tls);
   free (server->listen);
 }
 
@@ -20,6 +21,13 @@ static int copy_strings (struct real_server *server) {
   const struct real_server_options *given = &server->options;
   server->dir = strdup (given->dir);
   server->listen = given->listen != NULL ? strdup (given->listen) : NULL;
+  if (given->tls != NULL) {
+    server->tls = strdup (given->tls);
+    if (server->tls == NULL) {
+      return RAFT_ENOMEM;
+    }
+  }
+  server->options.tls = server->tls;
   server->options.dir = server->dir;
   server->options.listen = server->listen;
   return server->dir != NULL
@@ -51,6 +59,7 @@ static int make (struct real_server *server) {
 static void unmake (struct real_server *server) {
   real_disk_free (&server->disk);
   real_connections_free (server);
+  tls_folder_free (server->security.folder);
   free (server->chunk);
   free_strings (server);
   free (server);

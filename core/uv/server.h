@@ -31,6 +31,8 @@ struct real_server_options {
   ** is changed: without them no majority could connect to change it. */
   struct real_moved moved[RAFT_MEMBERS_MAX];
   uint32_t moved_count;
+  const char *tls;         /* a folder of certificates (tls/files.h), or NULL */
+  bool tls_allow_plain;    /* accept members and clients without TLS, too */
   bool insecure;           /* allow addresses that other hosts can reach */
   bool hold_unsynced;      /* killing the process loses unsynced data */
   bool is_controlled;      /* read fault commands from standard input */
@@ -59,7 +61,8 @@ int real_server_start (struct real_server **server,
 
 /* Waits until the member is open or has failed.
 ** Errors: those of replica_options.opened, RAFT_EADDRESS_IN_USE, RAFT_EDENIED
-** (not a loopback address), RAFT_EINVALID (unknown address). */
+** (not a loopback address, unusable certificates),
+** RAFT_EINVALID (unknown address). */
 int real_server_await (struct real_server *server,
                        struct raft_detail *detail);
 

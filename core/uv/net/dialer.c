@@ -52,14 +52,33 @@ static enum net_down reason_of (int status) {
   }
 }
 
+/* The client keeps the reason, which must therefore outlive the session. */
+static void fail_tls (struct real_attempt *attempt, const char *problem) {
+  struct real_dialer *dialer = attempt->dialer;
+  struct raft_detail *kept = &dialer->problems[attempt->endpoint];
+  (void)raft_fail (kept, RAFT_EDENIED, "%s", problem);
+  if (tls_session_state (attempt->stream.tls) == TLS_STATE_DENIED) {
+    dialer->denied (dialer->owner, attempt->endpoint, kept->text);
+  } else {
+    dialer->disconnected (dialer->owner, attempt->endpoint, NET_DOWN_ENDED,
+                          kept->text);
+  }
+}
+
 static void fail (struct real_attempt *attempt, int status) {
   struct real_dialer *dialer = attempt->dialer;
+  const char *problem = real_stream_problem (&attempt->stream);
   unsigned endpoint = attempt->endpoint;
-  if (is_current (attempt)) {
-    if (!attempt->stream.is_connected) {
-      dialer->choices[endpoint]++;
-    }
-    drop (attempt);
+  if (!is_current (attempt)) {
+    return;
+  }
+  if (!attempt->stream.is_connected || problem != NULL) {
+    dialer->choices[endpoint]++;
+  }
+  drop (attempt);
+  if (problem != NULL) {
+    fail_tls (attempt, problem);
+  } else {
     dialer->disconnected (dialer->owner, endpoint, reason_of (status),
                           status == UV_EOF ? "the connection was closed"
                                            : uv_strerror (status));
@@ -89,6 +108,11 @@ static void on_progress (struct real_stream *stream) {
   }
 }
 
+static void on_ready (struct real_stream *stream) {
+  struct real_attempt *attempt = stream->owner;
+  attempt->dialer->connected (attempt->dialer->owner, attempt->endpoint);
+}
+
 static void on_connect (uv_connect_t *request, int status) {
   struct real_attempt *attempt = request->data;
   struct real_dialer *dialer = attempt->dialer;
@@ -103,11 +127,13 @@ static void on_connect (uv_connect_t *request, int status) {
                                  dialer->greeting.size) != RAFT_OK) {
     status = UV_ENOMEM;
   }
+  if (status == 0) {
+    status = real_stream_secure (&attempt->stream, dialer->tls, RAFT_ID_NONE,
+                                 on_ready);
+  }
   if (status != 0) {
     fail (attempt, status);
-    return;
   }
-  dialer->connected (dialer->owner, attempt->endpoint);
 }
 
 static int connect_to (struct real_attempt *attempt,
@@ -232,6 +258,14 @@ int real_dialer_init (struct real_dialer *dialer) {
            : wire_greeting_encode (&dialer->greeting, &greeting);
 }
 
+int real_dialer_use_tls (struct real_dialer *dialer, const char *path,
+                         struct raft_detail *why) {
+  dialer->problems = calloc (CLIENT_ENDPOINTS_MAX, sizeof *dialer->problems);
+  return dialer->problems != NULL
+           ? tls_folder_open (&dialer->tls, path, NULL, RAFT_ID_NONE, why)
+           : RAFT_ENOMEM;
+}
+
 void real_dialer_report (struct real_dialer *dialer) {
   if (!dialer->has_errors) {
     return;
@@ -284,6 +318,10 @@ void real_dialer_close (struct real_dialer *dialer) {
 }
 
 void real_dialer_free (struct real_dialer *dialer) {
+  tls_folder_free (dialer->tls);
+  dialer->tls = NULL;
+  free (dialer->problems);
+  dialer->problems = NULL;
   free (dialer->chunk);
   dialer->chunk = NULL;
   raft_buffer_free (&dialer->greeting);

@@ -32,7 +32,7 @@ struct real_attempt {
 
 struct real_dialer {
   struct port_dial dial; /* must be first */
-  uv_loop_t *loop;       /* the caller sets this and the next six fields */
+  uv_loop_t *loop;       /* the caller sets this and the next seven fields */
   void *owner;
   const bool *is_broken; /* see stream.h */
   void (*connected) (void *owner, unsigned endpoint);
@@ -42,6 +42,10 @@ struct real_dialer {
                     size_t size);
   /* See client_on_progress. */
   void (*progressed) (void *owner, unsigned endpoint);
+  /* See client_on_denied. */
+  void (*denied) (void *owner, unsigned endpoint, const char *reason);
+  struct tls_folder *tls;       /* NULL: plain text */
+  struct raft_detail *problems; /* with TLS, by endpoint: the last failure */
   uint8_t *chunk;
   struct raft_buffer greeting; /* the encoded greeting */
   /* By endpoint; NULL: none. */
@@ -57,6 +61,10 @@ RAFT_HIDDEN_BEGIN
 
 /* Errors: RAFT_ENOMEM. */
 int real_dialer_init (struct real_dialer *dialer);
+
+/* Makes all connections use TLS. Errors: those of tls_folder_open. */
+int real_dialer_use_tls (struct real_dialer *dialer, const char *path,
+                         struct raft_detail *why);
 
 /* Reports attempts that failed immediately. */
 void real_dialer_report (struct real_dialer *dialer);

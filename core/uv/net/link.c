@@ -28,6 +28,7 @@
 #include <string.h>
 
 #include "uv/inside.h"
+#include "uv/net/failure.h"
 #include "uv/net/stream.h"
 #include "wire/greeting.h"
 
@@ -62,6 +63,7 @@ struct real_link {
   enum link_state state;
   enum raft_reason obstacle; /* why the current attempt failed */
   bool is_bulk;
+  bool falls_back;           /* this attempt is plain, since TLS failed */
   raft_time used;            /* when a snapshot was last sent */
   raft_time backoff_us;
   raft_time greeted_at;      /* when our greeting was sent */
@@ -158,6 +160,7 @@ static void call_down (struct real_server *server, void *argument) {
 
 static void go_down (struct real_link *link, enum net_down why) {
   struct down_call call = { link, why, link->state == LINK_UP };
+  link->falls_back = false;
   if (link->state != LINK_UP) {
     choose_next (link);
   }
@@ -181,37 +184,10 @@ static void go_down (struct real_link *link, enum net_down why) {
   }
 }
 
-static enum net_down why_of (int status) {
-  switch (status) {
-    case UV_ECONNREFUSED:
-      return NET_DOWN_REFUSED;
-    case UV_EOF:
-    case UV_ECONNRESET:
-    case UV_EPIPE:
-    case UV_EPROTO:
-      return NET_DOWN_ENDED;
-    default:
-      return NET_DOWN_SILENT;
-  }
-}
-
-static enum raft_reason obstacle_of (int status) {
-  switch (status) {
-    case UV_ECONNREFUSED:
-      return RAFT_REASON_NO_LISTENER;
-    case UV_EHOSTUNREACH:
-    case UV_ENETUNREACH:
-      return RAFT_REASON_NO_ROUTE;
-    default:
-      return why_of (status) == NET_DOWN_ENDED ? RAFT_REASON_NO_GREETING
-                                               : RAFT_REASON_NO_RESPONSE;
-  }
-}
-
 /* The connection failed with a libuv error. */
 static void fail_with (struct real_link *link, int status) {
-  link->obstacle = obstacle_of (status);
-  go_down (link, why_of (status));
+  link->obstacle = real_failure_reason (status);
+  go_down (link, real_failure_kind (status));
 }
 
 /* ---- greetings ---------------------------------------------------------- */
@@ -307,8 +283,28 @@ static void call_greet (struct real_server *server, void *argument) {
   raft_buffer_free (&bytes);
 }
 
+static void greet (struct real_stream *stream) {
+  const struct real_link *link = stream->owner;
+  real_server_enter (link->server, call_greet, stream);
+}
+
+/* A member without TLS closes the connection without a word. A failed handshake
+** is never a reason to use plain text. */
 static void on_end (struct real_stream *stream, int status) {
-  fail_with (stream->owner, status);
+  struct real_link *link = stream->owner;
+  const char *problem = real_stream_problem (stream);
+  if (problem == NULL) {
+    fail_with (link, status);
+  } else if (stream->received == 0
+             && real_security_allows_plain (link->server, link->member)) {
+    give_up_dial (link);
+    link->falls_back = true;
+    (void)uv_timer_start (&link->timer, on_redial, 0, 0);
+  } else {
+    real_security_deny (link->server, "to %s: %s", address_of (link), problem);
+    link->obstacle = RAFT_REASON_TLS;
+    go_down (link, real_failure_kind (status));
+  }
 }
 
 static void on_connected (uv_connect_t *connect, int status) {
@@ -321,11 +317,16 @@ static void on_connected (uv_connect_t *connect, int status) {
     real_stream_set_limits (&attempt->stream, &limits);
     status = real_stream_start (&attempt->stream);
   }
+  if (status == 0) {
+    const struct real_link *link = attempt->link;
+    status = real_stream_secure (
+      &attempt->stream, link->falls_back ? NULL : link->server->security.folder,
+      link->member, greet);
+  }
   if (status != 0) {
     fail_with (attempt->link, status);
     return;
   }
-  real_server_enter (attempt->link->server, call_greet, &attempt->stream);
   real_stream_flush (&attempt->stream);
 }
 
@@ -362,6 +363,7 @@ static void connect_to (struct real_link *link,
     go_down (link, NET_DOWN_SILENT);
     return;
   }
+  real_admission_note_member (&server->admission, real_host_of (where));
   link->dial = attempt;
   link->state = LINK_DIALLING;
   status = uv_tcp_connect (&attempt->connect, &attempt->stream.tcp,
@@ -401,7 +403,11 @@ static void dial (struct real_link *link) {
   if (wait_in_vain (link)) {
     return;
   }
-  if (real_address_parse (address_of (link), &address, NULL) != RAFT_OK) {
+  if (!real_security_is_ready (link->server)) {
+    link->backoff_us = BACKOFF_FIRST_US;
+    wait (link);
+  } else if (real_address_parse (address_of (link), &address, NULL)
+             != RAFT_OK) {
     go_down (link, NET_DOWN_SILENT);
   } else if (real_address_numeric (&address, &where)) {
     connect_to (link, &where);
@@ -463,6 +469,10 @@ bool real_links_have_other_host (struct real_server *server,
 void real_link_connect_now (struct real_server *server, raft_id member,
                             const char *address) {
   struct real_link *link = find (server, member, false);
+  if (link != NULL && link->falls_back
+      && !real_security_allows_plain (server, member)) {
+    go_down (link, NET_DOWN_SILENT);
+  }
   if (link == NULL || link->state == LINK_UP) {
     return;
   }

@@ -17,7 +17,7 @@ static void fail (struct real_server *server, int status,
 
 static void on_connection (uv_stream_t *listener, int status) {
   if (status == 0) {
-    real_connection_accept (listener->data, listener, false);
+    real_connection_accept (listener->data, listener, REAL_ENTRANCE_PORT);
   }
 }
 
@@ -26,11 +26,12 @@ static void listen_at (struct real_server *server,
   struct real_listener *listener = &server->listener;
   struct raft_detail detail;
   int status;
-  if (!real_address_is_loopback (found) && !server->options.insecure) {
+  if (!real_address_is_loopback (found) && !server->options.insecure
+      && server->options.tls == NULL) {
     (void)raft_fail (&detail, RAFT_EDENIED, "listen: expected a loopback "
                      "address such as 127.0.0.1, or insecure = true "
-                     "(serve --insecure), got %s",
-                     server->address);
+                     "(serve --insecure), got %s; to be safe, use tls (serve "
+                     "--tls DIR)", server->address);
     real_server_fail (server, RAFT_EDENIED, &detail);
     return;
   }
@@ -118,7 +119,9 @@ static void on_found (struct real_lookup *lookup, int status) {
 
 void real_listener_start (struct real_server *server) {
   server->listener.lookup.choice = 0;
-  find (server);
+  if (real_security_start (server)) {
+    find (server);
+  }
 }
 
 static void find (struct real_server *server) {

@@ -2,8 +2,7 @@
 **
 ** listener.h - the TCP socket at which a member listens.
 **
-** Addresses other than loopback must be allowed explicitly, because there is
-** no authentication yet. */
+** Addresses other than loopback need TLS, or the option 'insecure'. */
 
 #ifndef RAFT_UV_NET_LISTENER_H
 #define RAFT_UV_NET_LISTENER_H
@@ -24,8 +23,8 @@ struct real_listener {
 
 RAFT_HIDDEN_BEGIN
 
-/* Listens at server->address. Calls real_server_on_listening or
-** real_server_fail when done. */
+/* Loads the certificates and listens at server->address. Calls
+** real_server_on_listening or real_server_fail when done. */
 void real_listener_start (struct real_server *server);
 void real_listener_close (struct real_server *server);
 

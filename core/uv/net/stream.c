@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** stream.c - sends and receives MessagePack objects over a TCP connection. */
+** stream.c - a stream's socket, and the sending half. */
 
 #include "uv/net/stream.h"
 
@@ -18,10 +18,9 @@
 /* The kernel closes a connection if sent data is not acknowledged for this
 ** long, also if the peer is alive and does not read. */
 #define UNACKNOWLEDGED_MS 5000
-#define OPENINGS_MAX 16u /* maximum number of 'opening' within one object */
-/* In bytes per millisecond. At this rate even a large object ends soon, so the
-** connection is not closed. */
-#define BRISK_RATE 256u
+/* Encrypted at once. It bounds the buffer of OpenSSL and the work that is done
+** before the socket has room. */
+#define SEAL_BYTES ((size_t)128 * 1024)
 
 /* ---- slices ------------------------------------------------------------ */
 
@@ -65,106 +64,6 @@ static void slices_free (const struct real_stream *stream,
   slices->capacity = 0;
 }
 
-/* ---- receiving ---------------------------------------------------------- */
-
-static void end (struct real_stream *stream, int status) {
-  if (!stream->is_closing) {
-    stream->on_end (stream, status);
-  }
-}
-
-/* Passes each complete object at the start of 'data' to the owner. The scanner
-** has already seen the first 'seen' bytes. Returns the total size of these
-** objects. */
-static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
-                               size_t size, size_t seen) {
-  size_t start = 0;
-  while (seen < size && !stream->is_closing) {
-    uint64_t object = 0;
-    if (wire_scan_feed (&stream->scan, data + seen, size - seen, &object)
-        != RAFT_OK) {
-      end (stream, UV_EPROTO);
-      return size;
-    }
-    if (object == 0) {
-      break;
-    }
-    stream->openings = 0;
-    stream->on_object (stream, data + start, (size_t)object);
-    start += (size_t)object;
-    seen = start;
-  }
-  return start;
-}
-
-/* Returns whether the unfinished object has probably a damaged length: reads
-** keep starting like new messages, and data arrives slowly. Commands of
-** clients may contain such bytes, but then the object ends soon. */
-static bool has_damaged_length (struct real_stream *stream, const uint8_t *data,
-                                size_t size) {
-  uint64_t now = uv_now (stream->tcp.loop);
-  size_t length = stream->opening != NULL ? strlen (stream->opening) : 0;
-  if (stream->openings == 0) {
-    stream->since = now;
-    stream->bytes = 0;
-  }
-  stream->bytes += size;
-  if (length == 0 || size < length
-      || memcmp (data, stream->opening, length) != 0
-      || ++stream->openings < OPENINGS_MAX) {
-    return false;
-  }
-  stream->openings = 0;
-  return stream->bytes < (now - stream->since) * BRISK_RATE;
-}
-
-static void take_bytes (struct real_stream *stream, const uint8_t *data,
-                        size_t size) {
-  struct raft_buffer *in = &stream->in;
-  size_t seen = in->size;
-  size_t used;
-  if (seen > 0) {
-    if (raft_buffer_append (in, data, size) != RAFT_OK) {
-      end (stream, UV_ENOMEM);
-      return;
-    }
-    used = deliver_objects (stream, in->data, in->size, seen);
-    if (used == 0 && has_damaged_length (stream, data, size)) {
-      end (stream, UV_EPROTO);
-    } else if (used == in->size) {
-      raft_buffer_free (in);
-    } else {
-      raft_buffer_consume (in, used);
-    }
-    return;
-  }
-  used = deliver_objects (stream, data, size, 0);
-  if (used < size && !stream->is_closing
-      && raft_buffer_append (in, data + used, size - used) != RAFT_OK) {
-    end (stream, UV_ENOMEM);
-  }
-}
-
-static void on_chunk (uv_handle_t *handle, size_t suggested, uv_buf_t *out) {
-  struct real_stream *stream = handle->data;
-  (void)suggested;
-  *out = uv_buf_init ((char *)stream->chunk, (unsigned)REAL_CHUNK_BYTES);
-}
-
-static void on_read (uv_stream_t *handle, ssize_t count,
-                     const uv_buf_t *bytes) {
-  struct real_stream *stream = handle->data;
-  if (count > 0) {
-    take_bytes (stream, (const uint8_t *)bytes->base, (size_t)count);
-    if (stream->in.size > 0 && stream->on_progress != NULL
-        && !stream->is_closing) {
-      stream->on_progress (stream);
-    }
-  } else if (count < 0) {
-    end (stream, (int)count);
-  }
-}
-
 /* ---- creation and release ----------------------------------------------- */
 
 static void init (struct real_stream *stream) {
@@ -189,24 +88,26 @@ void real_stream_set_limits (struct real_stream *stream,
   wire_scan_init (&stream->scan, limits);
 }
 
+int real_stream_descriptor (const struct real_stream *stream) {
+  uv_os_fd_t descriptor = -1;
+  (void)uv_fileno ((const uv_handle_t *)&stream->tcp, &descriptor);
+  return descriptor;
+}
+
 static void tune (struct real_stream *stream) {
   (void)uv_tcp_nodelay (&stream->tcp, 1);
   (void)uv_tcp_keepalive (&stream->tcp, 1, KEEPALIVE_SECONDS);
 #ifdef TCP_USER_TIMEOUT
   if (!stream->may_stop_reading) {
     unsigned timeout = UNACKNOWLEDGED_MS;
-    uv_os_fd_t descriptor;
-    if (uv_fileno ((uv_handle_t *)&stream->tcp, &descriptor) == 0) {
-      (void)setsockopt (descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout,
-                        sizeof timeout);
-    }
+    (void)setsockopt (real_stream_descriptor (stream), IPPROTO_TCP,
+                      TCP_USER_TIMEOUT, &timeout, sizeof timeout);
   }
 #endif
 }
 
 int real_stream_start (struct real_stream *stream) {
-  int status = uv_read_start ((uv_stream_t *)&stream->tcp, on_chunk,
-                              on_read);
+  int status = real_stream_pause (stream, false);
   if (stream->tcp.type == UV_TCP) {
     tune (stream);
   }
@@ -214,11 +115,31 @@ int real_stream_start (struct real_stream *stream) {
   return status;
 }
 
+int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
+                        raft_id member,
+                        void (*on_secured) (struct real_stream *stream)) {
+  if (folder == NULL) {
+    on_secured (stream);
+    return 0;
+  }
+  stream->on_secured = on_secured;
+  stream->tls = tls_session_connect (folder, member);
+  return stream->tls != NULL ? 0 : UV_ENOMEM;
+}
+
+void real_stream_end (struct real_stream *stream, int status) {
+  if (!stream->is_closing) {
+    stream->on_end (stream, status);
+  }
+}
+
 static void on_closed (uv_handle_t *handle) {
   struct real_stream *stream = handle->data;
   slices_free (stream, &stream->queued);
   slices_free (stream, &stream->flying);
   raft_buffer_free (&stream->in);
+  tls_session_free (stream->tls);
+  stream->tls = NULL;
   stream->closed (stream);
 }
 
@@ -269,9 +190,7 @@ size_t real_stream_unsent (const struct real_stream *stream) {
 uint64_t real_stream_acknowledged (const struct real_stream *stream,
                                    uint64_t *waiting) {
   int in_kernel = 0;
-  uv_os_fd_t descriptor;
-  if (uv_fileno ((const uv_handle_t *)&stream->tcp, &descriptor) != 0
-      || ioctl (descriptor, SIOCOUTQ, &in_kernel) != 0) {
+  if (ioctl (real_stream_descriptor (stream), SIOCOUTQ, &in_kernel) != 0) {
     in_kernel = 0;
   }
   /* 'flying' contains the whole write until its last byte is accepted. */
@@ -302,7 +221,7 @@ static void on_written (uv_write_t *write, int status) {
     if (stream->is_finishing) {
       real_stream_close (stream);
     } else {
-      end (stream, status);
+      real_stream_end (stream, status);
     }
     return;
   }
@@ -373,18 +292,66 @@ static int write_flying (struct real_stream *stream) {
   return status;
 }
 
-void real_stream_flush (struct real_stream *stream) {
-  struct real_slices swap = stream->queued;
-  int status;
-  if (stream->is_writing || stream->is_closing || !stream->is_connected
-      || swap.count == 0) {
-    return;
+/* Encrypts the first queued slices. Returns false if the session has failed. */
+static bool encrypt_queued (struct real_stream *stream) {
+  struct real_slices *queued = &stream->queued;
+  size_t count = 0, size = 0;
+  bool ok;
+  while (count < queued->count && size < SEAL_BYTES) {
+    size += queued->items[count++].size;
   }
-  stream->queued = stream->flying;
-  stream->flying = swap;
-  status = write_flying (stream);
-  if (status != 0) {
-    slices_clear (stream, &stream->flying);
-    end (stream, status);
+  ok = tls_session_write (stream->tls, queued->items, count);
+  for (size_t i = 0; i < count; i++) {
+    release (stream, &queued->items[i]);
+  }
+  queued->count -= count;
+  queued->bytes -= size;
+  stream->accepted -= size; /* it counts bytes as they are sent */
+  memmove (queued->items, queued->items + count,
+           queued->count * sizeof *queued->items);
+  return ok;
+}
+
+/* Fills 'flying' with the next bytes for the socket, if there are any. */
+static int prepare_write (struct real_stream *stream) {
+  struct real_slices empty = stream->flying;
+  struct raft_slice sealed;
+  enum tls_state state;
+  if (stream->tls == NULL) {
+    stream->flying = stream->queued;
+    stream->queued = empty;
+    return 0;
+  }
+  state = tls_session_state (stream->tls);
+  if ((state == TLS_STATE_OPEN || state == TLS_STATE_ENDED)
+      && stream->queued.count > 0 && !encrypt_queued (stream)) {
+    return UV_EPROTO;
+  }
+  if (stream->is_finishing && stream->queued.count == 0) {
+    tls_session_shut_down (stream->tls);
+  }
+  if (tls_session_output (stream->tls, &sealed) != RAFT_OK
+      || (sealed.size > 0
+          && slices_push (&stream->flying, sealed) != RAFT_OK)) {
+    raft_slice_release (&sealed);
+    return UV_ENOMEM;
+  }
+  stream->accepted += sealed.size;
+  return 0;
+}
+
+void real_stream_flush (struct real_stream *stream) {
+  bool has_more = stream->is_connected && !stream->is_closing;
+  while (has_more && !stream->is_writing) {
+    int status = prepare_write (stream);
+    has_more = stream->flying.count > 0 && stream->queued.count > 0;
+    if (status == 0 && stream->flying.count > 0) {
+      status = write_flying (stream);
+    }
+    if (status != 0) {
+      slices_clear (stream, &stream->flying);
+      real_stream_end (stream, status);
+      return;
+    }
   }
 }

@@ -4,7 +4,8 @@
 **
 ** All received bytes pass through wire/scan.h, which limits the size of
 ** objects. Data to send is collected until real_stream_flush, so there is one
-** write per loop iteration; at most one write is pending.
+** write per loop iteration; at most one write is pending. With TLS, data is
+** encrypted then, and waits for the end of the handshake.
 **
 ** A damaged length could make a small message appear as a very large one,
 ** which would absorb all following messages for minutes. The stream detects
@@ -18,6 +19,7 @@
 
 #include "base/buffer.h"
 #include "base/slice.h"
+#include "uv/tls/session.h"
 #include "wire/scan.h"
 
 #define REAL_CHUNK_BYTES ((size_t)64 * 1024) /* size of one read */
@@ -41,6 +43,8 @@ struct real_stream {
   ** queued slices is then freed already and must not be accessed. NULL: not
   ** used. */
   const bool *is_broken;
+  struct tls_session *tls; /* owned by the stream; NULL: plain text */
+  uint64_t received;       /* total number of bytes from the socket */
   struct raft_buffer in; /* uses raft_memory_plain: an incomplete object */
   struct wire_scan scan;
   /* The bytes at which all expected messages begin. NULL: anything may be
@@ -65,6 +69,14 @@ struct real_stream {
   uint64_t taken;            /* see real_stream_unread */
   raft_time taken_at;
   void *owner;
+  /* While this is set, the stream reads nothing by itself, and calls it in each
+  ** loop iteration in which the socket is readable. */
+  void (*on_readable) (struct real_stream *stream);
+  /* Called when the TLS handshake is complete. May be NULL. */
+  void (*on_secured) (struct real_stream *stream);
+  /* While this is set, it receives all plain bytes instead of 'on_object'. */
+  void (*on_bytes) (struct real_stream *stream, const uint8_t *data,
+                    size_t size);
   /* Called for each complete object. 'data' is valid during the call. */
   void (*on_object) (struct real_stream *stream, const uint8_t *data,
                      size_t size);
@@ -95,6 +107,29 @@ void real_stream_set_limits (struct real_stream *stream,
 ** reading. Returns 0 or a libuv error. */
 int real_stream_start (struct real_stream *stream);
 
+/* On an outgoing connection, after real_stream_start: begins a TLS handshake
+** with 'member' (0: any), which the next flush sends. Calls 'on_secured' when
+** it is complete, or at once if 'folder' is NULL. Returns 0 or UV_ENOMEM. */
+int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
+                        raft_id member,
+                        void (*on_secured) (struct real_stream *stream));
+
+/* Stops or resumes reading. Returns 0 or a libuv error. */
+int real_stream_pause (struct real_stream *stream, bool yes);
+
+/* For 'on_readable': looks at the next byte without reading it, and returns
+** false if there is none; or reads one chunk. Both may call 'on_end'. */
+bool real_stream_peek (struct real_stream *stream, uint8_t *byte);
+void real_stream_read (struct real_stream *stream);
+/* For 'on_bytes', after it has changed the callbacks: passes the bytes on. */
+void real_stream_deliver (struct real_stream *stream, const uint8_t *data,
+                          size_t size);
+
+/* Returns the socket, or -1. */
+int real_stream_descriptor (const struct real_stream *stream);
+/* For 'on_end': see tls_session_problem. NULL without TLS. */
+const char *real_stream_problem (const struct real_stream *stream);
+
 /* Queues a slice and takes ownership of the reference.
 ** Errors: RAFT_ENOMEM, RAFT_ECLOSED. */
 int real_stream_send (struct real_stream *stream, struct raft_slice bytes);
@@ -116,6 +151,9 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
 /* Returns for how long the peer has taken no data although some waits, as far
 ** as the calls of this function show. */
 raft_time real_stream_unread (struct real_stream *stream, raft_time now);
+
+/* Calls 'on_end', unless the stream is being closed. */
+void real_stream_end (struct real_stream *stream, int status);
 
 /* Close the stream after all data is sent, or immediately. Only 'closed' is
 ** called afterwards. */

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: MIT
+**
+** accept.c - accepts connections, within the limits on descriptors, clients and
+** unauthenticated connections (admission.h). */
+
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "uv/incoming/inside.h"
+
+/* Connections beside those of clients: members, admin requests, new
+** connections. */
+#define OTHER_CONNECTIONS ((uint64_t)64)
+/* Of these, for the role admin when clients have all other places. */
+#define ADMIN_CONNECTIONS 4u
+/* What a session of OpenSSL can be made to allocate before authentication. Most
+** is the buffer for a ClientHello that announces 128 KiB. */
+#define SESSION_BYTES (320 * RAFT_KIB)
+
+/* ---- slots -------------------------------------------------------------- */
+
+/* Sets the limits for connections. However many clients connect, the log can
+** open its next file, and members and admin requests can connect. */
+int real_connections_init (struct real_server *server) {
+  struct rlimit files;
+  uint64_t clients = server->options.limits.connections;
+  uint64_t all = clients + OTHER_CONNECTIONS;
+  uint64_t beside;
+  if (getrlimit (RLIMIT_NOFILE, &files) == 0
+      && files.rlim_cur != RLIM_INFINITY) {
+    uint64_t left = files.rlim_cur > 2 * REAL_DESCRIPTORS_KEPT
+                      ? files.rlim_cur - REAL_DESCRIPTORS_KEPT
+                      : files.rlim_cur / 2;
+    all = left < all ? left : all;
+  }
+  beside = all > 2 * OTHER_CONNECTIONS ? OTHER_CONNECTIONS : all / 2;
+  server->clients_most = clients < all - beside ? clients : all - beside;
+  server->options.limits.connections = all + 1; /* one for the host itself */
+  server->slot_count = (size_t)all;
+  server->slots = calloc (server->slot_count, sizeof (void *));
+  server->next_number = 1;
+  return server->slots != NULL ? RAFT_OK : RAFT_ENOMEM;
+}
+
+void real_connections_free (struct real_server *server) {
+  free (server->slots);
+}
+
+static void take_slot (struct real_connection *connection) {
+  struct real_server *server = connection->server;
+  while (server->slots[server->next_number % server->slot_count] != NULL) {
+    server->next_number++;
+  }
+  connection->number = server->next_number++;
+  server->slots[connection->number % server->slot_count] = connection;
+  server->connection_count++;
+}
+
+void incoming_free_slot (struct real_connection *connection) {
+  struct real_server *server = connection->server;
+  size_t slot = (size_t)(connection->number % server->slot_count);
+  real_admission_remove (&server->admission, &connection->applicant);
+  if (server->slots[slot] == connection) {
+    server->slots[slot] = NULL;
+    server->connection_count--;
+    server->descriptors_reserved -= connection->reserved;
+  }
+}
+
+/* ---- limits ------------------------------------------------------------- */
+
+static void evict (struct real_applicant *applicant, const char *why) {
+  struct real_connection *connection
+    = (void *)((char *)applicant
+               - offsetof (struct real_connection, applicant));
+  connection->server->connections_refused++;
+  incoming_deny (connection, why);
+  incoming_close (connection);
+  incoming_free_slot (connection);
+}
+
+/* Closes new connections until 'wanted' descriptors are free. */
+static bool make_room (struct real_server *server, unsigned wanted) {
+  while (server->connection_count + server->descriptors_reserved + wanted
+         > server->slot_count) {
+    struct real_applicant *victim
+      = real_admission_victim (&server->admission, false);
+    if (victim == NULL) {
+      return false;
+    }
+    evict (victim, "too many new connections (limit connections)");
+  }
+  return true;
+}
+
+/* One connection may exceed the limit alone: the first message of a plain
+** client may be a command of any allowed size. */
+void incoming_charge (struct real_connection *connection) {
+  struct real_server *server = connection->server;
+  struct real_admission *admission = &server->admission;
+  const struct real_stream *stream = &connection->stream;
+  real_admission_charge (admission, &connection->applicant,
+                         sizeof *connection + stream->in.capacity
+                           + (stream->tls != NULL ? SESSION_BYTES : 0));
+  while (admission->bytes > server->options.limits.unauthenticated_bytes
+         && admission->count > 1) {
+    evict (real_admission_victim (admission, true),
+           "new connections use too much memory (limit unauthenticated_bytes)");
+  }
+}
+
+static void limit_address (struct real_connection *connection) {
+  struct real_admission *admission = &connection->server->admission;
+  const struct raft_limits *limits = &connection->server->options.limits;
+  struct real_applicant *applicant = &connection->applicant;
+  struct real_applicant *surplus;
+  if (real_admission_failures (admission, applicant, connection->accepted)
+      >= limits->address_failures) {
+    evict (applicant, "too many failed handshakes (limit address_failures)");
+    return;
+  }
+  surplus = real_admission_surplus (admission, applicant,
+                                    limits->address_connections);
+  if (surplus != NULL) {
+    evict (surplus, "too many new connections (limit address_connections)");
+  }
+}
+
+static bool take_places (struct real_connection *connection, unsigned count) {
+  struct real_server *server = connection->server;
+  bool is_admin = connection->client.access == RAFT_ACCESS_ADMIN;
+  if (server->client_count + count
+      > server->clients_most + (is_admin ? ADMIN_CONNECTIONS : 0)) {
+    server->connections_refused++;
+    return false;
+  }
+  server->client_count += count;
+  connection->places += count;
+  return true;
+}
+
+bool incoming_admit (struct real_connection *connection,
+                     enum connection_role role) {
+  struct real_server *server = connection->server;
+  if (connection->client.access != RAFT_ACCESS_NONE) {
+    if (role != ROLE_MEMBER && !take_places (connection, 1)) {
+      return false;
+    }
+    real_admission_remove (&server->admission, &connection->applicant);
+    connection->counter = connection->stream.tls != NULL
+                            ? &server->tls_connections
+                            : &server->plain_connections;
+    (*connection->counter)++;
+  }
+  connection->role = role;
+  return true;
+}
+
+bool real_connection_reserve (struct real_connection *connection,
+                              unsigned descriptors) {
+  if (!make_room (connection->server, descriptors) || connection->is_detached
+      || (connection->places > 0 && !take_places (connection, descriptors))) {
+    return false;
+  }
+  connection->reserved += descriptors;
+  connection->server->descriptors_reserved += descriptors;
+  return true;
+}
+
+/* ---- accepting ---------------------------------------------------------- */
+
+static void start_remote (struct real_connection *connection) {
+  struct real_server *server = connection->server;
+  struct sockaddr_storage peer = { 0 };
+  int size = (int)sizeof peer;
+  (void)uv_tcp_getpeername (&connection->stream.tcp, (struct sockaddr *)&peer,
+                            &size);
+  real_address_of_peer (&connection->stream.tcp, connection->address);
+  real_admission_add (&server->admission, &connection->applicant,
+                      real_host_of (&peer));
+  incoming_await_first_byte (connection);
+  if (server->options.tls != NULL) {
+    limit_address (connection);
+  }
+  incoming_charge (connection);
+}
+
+void real_connection_accept (struct real_server *server, uv_stream_t *listener,
+                             enum real_entrance entrance) {
+  struct real_connection *connection = incoming_new (server, entrance);
+  int status;
+  if (connection == NULL) {
+    server->has_unaccepted = true;
+    return;
+  }
+  status = uv_accept (listener, (uv_stream_t *)&connection->stream.tcp);
+  if (status != 0 || server->state != REAL_STATE_SERVING
+      || !make_room (server, 1)) {
+    if (status != UV_EAGAIN) { /* there was a connection to accept */
+      server->connections_refused++;
+    }
+    real_stream_close (&connection->stream);
+    return;
+  }
+  take_slot (connection);
+  if (real_stream_start (&connection->stream) != 0) {
+    incoming_close (connection);
+  } else if (entrance == REAL_ENTRANCE_ADMIN) {
+    connection->role = ROLE_CLIENT;
+    connection->client.access = RAFT_ACCESS_ADMIN;
+    incoming_start_rpc (connection);
+  } else {
+    start_remote (connection);
+  }
+}

@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: MIT
+**
+** connection.c - incoming connections: creation, sending and closing. */
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "uv/incoming/inside.h"
+
+static struct real_server *server_of (struct port_net *net) {
+  return (struct real_server *)(void *)((char *)net
+                                        - offsetof (struct real_server,
+                                                    net));
+}
+
+static struct real_connection *find (struct real_server *server,
+                                     uint64_t number) {
+  struct real_connection *connection
+    = server->slots[number % server->slot_count];
+  return connection != NULL && connection->number == number
+             && !connection->is_detached
+           ? connection
+           : NULL;
+}
+
+static bool is_of_client (const struct real_connection *connection) {
+  return connection->role == ROLE_CLIENT || connection->role == ROLE_HTTP;
+}
+
+/* ---- closing ------------------------------------------------------------ */
+
+static void call_hang_up (struct real_server *server, void *argument) {
+  const uint64_t *number = argument;
+  replica_on_disconnect (server->replica, *number);
+}
+
+/* Detaches the connection from the member. The stream may still have data to
+** send. */
+static void leave (struct real_connection *connection) {
+  struct real_server *server = connection->server;
+  if (connection->is_detached) {
+    return;
+  }
+  connection->is_detached = true;
+  connection->accepted = real_server_now (server);
+  server->client_count -= connection->places;
+  if (connection->counter != NULL) {
+    (*connection->counter)--;
+  }
+  if (is_of_client (connection) && server->state != REAL_STATE_ENDING) {
+    real_server_enter (server, call_hang_up, &connection->number);
+  }
+}
+
+void incoming_close (struct real_connection *connection) {
+  leave (connection);
+  real_admission_remove (&connection->server->admission,
+                         &connection->applicant);
+  real_stream_close (&connection->stream);
+}
+
+void incoming_finish (struct real_connection *connection) {
+  leave (connection);
+  real_stream_finish (&connection->stream);
+}
+
+bool incoming_is_open (const struct real_connection *connection) {
+  return !connection->is_detached && !connection->closed_by_member
+         && !connection->must_close;
+}
+
+/* Without the port, repetitions have the same text and are traced once. */
+void incoming_deny (struct real_connection *connection, const char *why) {
+  const char *address = connection->address;
+  const char *port = strrchr (address, ':');
+  real_security_deny (connection->server, "from %.*s: %s",
+                      port != NULL ? (int)(port - address) : 1, address, why);
+}
+
+static void on_closed (struct real_stream *stream) {
+  struct real_connection *connection = (struct real_connection *)stream;
+  struct real_connection **at = &connection->server->dirty;
+  while (*at != NULL && *at != connection) {
+    at = &(*at)->next_dirty;
+  }
+  if (*at == connection) {
+    *at = connection->next_dirty;
+  }
+  if (connection->state != NULL) {
+    connection->handler->closed (connection->state);
+  }
+  incoming_free_slot (connection);
+  free (connection);
+}
+
+static void call_garbage (struct real_server *server, void *argument) {
+  const struct real_connection *connection = argument;
+  replica_on_malformed (server->replica, connection->member);
+}
+
+static void on_end (struct real_stream *stream, int status) {
+  struct real_connection *connection = stream->owner;
+  const char *problem = real_stream_problem (stream);
+  if (problem != NULL) {
+    incoming_note_failure (connection, problem);
+  } else if (status == UV_EPROTO && connection->role == ROLE_MEMBER
+             && !connection->is_detached) {
+    real_server_enter (connection->server, call_garbage, connection);
+  }
+  incoming_close (stream->owner);
+}
+
+struct real_connection *incoming_new (struct real_server *server,
+                                      enum real_entrance entrance) {
+  struct real_connection *connection = calloc (1, sizeof *connection);
+  int status;
+  if (connection == NULL) {
+    return NULL;
+  }
+  connection->entrance = entrance;
+  connection->address[0] = '?';
+  connection->server = server;
+  connection->accepted = real_server_now (server);
+  connection->stream.chunk = server->chunk;
+  connection->stream.writes = &server->writes;
+  connection->stream.is_broken = &server->is_broken;
+  connection->stream.may_stop_reading = true;
+  connection->stream.owner = connection;
+  connection->stream.on_end = on_end;
+  connection->stream.closed = on_closed;
+  status = entrance == REAL_ENTRANCE_ADMIN
+             ? real_stream_init_pipe (&connection->stream, &server->loop)
+             : real_stream_init (&connection->stream, &server->loop);
+  if (status != 0) {
+    free (connection);
+    return NULL;
+  }
+  return connection;
+}
+
+/* ---- sending ------------------------------------------------------------ */
+
+void incoming_mark_dirty (struct real_connection *connection) {
+  if (!connection->is_dirty) {
+    connection->is_dirty = true;
+    connection->next_dirty = connection->server->dirty;
+    connection->server->dirty = connection;
+  }
+}
+
+void incoming_send (struct real_connection *connection,
+                    struct raft_slice bytes) {
+  const struct raft_limits *limits = &connection->server->options.limits;
+  if (real_stream_send (&connection->stream, bytes) != RAFT_OK
+      || real_stream_unsent (&connection->stream)
+           > limits->connection_bytes + limits->entry_bytes) {
+    connection->must_close = true;
+  }
+  incoming_mark_dirty (connection);
+}
+
+void real_connection_hang_up (struct real_connection *connection) {
+  if (!connection->is_detached) {
+    connection->closed_by_member = true;
+    incoming_mark_dirty (connection);
+  }
+}
+
+/* ---- the functions of port/net.h ---------------------------------------- */
+
+static void answer_host (struct real_server *server,
+                         struct raft_slice *message) {
+  struct wire_rpc rpc;
+  if (wire_rpc_decode (message->data, message->size, &rpc) == RAFT_OK
+      && rpc.type == WIRE_RESPONSE) {
+    real_mailbox_answer (&server->mailbox, rpc.id, message->data,
+                         message->size);
+  }
+  raft_slice_release (message);
+}
+
+bool real_connection_is_exempt (struct port_net *net, uint64_t number) {
+  const struct real_connection *connection = find (server_of (net), number);
+  return number == REAL_HOST_CONNECTION
+         || (connection != NULL && connection->entrance == REAL_ENTRANCE_ADMIN);
+}
+
+static void reply (struct port_net *net, uint64_t number,
+                   struct raft_slice message) {
+  struct real_server *server = server_of (net);
+  struct real_connection *connection = find (server, number);
+  if (number == REAL_HOST_CONNECTION) {
+    answer_host (server, &message);
+    return;
+  }
+  if (connection == NULL || connection->must_close) {
+    raft_slice_release (&message);
+    return;
+  }
+  if (connection->role == ROLE_HTTP) {
+    connection->handler->on_response (connection->state, message.data,
+                                      message.size);
+    raft_slice_release (&message);
+    return;
+  }
+  incoming_send (connection, message);
+  if (connection->client.access == RAFT_ACCESS_NONE) {
+    real_connection_hang_up (connection); /* it has its explanation */
+  }
+}
+
+static void hang_up (struct port_net *net, uint64_t number) {
+  struct real_connection *connection = find (server_of (net), number);
+  if (connection != NULL) {
+    real_connection_hang_up (connection);
+  }
+}
+
+/* Marks the connections from a member that was removed from the configuration.
+** They are closed after this loop iteration, unless the member gets a new
+** address before that. The member then reconnects and receives the reason for
+** its refusal. */
+void real_connections_set_removed (struct real_server *server, raft_id member,
+                                   bool yes) {
+  for (size_t i = 0; i < server->slot_count; i++) {
+    struct real_connection *connection = server->slots[i];
+    if (connection != NULL && connection->role == ROLE_MEMBER
+        && connection->member == member) {
+      connection->is_removed = yes;
+      incoming_mark_dirty (connection);
+    }
+  }
+}
+
+bool real_connections_have_tls_from (const struct real_server *server,
+                                     raft_id member) {
+  for (size_t i = 0; i < server->slot_count; i++) {
+    const struct real_connection *one = server->slots[i];
+    if (one != NULL && one->role == ROLE_MEMBER && one->member == member
+        && one->stream.tls != NULL && !one->is_detached) {
+      return true;
+    }
+  }
+  return false;
+}
+
+void real_connection_init_port (struct port_net *net) {
+  net->reply = reply;
+  net->hang_up = hang_up;
+}
+
+/* ---- called regularly --------------------------------------------------- */
+
+void real_connections_flush (struct real_server *server) {
+  real_admission_end_iteration (&server->admission);
+  while (server->dirty != NULL) {
+    struct real_connection *connection = server->dirty;
+    server->dirty = connection->next_dirty;
+    connection->is_dirty = false;
+    if (connection->must_close) {
+      incoming_close (connection);
+    } else if (connection->closed_by_member || connection->is_removed) {
+      incoming_finish (connection);
+    } else {
+      real_stream_flush (&connection->stream);
+    }
+  }
+}
+
+/* Accepts connections that had to wait because memory ran out. libuv does not
+** accept any others before them. */
+static void accept_pending (struct real_server *server) {
+  server->has_unaccepted = false;
+  real_connection_accept (server, (uv_stream_t *)&server->listener.tcp,
+                          REAL_ENTRANCE_PORT);
+  real_connection_accept (server, (uv_stream_t *)&server->admin.pipe,
+                          REAL_ENTRANCE_ADMIN);
+}
+
+void real_connections_sweep (struct real_server *server) {
+  raft_time now = real_server_now (server);
+  if (server->has_unaccepted && server->state == REAL_STATE_SERVING) {
+    accept_pending (server);
+  }
+  for (size_t i = 0; i < server->slot_count; i++) {
+    struct real_connection *connection = server->slots[i];
+    if (connection == NULL) {
+      continue;
+    }
+    if ((connection->is_detached && now - connection->accepted > REAL_LINGER_US)
+        || real_stream_unread (&connection->stream, now) > REAL_STUCK_US) {
+      incoming_close (connection);
+    } else if (!connection->is_detached) {
+      incoming_check (connection, now);
+    }
+  }
+}
+
+void real_connections_reset (struct real_server *server) {
+  for (size_t i = 0; i < server->slot_count; i++) {
+    struct real_connection *connection = server->slots[i];
+    if (connection != NULL && is_of_client (connection)
+        && connection->entrance != REAL_ENTRANCE_ADMIN) {
+      incoming_close (connection);
+    }
+  }
+}
+
+void real_connections_close (struct real_server *server, bool finish) {
+  for (size_t i = 0; i < server->slot_count; i++) {
+    struct real_connection *connection = server->slots[i];
+    if (connection != NULL && finish) {
+      incoming_finish (connection);
+    } else if (connection != NULL) {
+      incoming_close (connection);
+    }
+  }
+}

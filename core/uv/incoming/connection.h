@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+**
+** connection.h - incoming connections, as the code that serves HTTP sees them.
+**
+** This directory accepts a connection, ends TLS and identifies the client. If
+** the first plain byte begins an HTTP request, it passes the connection to
+** server->http_handler. Without a handler it closes such a connection.
+**
+** The handler limits the size and duration of requests, and idle time. A
+** connection with RAFT_ACCESS_NONE stays within the limits on the number of
+** unauthenticated connections (admission.h); any other counts as a client.
+** Everything runs on the member's thread. */
+
+#ifndef RAFT_UV_INCOMING_CONNECTION_H
+#define RAFT_UV_INCOMING_CONNECTION_H
+
+#include "base/access.h"
+
+struct real_server;
+struct real_connection;
+
+/* The listening socket that a connection came through. */
+enum real_entrance {
+  REAL_ENTRANCE_PORT,  /* the member's address: all protocols */
+  REAL_ENTRANCE_ADMIN, /* admin.sock */
+  REAL_ENTRANCE_HTTP   /* a port for HTTP only, with or without TLS */
+};
+
+struct real_handler {
+  /* Returns the 'state' for the other functions. NULL closes the
+  ** connection. */
+  void *(*open) (struct real_server *server,
+                 struct real_connection *connection);
+  /* Only with TLS: decrypted bytes. 'data' is valid during the call. */
+  void (*on_bytes) (void *state, const uint8_t *data, size_t size);
+  /* A MessagePack-RPC response to real_connection_request. Runs inside the
+  ** member, maybe before that function returns, so it must not make another
+  ** request. */
+  void (*on_response) (void *state, const uint8_t *data, size_t size);
+  /* The last call. Never runs inside a function of this header. */
+  void (*closed) (void *state);
+};
+
+RAFT_HIDDEN_BEGIN
+
+const struct raft_client *real_connection_client (
+  const struct real_connection *connection);
+bool real_connection_has_tls (const struct real_connection *connection);
+/* Returns the remote address, such as "127.0.0.1:45012". */
+const char *real_connection_address (const struct real_connection *connection);
+enum real_entrance real_connection_entrance (
+  const struct real_connection *connection);
+/* Without TLS nothing is read from the socket: the handler uses this descriptor
+** until 'closed', and hangs up when it is done. With TLS: -1. */
+int real_connection_descriptor (const struct real_connection *connection);
+/* Counts descriptors of the handler like connections, until this one is closed.
+** Returns false if none are left. */
+bool real_connection_reserve (struct real_connection *connection,
+                              unsigned descriptors);
+
+/* Passes one MessagePack-RPC request or greeting of 'client' to the member.
+** Errors: those of replica_on_client. */
+int real_connection_request (struct real_connection *connection,
+                             const struct raft_client *client,
+                             const uint8_t *data, size_t size);
+
+/* Queues a copy of 'data' for the end of this loop iteration. The connection
+** is closed if memory runs out or too much waits. */
+void real_connection_send (struct real_connection *connection,
+                           const void *data, size_t size);
+/* Returns the number of bytes that the kernel has not accepted yet. */
+size_t real_connection_unsent (const struct real_connection *connection);
+/* Stops or resumes reading. Bytes that were read already still arrive. */
+void real_connection_pause (struct real_connection *connection, bool yes);
+/* Closes the connection after all queued data is sent. */
+void real_connection_hang_up (struct real_connection *connection);
+
+RAFT_HIDDEN_END
+
+#endif

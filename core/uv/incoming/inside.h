@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: MIT
+**
+** inside.h - an incoming connection, and the steps that it goes through.
+**
+**   accept.c      descriptors, slots, limits per address
+**   opening.c     the first byte, TLS, the identity
+**   rpc.c         greetings, messages of members, requests of clients
+**   handler.c     or HTTP
+**   connection.c  sending and closing */
+
+#ifndef RAFT_UV_INCOMING_INSIDE_H
+#define RAFT_UV_INCOMING_INSIDE_H
+
+#include "uv/inside.h"
+#include "uv/net/stream.h"
+
+enum connection_role { ROLE_NEW, ROLE_CLIENT, ROLE_MEMBER, ROLE_HTTP };
+
+struct real_connection {
+  struct real_stream stream; /* must be first */
+  struct real_server *server;
+  uint64_t number;
+  enum real_entrance entrance;
+  enum connection_role role;
+  struct real_applicant applicant;
+  struct raft_client client;
+  char address[REAL_ADDRESS_TEXT];
+  raft_id member;       /* ROLE_MEMBER: the id of the member */
+  uint64_t incarnation; /* ROLE_MEMBER: the incarnation of the member */
+  bool is_bulk;         /* ROLE_MEMBER: a connection for snapshots */
+  const struct real_handler *handler; /* ROLE_HTTP */
+  void *state;                        /* of the handler */
+  unsigned reserved;    /* descriptors beside its own */
+  unsigned places;      /* its share of server->client_count */
+  uint64_t *counter;    /* of TLS or plain connections, if it counts there */
+  raft_time accepted;
+  struct real_connection *next_dirty;
+  bool is_dirty;
+  bool is_shaking_hands;
+  bool must_close;       /* too much unsent data: close immediately */
+  bool closed_by_member; /* after all data is sent */
+  bool is_removed;       /* the remote member was removed */
+  bool is_detached;      /* the member no longer uses this connection */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* ---- connection.c ------------------------------------------------------- */
+/* NULL: out of memory. */
+struct real_connection *incoming_new (struct real_server *server,
+                                      enum real_entrance entrance);
+/* Close the connection immediately, or after all data is sent. */
+void incoming_close (struct real_connection *connection);
+void incoming_finish (struct real_connection *connection);
+/* Flushes or closes it at the end of the loop iteration. */
+void incoming_mark_dirty (struct real_connection *connection);
+/* Queues a slice and takes ownership of the reference. */
+void incoming_send (struct real_connection *connection,
+                    struct raft_slice bytes);
+/* Returns whether what it receives is still used. */
+bool incoming_is_open (const struct real_connection *connection);
+/* Traces a denial, with the remote host before 'why'. */
+void incoming_deny (struct real_connection *connection, const char *why);
+
+/* ---- accept.c ----------------------------------------------------------- */
+/* Ends the limits for new connections, unless this one has no rights. Returns
+** false if there are too many clients. */
+bool incoming_admit (struct real_connection *connection,
+                     enum connection_role role);
+/* Applies the limit on the memory of unauthenticated connections. It may close
+** this one. */
+void incoming_charge (struct real_connection *connection);
+void incoming_free_slot (struct real_connection *connection);
+
+/* ---- opening.c ---------------------------------------------------------- */
+void incoming_await_first_byte (struct real_connection *connection);
+/* Traces why a connection fails, and counts an unfinished handshake. */
+void incoming_note_failure (struct real_connection *connection,
+                            const char *why);
+/* Closes it if its first message is late or its certificate no longer valid. */
+void incoming_check (struct real_connection *connection, raft_time now);
+
+/* ---- rpc.c, handler.c --------------------------------------------------- */
+void incoming_start_rpc (struct real_connection *connection);
+void incoming_start_http (struct real_connection *connection);
+
+RAFT_HIDDEN_END
+
+#endif

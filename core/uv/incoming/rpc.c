@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: MIT
+**
+** rpc.c - MessagePack-RPC on incoming connections.
+**
+** The first message determines the role of a connection: the greeting of a
+** member, the greeting of a client, or a request from a third-party client
+** that sends no greeting.
+**
+** Rule: a message counts as one of the member that greeted on its connection,
+**       and with TLS only the member that the certificate names may greet. */
+
+#include <string.h>
+
+#include "uv/incoming/inside.h"
+#include "wire/greeting.h"
+#include "wire/message.h"
+
+/* Maximum size of a message without its entry. */
+#define ENVELOPE_BYTES ((uint64_t)64 * 1024)
+#define ELEMENTS_MAX ((uint64_t)1024 * 1024)
+
+struct object_call {
+  struct real_connection *connection;
+  const uint8_t *data;
+  size_t size;
+  int status;
+};
+
+static void limit_member (struct real_connection *connection) {
+  const struct raft_limits *limits = &connection->server->options.limits;
+  struct wire_scan_limits scan;
+  scan.bytes = limits->append_bytes + limits->entry_bytes + ENVELOPE_BYTES;
+  scan.elements = limits->append_entries + 64;
+  scan.depth = 8;
+  connection->stream.opening = "\x93\x02\xa4" WIRE_MESSAGE_METHOD;
+  real_stream_set_limits (&connection->stream, &scan);
+}
+
+static void limit_client (struct real_connection *connection) {
+  const struct raft_limits *limits = &connection->server->options.limits;
+  struct wire_scan_limits scan;
+  /* The limit is above the maximum size of an entry, so that slightly too
+  ** large requests get the error too_large instead of a closed connection. */
+  scan.bytes = (limits->connection_bytes > limits->entry_bytes
+                  ? limits->connection_bytes
+                  : limits->entry_bytes)
+               + ENVELOPE_BYTES;
+  scan.elements = ELEMENTS_MAX;
+  scan.depth = WIRE_DEPTH_MAX;
+  real_stream_set_limits (&connection->stream, &scan);
+}
+
+static void send_refusal (struct real_connection *connection,
+                          const struct wire_refusal *refusal) {
+  struct raft_buffer bytes;
+  raft_buffer_init (&bytes, &raft_memory_plain);
+  if (wire_refusal_encode (&bytes, refusal) == RAFT_OK) {
+    (void)real_stream_send_bytes (&connection->stream, bytes.data,
+                                  bytes.size);
+  }
+  raft_buffer_free (&bytes);
+}
+
+/* Handles a member that connects again although we still have a connection
+** from it. Normally the member has lost the old connection and will not read
+** this message. If a process does receive it, there are two processes with the
+** same identity. */
+static void replace (struct real_connection *older,
+                     const struct wire_greeting *ours) {
+  struct wire_refusal refusal;
+  memset (&refusal, 0, sizeof refusal);
+  refusal.code = RAFT_EEXISTS;
+  refusal.cluster = ours->cluster;
+  refusal.member = ours->member;
+  (void)raft_fail (&refusal.why, refusal.code, "another process with the id "
+                   "%llu and the incarnation %016llx of this member has "
+                   "connected: is its directory a copy of this one?",
+                   (unsigned long long)older->member,
+                   (unsigned long long)older->incarnation);
+  send_refusal (older, &refusal);
+  incoming_finish (older);
+}
+
+static void call_greeting (struct real_server *server, void *argument) {
+  replica_greeting (server->replica, RAFT_ID_NONE, argument);
+}
+
+static void close_older (struct real_connection *connection) {
+  struct real_server *server = connection->server;
+  struct wire_greeting ours;
+  memset (&ours, 0, sizeof ours);
+  real_server_enter (server, call_greeting, &ours);
+  for (size_t i = 0; i < server->slot_count; i++) {
+    struct real_connection *other = server->slots[i];
+    if (other != NULL && other != connection && !other->is_detached
+        && other->role == ROLE_MEMBER
+        && other->member == connection->member
+        && other->is_bulk == connection->is_bulk) {
+      replace (other, &ours);
+    }
+  }
+}
+
+static int greet_back (struct real_connection *connection) {
+  struct wire_greeting greeting;
+  struct raft_buffer bytes;
+  int status;
+  raft_buffer_init (&bytes, &raft_memory_plain);
+  replica_greeting (connection->server->replica, connection->member,
+                    &greeting);
+  status = wire_greeting_encode (&bytes, &greeting);
+  if (status == RAFT_OK) {
+    status = real_stream_send_bytes (&connection->stream, bytes.data,
+                                     bytes.size);
+  }
+  raft_buffer_free (&bytes);
+  return status;
+}
+
+static bool is_greeting (const struct wire_rpc *rpc) {
+  size_t size = strlen (WIRE_GREETING_METHOD);
+  return rpc->type == WIRE_NOTIFICATION && rpc->method.size == size
+         && memcmp (rpc->method.data, WIRE_GREETING_METHOD, size) == 0;
+}
+
+/* A certificate of the right authority is not enough: it must name the member
+** that the greeting names (CVE-2021-37219). */
+static int check_identity (const struct real_connection *connection,
+                           raft_id member, struct raft_detail *why) {
+  const struct tls_session *tls = connection->stream.tls;
+  const struct tls_identity *peer = tls != NULL ? tls_session_peer (tls) : NULL;
+  if (tls == NULL && real_security_allows_plain (connection->server, member)) {
+    return RAFT_OK;
+  }
+  if (peer == NULL) {
+    return raft_fail (why, RAFT_EDENIED, "expected TLS with the certificate of "
+                      "member %llu, got %s", (unsigned long long)member,
+                      tls == NULL ? "plain text" : "no certificate");
+  }
+  return tls_identity_check_member (peer, member, why);
+}
+
+static int check_member (struct real_connection *connection,
+                         const struct wire_greeting *greeting) {
+  struct real_server *server = connection->server;
+  struct replica_origin origin = { RAFT_ID_NONE, connection->address };
+  struct wire_refusal refusal = { .code = RAFT_EDENIED };
+  int status = check_identity (connection, greeting->member, &refusal.why);
+  if (status == RAFT_OK) {
+    status = replica_check_greeting (server->replica, greeting, &origin,
+                                     &refusal);
+  } else {
+    incoming_deny (connection, refusal.why.text);
+  }
+  if (status == RAFT_OK) {
+    real_admission_note_member (&server->admission, connection->applicant.host);
+    (void)incoming_admit (connection, ROLE_MEMBER);
+    connection->member = greeting->member;
+    connection->incarnation = greeting->incarnation;
+    connection->is_bulk = greeting->bulk;
+    real_link_connect_now (connection->server, greeting->member,
+                           greeting->address);
+    return greet_back (connection);
+  }
+  if (refusal.code != RAFT_OK) {
+    send_refusal (connection, &refusal);
+  }
+  return status;
+}
+
+/* Determines the role of a connection from its first message. */
+static int take_role (struct object_call *call) {
+  struct real_connection *connection = call->connection;
+  struct wire_greeting greeting = { 0 };
+  struct raft_detail why;
+  struct wire_rpc rpc;
+  uint32_t id;
+  int status = wire_rpc_decode (call->data, call->size, &rpc);
+  if (status == RAFT_EMALFORMED
+      && wire_rpc_explain (call->data, call->size, &id, &why)) {
+    status = RAFT_OK; /* a client: the member answers with an error */
+  } else if (status == RAFT_OK && is_greeting (&rpc)) {
+    status = call->size > WIRE_GREETING_MAX
+               ? RAFT_ETOO_LARGE
+               : wire_greeting_decode (rpc.params, &greeting, NULL);
+  }
+  if (status == RAFT_OK && greeting.role == WIRE_ROLE_MEMBER) {
+    status = check_member (connection, &greeting);
+  } else if (status == RAFT_OK && !incoming_admit (connection, ROLE_CLIENT)) {
+    status = RAFT_EOVERLOADED;
+  }
+  return status;
+}
+
+static void call_object (struct real_server *server, void *argument) {
+  struct object_call *call = argument;
+  struct real_connection *connection = call->connection;
+  if (connection->role == ROLE_NEW) {
+    call->status = take_role (call);
+    if (call->status != RAFT_OK || connection->role == ROLE_MEMBER) {
+      return;
+    }
+  }
+  call->status
+    = connection->role == ROLE_MEMBER
+        ? replica_on_message (server->replica, connection->member,
+                              call->data, call->size)
+        : replica_on_client (server->replica, connection->number,
+                             &connection->client, call->data, call->size);
+}
+
+static void on_object (struct real_stream *stream, const uint8_t *data,
+                       size_t size) {
+  struct real_connection *connection = stream->owner;
+  struct object_call call = { connection, data, size, RAFT_ECLOSED };
+  bool was_new = connection->role == ROLE_NEW;
+  if (!incoming_is_open (connection)
+      || (connection->role == ROLE_CLIENT
+          && connection->entrance != REAL_ENTRANCE_ADMIN
+          && !real_faults_receives_clients (connection->server))) {
+    return;
+  }
+  real_server_enter (connection->server, call_object, &call);
+  if (call.status != RAFT_OK) {
+    incoming_finish (connection);
+  } else if (was_new && connection->role == ROLE_MEMBER) {
+    limit_member (connection);
+    close_older (connection);
+    incoming_mark_dirty (connection);
+  }
+}
+
+void incoming_start_rpc (struct real_connection *connection) {
+  connection->stream.on_object = on_object;
+  limit_client (connection);
+}

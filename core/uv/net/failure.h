@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT
+**
+** failure.h - what a libuv error on a link to another member means. */
+
+#ifndef RAFT_UV_NET_FAILURE_H
+#define RAFT_UV_NET_FAILURE_H
+
+#include "base/trace.h"
+#include "port/net.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* For the engine: whether the other process may have ended. */
+enum net_down real_failure_kind (int status);
+/* For people. */
+enum raft_reason real_failure_reason (int status);
+
+RAFT_HIDDEN_END
+
+#endif

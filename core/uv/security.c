@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT
+**
+** security.c - the certificates of a running member. */
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "uv/inside.h"
+
+bool real_security_start (struct real_server *server) {
+  struct replica_status member;
+  struct raft_detail why;
+  int status;
+  if (server->options.tls == NULL) {
+    return true;
+  }
+  replica_get_status (server->replica, &member);
+  status = tls_folder_open (&server->security.folder, server->options.tls,
+                            member.name, member.identity.member, &why);
+  if (status != RAFT_OK) {
+    real_server_fail (server, status, &why);
+  }
+  real_security_refresh (server);
+  return status == RAFT_OK;
+}
+
+bool real_security_is_ready (const struct real_server *server) {
+  return server->options.tls == NULL || server->security.folder != NULL;
+}
+
+static void call_problem (struct real_server *server, void *argument) {
+  replica_warn (server->replica, argument);
+}
+
+void real_security_refresh (struct real_server *server) {
+  struct real_security *security = &server->security;
+  const char *problem;
+  if (security->folder == NULL) {
+    return;
+  }
+  problem = tls_folder_refresh (security->folder);
+  security->facts = *tls_folder_facts (security->folder);
+  if (problem == NULL) {
+    security->problem.text[0] = '\0';
+  } else if (strcmp (problem, security->problem.text) != 0) {
+    (void)raft_fail (&security->problem, RAFT_EDENIED, "%s", problem);
+    real_server_enter (server, call_problem, security->problem.text);
+  }
+}
+
+void real_security_describe (struct real_server *server,
+                             void (*add) (struct real_server *server,
+                                          const char *key,
+                                          const uint64_t *numbers,
+                                          uint32_t count)) {
+  const struct tls_facts *facts = &server->security.facts;
+  add (server, "unauthenticated_connections", &server->admission.count, 0);
+  add (server, "unauthenticated_bytes", &server->admission.bytes, 0);
+  if (server->options.tls != NULL) {
+    add (server, "certificate_expires", &facts->expires, 0);
+    add (server, "authority_expires", &facts->authority_expires, 0);
+    add (server, "tls_connections", &server->tls_connections, 0);
+    add (server, "plain_connections", &server->plain_connections, 0);
+    add (server, "handshakes_failed", &server->handshakes_failed, 0);
+  }
+}
+
+static void call_deny (struct real_server *server, void *argument) {
+  replica_deny (server->replica, argument);
+}
+
+void real_security_deny (struct real_server *server, const char *format, ...) {
+  struct raft_detail why;
+  char text[2 * sizeof why.text];
+  va_list arguments;
+  va_start (arguments, format);
+  (void)vsnprintf (text, sizeof text, format, arguments);
+  va_end (arguments);
+  (void)raft_fail (&why, RAFT_EDENIED, "%s", text); /* cuts at a character */
+  if (server->state == REAL_STATE_SERVING) {
+    real_server_enter (server, call_deny, why.text);
+  }
+}
+
+bool real_security_allows_plain (const struct real_server *server,
+                                 raft_id member) {
+  return server->options.tls == NULL
+         || (server->options.tls_allow_plain
+             && !real_connections_have_tls_from (server, member));
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT
+**
+** security.h - the certificates of a running member. */
+
+#ifndef RAFT_UV_SECURITY_H
+#define RAFT_UV_SECURITY_H
+
+#include "uv/tls/folder.h"
+
+struct real_server;
+
+struct real_security {
+  /* NULL: without TLS, or the log with the member's id is not read yet. */
+  struct tls_folder *folder;
+  struct tls_facts facts;     /* for the status */
+  struct raft_detail problem; /* that was traced last; empty: none */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Loads the certificates, after the member is open. Returns false if it has
+** called real_server_fail. */
+bool real_security_start (struct real_server *server);
+
+/* Returns whether links may be opened: with TLS, not before that. */
+bool real_security_is_ready (const struct real_server *server);
+
+/* Reads files that have changed, and warns once about each problem. */
+void real_security_refresh (struct real_server *server);
+
+/* Calls 'add' for each number that the status shows. */
+void real_security_describe (struct real_server *server,
+                             void (*add) (struct real_server *server,
+                                          const char *key,
+                                          const uint64_t *numbers,
+                                          uint32_t count));
+
+/* Calls replica_deny. */
+void real_security_deny (struct real_server *server, const char *format, ...)
+  __attribute__ ((format (printf, 2, 3)));
+
+/* Returns whether a link from or to 'member' may be plain text. During the
+** change to TLS that ends as soon as the member has connected with TLS. */
+bool real_security_allows_plain (const struct real_server *server,
+                                 raft_id member);
+
+RAFT_HIDDEN_END
+
+#endif

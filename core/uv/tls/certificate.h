@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT
+**
+** certificate.h - reads and checks certificates, keys and revocation lists.
+**
+** All errors are RAFT_EDENIED, with "expected …, got …" in *why. The caller
+** adds the file or the address. */
+
+#ifndef RAFT_UV_TLS_CERTIFICATE_H
+#define RAFT_UV_TLS_CERTIFICATE_H
+
+#include <openssl/x509v3.h>
+
+#include "base/error.h"
+#include "uv/tls/identity.h"
+
+#define TLS_SUBJECT_MAX 80 /* of a subject in messages */
+
+RAFT_HIDDEN_BEGIN
+
+/* Initialises OpenSSL. May be called many times, on any thread. */
+void tls_library_init (void);
+
+/* Read all certificates, all lists (PEM, or one in DER), or one key. There is
+** at least one. The caller frees the result, also after an error. */
+int tls_read_certificates (BIO *in, STACK_OF (X509) **certificates,
+                           struct raft_detail *why);
+int tls_read_lists (BIO *in, STACK_OF (X509_CRL) **lists,
+                    struct raft_detail *why);
+int tls_read_key (BIO *in, EVP_PKEY **key, struct raft_detail *why);
+
+/* Writes a name as one printable line, and returns 'text'. */
+const char *tls_name_text (const X509_NAME *name, char text[TLS_SUBJECT_MAX]);
+
+/* Returns the end of validity, in seconds since 1970. */
+uint64_t tls_certificate_expires (const X509 *certificate);
+
+/* Reads the identity. A certificate must have exactly one. */
+int tls_certificate_identity (const X509 *certificate,
+                              struct tls_identity *identity,
+                              struct raft_detail *why);
+
+/* Builds and verifies a chain up to an authority. */
+int tls_chain_verify (X509_STORE_CTX *store, struct raft_detail *why);
+
+/* Checks that no certificate of a chain is in one of 'lists', which may be
+** NULL. */
+int tls_chain_check_lists (STACK_OF (X509) *chain, STACK_OF (X509_CRL) *lists,
+                           struct raft_detail *why);
+
+/* Checks that no certificate of a chain has expired. */
+int tls_chain_check_time (STACK_OF (X509) *chain, struct raft_detail *why);
+
+/* Puts the subject of 'certificate' before the text in *why. Returns
+** RAFT_EDENIED. */
+int tls_certificate_blame (const X509 *certificate, struct raft_detail *why);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT
+**
+** files.h - finds the files in a folder of certificates, and notices changes.
+**
+**   ca.crt                    the authorities
+**   revoked.crl               their revocation lists; optional
+**   member-ID.crt, .key       of a member
+**   client-NAME.crt, .key     of a client
+**   tls.crt, .key             of either, as in a secret of Kubernetes */
+
+#ifndef RAFT_UV_TLS_FILES_H
+#define RAFT_UV_TLS_FILES_H
+
+#include <limits.h>
+#include <openssl/bio.h>
+
+#include "base/error.h"
+
+enum tls_file {
+  TLS_FILE_AUTHORITIES,
+  TLS_FILE_CERTIFICATE,
+  TLS_FILE_KEY,
+  TLS_FILE_LISTS,
+  TLS_FILE_COUNT
+};
+
+struct tls_files {
+  /* Absolute, because the host may change its working directory. */
+  char paths[TLS_FILE_COUNT][PATH_MAX];
+  size_t given; /* offset of the part of each path that the user gave */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* 'path' is a folder, or a certificate in it. For a client, 'member' is 0, and
+** the certificate is the only one of a client, else tls.crt, else a member's.
+** Errors: RAFT_EDENIED. */
+int tls_files_find (struct tls_files *files, const char *path, raft_id member,
+                    struct raft_detail *why);
+
+/* Returns a number that changes when one of the files does. */
+uint64_t tls_files_stamp (const struct tls_files *files);
+
+/* Errors: RAFT_ENOT_FOUND, RAFT_EDENIED. */
+int tls_files_open (const struct tls_files *files, enum tls_file file,
+                    BIO **in, struct raft_detail *why);
+
+/* Puts the path of 'file' before the text in *why. Returns RAFT_EDENIED. */
+int tls_files_blame (const struct tls_files *files, enum tls_file file,
+                     struct raft_detail *why);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT
+**
+** folder.h - the certificate, key, authorities and revocation lists that one
+** member or client uses (files.h).
+**
+** A folder and its sessions belong to one thread at a time. It must outlive
+** them. */
+
+#ifndef RAFT_UV_TLS_FOLDER_H
+#define RAFT_UV_TLS_FOLDER_H
+
+#include "base/error.h"
+#include "uv/tls/identity.h"
+
+struct tls_folder;
+struct ssl_ctx_st;    /* SSL_CTX */
+struct stack_st_X509; /* STACK_OF (X509) */
+
+/* About the own certificate. Times are in seconds since 1970. */
+struct tls_facts {
+  struct tls_identity identity;
+  uint64_t expires;
+  uint64_t authority_expires; /* the earliest among its authorities */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Reads and checks the files of 'member' of 'cluster', or with 0 and NULL those
+** of a client. Errors: RAFT_EDENIED, RAFT_ENOMEM, explained in *why. */
+int tls_folder_open (struct tls_folder **folder, const char *path,
+                     const char *cluster, raft_id member,
+                     struct raft_detail *why);
+void tls_folder_free (struct tls_folder *folder); /* NULL is allowed */
+
+/* Reads the files again if they have changed. If they are unusable, the
+** previous contents stay in use. Returns the current problem, which may also
+** be that the own certificate has expired or was revoked; or NULL. */
+const char *tls_folder_refresh (struct tls_folder *folder);
+
+/* The address stays the same, and its contents follow the files. */
+const struct tls_facts *tls_folder_facts (const struct tls_folder *folder);
+
+/* ---- for session.c ------------------------------------------------------ */
+
+struct ssl_ctx_st *tls_folder_context (const struct tls_folder *folder);
+
+/* Checks that a chain which was verified earlier has not expired, is not
+** revoked, and still has a trusted authority. Errors: RAFT_EDENIED. */
+int tls_folder_check (const struct tls_folder *folder,
+                      struct stack_st_X509 *chain, struct raft_detail *why);
+
+/* Puts file and subject of the own certificate before the text in *why. */
+void tls_folder_blame (const struct tls_folder *folder,
+                       struct raft_detail *why);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT
+**
+** identity.h - the member or client that a certificate names.
+**
+** The name is one URI among the subject alternative names:
+**
+**   urn:luaraft:CLUSTER:member:ID
+**   urn:luaraft:CLUSTER:ROLE:NAME
+**
+** CLUSTER and NAME are percent-encoded. The subject is not used: an existing
+** PKI may have issued any subject for another purpose. */
+
+#ifndef RAFT_UV_TLS_IDENTITY_H
+#define RAFT_UV_TLS_IDENTITY_H
+
+#include "base/access.h"
+#include "wire/configuration.h"
+
+#define TLS_URI_PREFIX "urn:luaraft:"
+#define TLS_URI_MAX (32 + 3 * (WIRE_NAME_MAX + RAFT_CLIENT_NAME_MAX))
+
+struct tls_identity {
+  char cluster[WIRE_NAME_MAX];
+  struct raft_client client; /* the name of a member is its id */
+  raft_id member;            /* 0: a client */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns false if the URI has none of the forms above. */
+bool tls_identity_parse (const char *uri, size_t size,
+                         struct tls_identity *identity);
+
+void tls_identity_format (const struct tls_identity *identity,
+                          char uri[TLS_URI_MAX]);
+
+/* Checks that an identity is 'member'. Errors: RAFT_EDENIED. */
+int tls_identity_check_member (const struct tls_identity *identity,
+                               raft_id member, struct raft_detail *why);
+
+/* Checks that it is of 'cluster' and, unless 'member' is 0, that member. */
+int tls_identity_check (const struct tls_identity *identity,
+                        const char *cluster, raft_id member,
+                        struct raft_detail *why);
+
+RAFT_HIDDEN_END
+
+#endif

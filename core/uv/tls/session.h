@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT
+**
+** session.h - TLS 1.3 on one connection, without sockets.
+**
+**   from the peer ─► tls_session_receive ─► tls_session_read  ─► plain bytes
+**   to the peer   ◄─ tls_session_output  ◄─ tls_session_write ◄─ plain bytes
+**
+** A handshake succeeds only if the peer's certificate is valid and names a
+** member or client of our cluster. A client may also send none. */
+
+#ifndef RAFT_UV_TLS_SESSION_H
+#define RAFT_UV_TLS_SESSION_H
+
+#include "base/slice.h"
+#include "uv/tls/folder.h"
+
+struct tls_session;
+
+enum tls_state {
+  TLS_STATE_SILENT,    /* nothing was received yet */
+  TLS_STATE_HANDSHAKE,
+  TLS_STATE_OPEN,
+  TLS_STATE_ENDED,     /* the peer has sent close_notify */
+  /* One side has refused the certificate of the other. The server has read no
+  ** plain byte. */
+  TLS_STATE_DENIED,
+  TLS_STATE_FAILED     /* any other error */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Start a session as the server, or as the client of 'member' (0: of any
+** member). Both refresh the folder. NULL: out of memory. */
+struct tls_session *tls_session_accept (struct tls_folder *folder);
+struct tls_session *tls_session_connect (struct tls_folder *folder,
+                                         raft_id member);
+void tls_session_free (struct tls_session *session); /* NULL is allowed */
+
+/* Copies bytes from the peer, and continues the handshake. */
+void tls_session_receive (struct tls_session *session, const void *data,
+                          size_t size);
+/* Returns the number of plain bytes that it has copied to 'data'. Call it until
+** it returns less than 'capacity'. */
+size_t tls_session_read (struct tls_session *session, uint8_t *data,
+                         size_t capacity);
+
+/* Encrypts all slices, in as few records as possible, after the handshake.
+** Returns false if the session has failed. */
+bool tls_session_write (struct tls_session *session,
+                        const struct raft_slice *slices, size_t count);
+/* Writes close_notify, once. */
+void tls_session_shut_down (struct tls_session *session);
+/* Takes the bytes for the peer; there may be none. The caller releases them.
+** Errors: RAFT_ENOMEM. */
+int tls_session_output (struct tls_session *session, struct raft_slice *bytes);
+
+enum tls_state tls_session_state (const struct tls_session *session);
+/* Returns why the session is not open, for a connection that has ended. NULL:
+** TLS is not the reason. */
+const char *tls_session_problem (const struct tls_session *session);
+/* NULL: the handshake is not complete, or the peer has no certificate. */
+const struct tls_identity *tls_session_peer (const struct tls_session *session);
+/* Checks the peer's certificate again, against the clock and the folder as it
+** was last read. Errors: RAFT_EDENIED. */
+int tls_session_check (const struct tls_session *session,
+                       struct raft_detail *why);
+
+RAFT_HIDDEN_END
+
+#endif
