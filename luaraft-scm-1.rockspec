@@ -504,6 +504,7 @@ build = {
         "core/sim/disk/storage.c",
         "core/sim/faults/loss_limit.c",
         "core/sim/faults/nemesis.c",
+        "core/sim/faults/operator.c",
         "core/sim/faults/partial_heal.c",
         "core/sim/faults/set_back.c",
         "core/sim/member/admin_request.c",

@@ -295,7 +295,9 @@ void client_on_connected (struct client *client, unsigned endpoint) {
     client->endpoints[endpoint].state = ENDPOINT_CONNECTED;
     client->endpoints[endpoint].last_received = client->now;
     client->endpoints[endpoint].connect_us
-      = client->now + CLIENT_DIAL_US - client->endpoints[endpoint].dial_until;
+      = client->now - client->endpoints[endpoint].dialled_at;
+    client->dial_us = clamp (2 * client->endpoints[endpoint].connect_us,
+                             CLIENT_DIAL_US, CLIENT_DIAL_MAX_US);
     client->endpoints[endpoint].reason = NULL;
     client->endpoints[endpoint].failed_to_connect = false;
   }

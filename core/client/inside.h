@@ -36,7 +36,10 @@
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
 /* A response is slow, and not just under way, if it takes longer than this. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
+/* The time for connecting. TCP, TLS and the greeting need a round trip each, so
+** it grows for a cluster that is far away. */
 #define CLIENT_DIAL_US RAFT_SECOND
+#define CLIENT_DIAL_MAX_US (2 * RAFT_SECOND)
 #define CLIENT_DOUBLINGS 5        /* maximum for pauses: 32 times as long */
 /* Less while there is no leader; elections are short. */
 #define CLIENT_ELECTION_DOUBLINGS 1
@@ -97,6 +100,7 @@ struct client_endpoint {
   unsigned failures;     /* consecutive failures */
   raft_time pause_until; /* avoided until then if there are others */
   raft_time dial_until;  /* connecting: timeout */
+  raft_time dialled_at;
   raft_time connect_us;  /* how long connecting took: about one round trip */
   raft_time last_received; /* connected: when bytes last arrived */
   /* A string constant that describes why the last request to this endpoint
@@ -111,6 +115,7 @@ struct client {
   bool closing;
   bool *freed;
   raft_time now;
+  raft_time dial_us;      /* the time for connecting; 0: nothing is known */
   struct client_request *slots[CLIENT_SLOTS];
   unsigned slot_count;    /* number of allocated slots */
   unsigned outstanding;   /* number of calls not yet completed */

@@ -55,7 +55,9 @@ bool client_dial (struct client *client, unsigned endpoint) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   if (at->state == ENDPOINT_IDLE && at->pause_until <= client->now) {
     at->state = ENDPOINT_DIALLING;
-    at->dial_until = client->now + CLIENT_DIAL_US;
+    at->dialled_at = client->now;
+    at->dial_until
+      = client->now + (client->dial_us != 0 ? client->dial_us : CLIENT_DIAL_US);
     client->options.dial->connect (client->options.dial, endpoint,
                                    at->address);
   }
@@ -136,6 +138,9 @@ void client_endpoints_on_time (struct client *client) {
     struct client_endpoint *endpoint = &client->endpoints[i];
     if (endpoint->state == ENDPOINT_DIALLING
         && endpoint->dial_until <= client->now) {
+      if (client->dial_us == 0 || endpoint->failures > 1) {
+        client->dial_us = CLIENT_DIAL_MAX_US;
+      }
       client_endpoint_failed (client, i, "no response");
       endpoint->state = ENDPOINT_IDLE;
       client->options.dial->disconnect (client->options.dial, i);

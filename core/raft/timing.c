@@ -18,12 +18,12 @@
 
 #define ROUND_TRIPS 3
 #define SYNCS 4
-#define ELECTION_MAX_US (3 * RAFT_SECOND)
+/* Two round trips between continents. One very slow link must not delay the
+** replacement of a dead leader for longer. */
+#define ELECTION_MAX_US (800 * RAFT_MILLISECOND)
 #define VOTE_MAX_US (60 * RAFT_SECOND)
 /* A member responds if it has answered one of the last four probes. */
 #define RESPONDS_US (4 * RAFT_PROBE_US)
-/* Older versions answer no probes, so one slow greeting is never corrected. */
-#define GREETING_MAX_US (500 * RAFT_MILLISECOND)
 
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
 static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
@@ -61,6 +61,7 @@ const struct raft_measured *raft_measured_of (const struct raft *raft,
   return slot < RAFT_MEASURED_MAX ? &raft->timing.others[slot] : NULL;
 }
 
+/* Older versions answer no probes: their greeting counts until a link ends. */
 static bool responds (const struct raft *raft,
                       const struct raft_measured *other) {
   return other != NULL && other->answered != 0
@@ -127,8 +128,8 @@ static void update (struct raft *raft) {
 /* A single late answer, as after a pause of a process, changes nothing. */
 static void add_sample (struct raft_measured *other, raft_time sample_us,
                         raft_time now) {
-  other->round_trip_us = shorter (
-    sample_us, other->answered != 0 ? other->sample_us : GREETING_MAX_US);
+  other->round_trip_us
+    = other->answered != 0 ? shorter (sample_us, other->sample_us) : sample_us;
   other->sample_us = sample_us;
   other->answered = now;
 }

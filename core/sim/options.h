@@ -31,7 +31,7 @@
   X(events_max, 20000000, "events", "more events are a violation")             \
   /* replica */                                                                \
   X(heartbeat_us, 0, "us", "time between heartbeats; 0: default")              \
-  X(election_us, 0, "us", "shortest election timeout; 0: default")             \
+  X(election_us, 0, "us", "fixed election timeout; 0: it adapts")              \
   X(election_spread_us, 0, "us",                                               \
     "random part of the election timeout; 0: default")                         \
   X(check_quorum_us, 0, "us",                                                  \
@@ -55,6 +55,8 @@
   X(reorder_us, 50000, "us",                                                   \
     "longest additional delay of a reordered message")                         \
   X(corrupt, 0, "permille", "messages between members with flipped bits")      \
+  X(forge_every, 0, "messages",                                                \
+    "every Nth also arrives on the link of a third member; 0: none")           \
   X(redial_us, 50000, "us", "pause before a member reconnects")                \
   X(silent_us, 3 * RAFT_SECOND, "us",                                          \
     "a member gives a link up after so long without an answer")                \
@@ -84,6 +86,7 @@
   /* clocks */                                                                 \
   X(skew_us, 0, "us", "largest difference between wall clocks at the start")   \
   X(jump, 0, "weight", "fault: a wall clock jumps")                            \
+  X(jump_us, 2 * RAFT_SECOND, "us", "longest jump of a wall clock")            \
   X(drift, 0, "weight", "fault: a monotonic clock is too fast or slow")        \
   X(drift_ppm, 50000, "per million",                                           \
     "largest drift of a monotonic clock; at most 50000")                       \
@@ -109,11 +112,15 @@
     "fault: all client connections of a member end")                           \
   X(slow_link, 0, "weight",                                                    \
     "fault: messages from one member to another are slow")                     \
+  X(slow_network, 0, "weight", "fault: all links are slow")                    \
   X(slow_link_us, 200000, "us",                                                \
     "longest additional delay of a message on a slow link")                    \
   X(disk_failure, 0, "weight",                                                 \
     "fault: the next write or sync of a disk fails")                           \
   X(disk_slow, 0, "weight", "fault: one disk is slow for a while")             \
+  X(disk_slow_all, 0, "weight", "fault: all disks are slow for a while")       \
+  X(disk_slow_min_us, 0, "us",                                                 \
+    "least delay of syncs on a slow disk; the longest is slow_sync_us")        \
   X(disk_full, 0, "weight", "fault: one disk is full for a while")             \
   X(machine_death, 0, "weight", "fault: a state machine runs out of memory")   \
   X(memory_death, 0, "weight", "fault: one allocation of a member fails")      \
@@ -147,6 +154,8 @@
     "maximum age of the state that a bounded read may see")                    \
   X(sessionless, 0, "permille", "clients without a session")                   \
   X(padding_bytes, 0, "bytes", "longest padding of a written value")           \
+  X(key_padding_bytes, 0, "bytes",                                             \
+    "padding of each key, at most 8192, which makes the state large")          \
   X(deadline_us, 3 * RAFT_SECOND, "us",                                        \
     "time after which a client gives an operation up")                         \
   X(retry_us, 0, "us", "first pause before a client retries; 0: the default")  \
@@ -195,6 +204,7 @@ struct sim_options {
   X(reordered, "messages that later ones could overtake")                      \
   X(corrupted, "messages delivered with flipped bits")                         \
   X(refused, "messages that a member refused")                                 \
+  X(forged, "messages delivered on the link of another sender")                \
   X(strangers, "messages on a link without a greeting")                        \
   X(dials, "links that a member tried to open")                                \
   X(links, "links opened")                                                     \
@@ -202,6 +212,7 @@ struct sim_options {
   X(resets, "links ended by a fault")                                          \
   X(client_resets, "connections of clients ended by a fault")                  \
   X(slow_links, "links made slow")                                             \
+  X(slow_networks, "times that all links were made slow")                      \
   X(tails, "messages with a far longer delay")                                 \
   X(crashes, "power losses")                                                   \
   X(kills, "processes killed")                                                 \
@@ -229,6 +240,7 @@ struct sim_options {
   X(agreements, "members that switched agreed features on")                    \
   X(syncs, "syncs completed")                                                  \
   X(slow_syncs, "syncs that took much longer")                                 \
+  X(slow_disks, "disks made slow")                                             \
   X(disk_failures, "writes and syncs that failed")                             \
   X(disk_fulls, "disks that were full")                                        \
   X(machine_failures, "requests to state machines that ran out of memory")     \

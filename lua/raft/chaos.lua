@@ -85,7 +85,7 @@ local function not_applicable(text)
 end
 
 local function known_options()
-  local known = {}
+  local known = { set_back = true }
   for name in pairs(OF_MEMBER) do
     known[name] = true
   end
@@ -197,6 +197,7 @@ local function maker(asked, own)
       addresses = addresses_of(nodes, asked.port, own.hosts),
       hosts = own.hosts,
       member = member_of(flat, machine, asked), modules = asked.modules,
+      keeps_copies = (flat.set_back or 0) > 0,
       keep_traces = asked.keep_traces,
     }
     handle.progress = asked.progress
@@ -204,6 +205,7 @@ local function maker(asked, own)
     for _, name in ipairs(OF_NETWORK) do
       handle:set(name, initial[name])
     end
+    initial.set_back = flat.set_back
     return handle, initial
   end
 end

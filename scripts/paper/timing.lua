@@ -9,8 +9,8 @@
 -- Look for: after note 2, lanes that alternate between dashed and dotted and
 -- are never thick: each answer arrives too late.
 -- To break it: delay = "100ms" instead of "600ms": that is well below the
--- election timeout (250 to 500 ms), there is a leader, and the assertion that
--- there is none fails.
+-- election timeout (which follows round trips up to 800 ms), there is a leader,
+-- and the assertion that there is none fails.
 
 return require "raft".scenario {
   name = "Timing: slow messages prevent elections but lose no data",

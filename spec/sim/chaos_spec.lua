@@ -14,6 +14,7 @@ local SCENARIOS = {
   { "power_loss", "crash", "restart" },
   { "slow_disk", "disk", "restart" },
   { "clocks", "clock", "pause", "resume" },
+  { "slow", "disk", "network", "clock" },
   { "bridge", "cut", "mend" },
   { "flaky_network", "network", "reset" },
   { "bank_under_partition", "cut", "mend" },

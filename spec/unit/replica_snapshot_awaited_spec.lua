@@ -64,10 +64,11 @@ describe("replica: a member whose snapshots are damaged", function ()
     function ()
       local made, leader, broken = new()
       local other = 6 - leader - broken
-      made:crash(other)
       made:cut(leader, broken, true)
+      made:cut(other, broken, true)
       damage(made, broken)
-      made:run(10 * MS)
+      made:run(1300 * MS) -- it waits for the greetings of silent members
+      made:crash(other)
       made:hold_machine(leader, true) -- so that no snapshot is taken
       made:cut(leader, broken, false)
       made:run(300 * MS)
@@ -94,11 +95,10 @@ describe("replica: a member whose snapshots are damaged", function ()
   it("brings another one up to what it alone has, who leads then", function ()
     local made, leader, broken = new()
     local other = 6 - leader - broken
-    made:crash(broken)
-    cut(made, other, true)
     made:hold_machine(leader, true) -- so that no snapshot is taken
     damage(made, broken)
     made:run(300 * MS)
+    cut(made, other, true)
     fill(made, leader, 3)
     made:run(300 * MS)
     assert.equal(made:status(leader).last, made:status(broken).commit)

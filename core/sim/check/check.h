@@ -200,6 +200,7 @@ struct sim_checks {
   struct check_applied *applied;    /* indexed by log index */
   size_t applied_capacity;
   raft_index applied_index;
+  raft_time applied_time; /* of that entry */
   uint64_t *states; /* digests of the state machine; 0: unknown */
   size_t state_capacity;
   uint64_t *hashes;                 /* result hashes; 0: unknown */

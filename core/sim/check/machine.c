@@ -33,6 +33,11 @@ static void add_applied (struct simulation *sim,
   applied->is_known = true;
   applied->payload = raft_checksum (entry->payload, entry->payload_size, 0);
   checks->applied_index = entry->index;
+  if (entry->time <= checks->applied_time) {
+    sim_violate (sim, "monotone", "the time of entry %llu is not after that "
+                 "of the command before", (number)entry->index);
+  }
+  checks->applied_time = entry->time;
   if (sim_command_parse (entry->payload, entry->payload_size, &command)
         == RAFT_OK
       && command.is_set) {

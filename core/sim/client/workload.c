@@ -15,6 +15,8 @@
 ** try several. */
 #define PROBE_US (10 * RAFT_SECOND)
 
+#define KEY_PADDING_MAX 8192 /* in bytes; half of the largest entry */
+
 static uint64_t draw (const struct sim_client *client, uint64_t bound) {
   return sim_draw (client->sim, SIM_DECISION_WORKLOAD,
                    sim_scope_client (client->number, RAFT_ID_NONE),
@@ -23,13 +25,16 @@ static uint64_t draw (const struct sim_client *client, uint64_t bound) {
 
 /* A probe draws no random numbers, because a replay would then draw others. */
 static int encode_key (struct sim_client *client, struct raft_buffer *out) {
-  char key[24];
+  char key[24 + KEY_PADDING_MAX];
+  uint64_t padding = client->sim->options.key_padding_bytes;
   int size = snprintf (key, sizeof key, "k%llu",
                        client->is_probing
                          ? 0
                          : (unsigned long long)draw (
                              client, client->sim->options.keys));
-  return wire_value_string (out, key, (size_t)size);
+  padding = padding < KEY_PADDING_MAX ? padding : KEY_PADDING_MAX;
+  memset (key + size, 'x', (size_t)padding);
+  return wire_value_string (out, key, (size_t)size + (size_t)padding);
 }
 
 static int encode_padding (const struct sim_client *client,

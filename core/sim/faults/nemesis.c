@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/membership.h"
 #include "sim/check/check.h"
 #include "sim/faults/loss_limit.h"
 #include "sim/faults/set_back.h"
@@ -222,8 +221,19 @@ static void reset (struct sim_nemesis *nemesis) {
   }
 }
 
+static void slow_disk (struct sim_nemesis *nemesis,
+                       struct sim_member *member) {
+  raft_time least = nemesis->sim->options.disk_slow_min_us;
+  raft_time most = nemesis->sim->options.slow_sync_us;
+  raft_time delay = least + 1 + draw (nemesis, most > least ? most - least : 1);
+  nemesis->late_disks |= bit (member->id);
+  act_with (nemesis, SIM_ACTION_SLOW, member, delay);
+  schedule (nemesis, SIM_FAULT_disk_slow, member->id, 1, length (nemesis));
+}
+
 static void fill_disk (struct sim_nemesis *nemesis,
                        struct sim_member *member) {
+  nemesis->late_disks |= bit (member->id);
   act_with (nemesis, SIM_ACTION_FILL, member, 1 + draw (nemesis, 4096));
   schedule (nemesis, SIM_FAULT_disk_full, member->id, 1, length (nemesis));
 }
@@ -253,7 +263,8 @@ static void fail_memory (struct sim_nemesis *nemesis,
 static void jump (struct sim_nemesis *nemesis, struct sim_member *member) {
   struct sim_action action = { .kind = SIM_ACTION_JUMP,
                                .target = (uint32_t)member->id };
-  action.value = draw (nemesis, 2 * RAFT_SECOND);
+  uint64_t most = nemesis->sim->options.jump_us;
+  action.value = draw (nemesis, most > 0 ? most : 1);
   action.how = draw (nemesis, 2) == 0;
   sim_act (nemesis->sim, &action);
 }
@@ -318,56 +329,18 @@ static void end_slow_link (struct sim_nemesis *nemesis, uint64_t tag) {
   sim_act (nemesis->sim, &action);
 }
 
-/* ---- requests of operators --------------------------------------------- */
-
-/* Which losses a cluster survives depends on who votes. So a run has either
-** configuration changes or lost data. */
-static bool may_change (const struct sim_nemesis *nemesis) {
-  return nemesis->losses == 0 && nemesis->sim->counters.wipes == 0;
-}
-
-/* Keeps most members as they are; some are added, removed, or change between
-** voter and learner. A removed member is never added again, so a long run ends
-** with few members. */
-static void change (struct sim_nemesis *nemesis) {
-  struct simulation *sim = nemesis->sim;
-  struct sim_member *leader = simulation_leader (sim);
-  struct sim_action action = { .kind = SIM_ACTION_MEMBERS };
-  struct raft_status status;
-  raft_id last = RAFT_ID_NONE;
-  if (leader == NULL || !may_change (nemesis)) {
-    return;
-  }
-  raft_get_status (replica_raft (leader->replica), &status);
-  for (raft_id id = 1; id <= sim->member_count; id++) {
-    const struct raft_configuration *now = status.configuration;
-    uint64_t drawn = draw (nemesis, 8);
-    bool is_learner = raft_id_set_has (&now->learners, id);
-    if (raft_configuration_has (now, id)) {
-      last = id;
-      action.to |= drawn == 0 || (is_learner && drawn < 4) ? bit (id) : 0;
-      action.from |= drawn >= (is_learner ? 4 : 2) ? bit (id) : 0;
-    } else if (id > sim->checks->used && drawn < 3) {
-      action.to |= drawn == 0 ? bit (id) : 0;
-      action.from |= drawn > 0 ? bit (id) : 0;
-    }
-  }
-  action.from |= action.from == 0 ? bit (last) : 0;
-  action.to &= ~action.from;
-  action.target = (uint32_t)leader->id;
-  sim_act (sim, &action);
-}
-
-static void transfer (struct sim_nemesis *nemesis) {
-  struct simulation *sim = nemesis->sim;
-  struct sim_member *leader = simulation_leader (sim);
-  struct sim_action action = { .kind = SIM_ACTION_TRANSFER };
-  if (leader != NULL) {
-    action.target = (uint32_t)leader->id;
-    action.value = draw (nemesis, sim->member_count + 1);
-    sim_act (sim, &action);
+/* Delays all messages, those of clients too. 0: ends the delays. */
+static void slow_network (struct sim_nemesis *nemesis, raft_time delay) {
+  struct sim_action action = { .kind = SIM_ACTION_SLOW_LINK, .value = delay };
+  action.from = action.to = all_members (nemesis) | bit (0);
+  sim_act (nemesis->sim, &action);
+  if (delay > 0) {
+    nemesis->sim->counters.slow_networks++;
+    schedule (nemesis, SIM_FAULT_slow_network, NO_MEMBER, 1, length (nemesis));
   }
 }
+
+/* ---- starting faults --------------------------------------------------- */
 
 static void begin_member (struct sim_nemesis *nemesis,
                           enum sim_fault fault) {
@@ -390,9 +363,7 @@ static void begin_member (struct sim_nemesis *nemesis,
       restart_later (nemesis, fault, member);
       break;
     case SIM_FAULT_disk_slow:
-      act_with (nemesis, SIM_ACTION_SLOW, member,
-                1 + draw (nemesis, nemesis->sim->options.slow_sync_us));
-      schedule (nemesis, fault, member->id, 1, length (nemesis));
+      slow_disk (nemesis, member);
       break;
     case SIM_FAULT_disk_full:
       fill_disk (nemesis, member);
@@ -453,10 +424,19 @@ static void begin (struct sim_nemesis *nemesis, enum sim_fault fault) {
       reset (nemesis);
       break;
     case SIM_FAULT_change:
-      change (nemesis);
+      sim_nemesis_change (nemesis);
       break;
     case SIM_FAULT_transfer:
-      transfer (nemesis);
+      sim_nemesis_transfer (nemesis);
+      break;
+    case SIM_FAULT_slow_network:
+      slow_network (nemesis,
+                    1 + draw (nemesis, nemesis->sim->options.slow_link_us + 1));
+      break;
+    case SIM_FAULT_disk_slow_all:
+      for (unsigned id = 1; id <= nemesis->sim->member_count; id++) {
+        slow_disk (nemesis, nemesis->sim->members[id]);
+      }
       break;
     case SIM_FAULT_slow_link:
       slow_link (nemesis);
@@ -543,6 +523,8 @@ void sim_nemesis_handle (struct sim_nemesis *nemesis,
     begin_next (nemesis);
   } else if (fault == SIM_FAULT_slow_link) {
     end_slow_link (nemesis, event->tag);
+  } else if (fault == SIM_FAULT_slow_network) {
+    slow_network (nemesis, 0);
   } else if (event->target == NO_MEMBER) {
     end_cut (nemesis, event->tag);
   } else {

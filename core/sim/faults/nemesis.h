@@ -18,7 +18,7 @@
   X(one_way) X(deaf) X(client_cut) X(pause) X(reset) X(disk_failure)        \
   X(disk_slow) X(disk_full) X(machine_death) X(memory_death) X(wipe) X(rot) \
   X(jump) X(drift) X(client_reset) X(slow_link) X(lost_entry) X(lying_sync) \
-  X(change) X(transfer) X(set_back)
+  X(change) X(transfer) X(set_back) X(slow_network) X(disk_slow_all)
 
 enum sim_fault {
   SIM_FAULT_NEXT = 0, /* draws the next fault */
@@ -41,6 +41,7 @@ struct sim_nemesis {
   struct simulation *sim;
   struct sim_cut cuts[SIM_CUTS_MAX];
   raft_time quiet_until; /* no new fault before this time */
+  uint32_t late_disks; /* bit n: the disk of member n was slow or full */
   unsigned losses; /* members wiped or damaged */
   bool has_changed; /* a configuration change was requested */
 };
@@ -54,6 +55,10 @@ void sim_nemesis_free (struct sim_nemesis *nemesis);
 void sim_nemesis_start (struct sim_nemesis *nemesis);
 void sim_nemesis_handle (struct sim_nemesis *nemesis,
                          struct sim_event *event);
+
+/* operator.c: ask the leader for random members, or for a transfer. */
+void sim_nemesis_change (struct sim_nemesis *nemesis);
+void sim_nemesis_transfer (struct sim_nemesis *nemesis);
 
 /* Ends all faults: links are healed, all members run, and disks and clocks are
 ** correct. */

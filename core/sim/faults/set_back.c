@@ -4,18 +4,22 @@
 **
 ** The check does not ask the replicas what they know. It records the position
 ** in each message that an engine has handled. A position older than
-** NOTED_AFTER must survive a restart of the receiver. */
+** NOTED_AFTER must survive a restart of the receiver, unless its disk was slow
+** or full. */
 
 #include "sim/faults/set_back.h"
 
 #include "base/panic.h"
 #include "sim/check/check.h"
 #include "sim/faults/loss_limit.h"
+#include "sim/faults/nemesis.h"
 #include "sim/net/net.h"
 #include "sim/schedule/action.h"
 #include "wire/message.h"
 
 #define NOTED_AFTER (2 * RAFT_SECOND)
+/* Members with adapting timeouts wait for answers from this far away. */
+#define ROUND_TRIP_MAX (400 * RAFT_MILLISECOND)
 
 /* ---- what members must know --------------------------------------------- */
 
@@ -66,7 +70,9 @@ void sim_set_back_on_message (struct simulation *sim,
 void sim_set_back_on_end (struct sim_member *member) {
   for (raft_id id = 1; id <= SIM_MEMBERS_MAX; id++) {
     struct sim_known *known = &member->known[id];
-    if (member->sim->now < known->since + NOTED_AFTER) {
+    if ((member->sim->nemesis->late_disks >> member->id & 1) != 0) {
+      known->batch = 0;
+    } else if (member->sim->now < known->since + NOTED_AFTER) {
       known->batch = known->durable;
     }
     known->durable = known->batch;
@@ -76,20 +82,26 @@ void sim_set_back_on_end (struct sim_member *member) {
 
 /* ---- the fault ---------------------------------------------------------- */
 
+static bool may_stop (const struct sim_member *member) {
+  return member->storage.fails_in != 0 || member->machine.dies_in != 0
+         || member->arena.fail_at != 0;
+}
+
 /* Whether another member knows that the copy is older, and all others are up
 ** and connected. Then the member has to notice it. */
 static bool is_noticed (const struct simulation *sim, raft_id id,
                         uint64_t batch) {
+  raft_time slowest = sim->options.election_us == 0 ? ROUND_TRIP_MAX : 0;
   bool is_known = false;
   for (raft_id other = 1; other <= sim->member_count; other++) {
     const struct sim_member *member = sim->members[other];
     if (other == id) {
       continue;
     }
-    if (!sim_member_is_up (member) || member->is_paused
+    if (!sim_member_is_up (member) || member->is_paused || may_stop (member)
         || sim_net_is_blocked (sim->net, id, other)
         || sim_net_is_blocked (sim->net, other, id)
-        || sim->net->slow[id][other] + sim->net->slow[other][id] > 0) {
+        || sim->net->slow[id][other] + sim->net->slow[other][id] > slowest) {
       return false;
     }
     is_known = is_known || member->known[id].batch > batch;
@@ -104,6 +116,7 @@ bool sim_set_back (struct simulation *sim, struct sim_member *member,
                                .target = (uint32_t)member->id,
                                .value = number };
   if (number >= storage->older_count || member->replica == NULL
+      || storage->slow_us != 0 || may_stop (member) /* it must start soon */
       || !sim_loss_may_damage (sim, member->id)
       || !is_noticed (sim, member->id, storage->older[number].batch)) {
     return false;

@@ -283,6 +283,23 @@ static int check_format (const struct sim_event *event) {
   return status;
 }
 
+/* Delivers a copy as if a third member had sent it in the sender's name. */
+static void maybe_forge (struct simulation *sim, struct sim_member *member,
+                         const struct sim_event *event) {
+  raft_id third = event->source % sim->member_count + 1;
+  if (sim->options.forge_every == 0 || third == member->id
+      || sim->counters.messages % sim->options.forge_every != 0) {
+    return;
+  }
+  sim->counters.forged++;
+  (void)replica_on_message (member->replica, third, event->bytes, event->size);
+  if (member->has_taken) {
+    sim_violate (sim, "identity", "member %llu accepts a message of member %u "
+                 "on the link of member %llu", (unsigned long long)member->id,
+                 event->source, (unsigned long long)third);
+  }
+}
+
 static void deliver (struct sim_net *net, struct sim_member *member,
                      struct sim_event *event) {
   struct simulation *sim = net->sim;
@@ -295,6 +312,7 @@ static void deliver (struct sim_net *net, struct sim_member *member,
   sim->counters.corrupted += event->reason;
   member->has_taken = false;
   if (status == RAFT_OK) {
+    maybe_forge (sim, member, event);
     status = replica_on_message (member->replica, event->source,
                                  event->bytes, event->size);
   }

@@ -81,6 +81,7 @@ static void slow (struct sim_member *member,
                   const struct sim_action *action) {
   const uint64_t fields[4] = { action->value > 0 };
   member->storage.slow_us = action->value;
+  member->sim->counters.slow_disks += action->value > 0;
   sim_trace_fields (member->sim, RAFT_TRACE_SIM_DISK_SLOW, member->id,
                     fields);
 }

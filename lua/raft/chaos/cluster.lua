@@ -145,6 +145,9 @@ end
 ---@param id integer
 function RealCluster:start(id)
   local member = self.members[id]
+  if self.keeps_copies and not member.process and not member.is_lost then
+    self:copy_directory(id)
+  end
   if member:start() then
     self.records:note(self:now(), "sim.start", id, { life = member.starts })
     self.counts.restarts = self.counts.restarts
@@ -187,7 +190,7 @@ end
 
 local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
   "jumps", "drifts", "disk_failures", "disk_fulls", "slow_disks",
-  "restarts", "stops", "slow_links" }
+  "restarts", "stops", "slow_links", "set_backs" }
 
 ---@class RealClusterOptions
 ---@field dir string
@@ -206,7 +209,7 @@ function chaos_cluster.new(given)
   local self = setmetatable({
     dir = given.dir, nodes = given.nodes, seed = given.seed,
     addresses = given.addresses, began = core.now(), check_time = 0,
-    iteration_time = 0,
+    iteration_time = 0, keeps_copies = given.keeps_copies,
     generator = random.new(given.seed + 77), members = {}, counts = {},
     cuts = {}, slow_links = {}, hosts = given.hosts,
   }, { __index = RealCluster })

@@ -302,6 +302,40 @@ function RealCluster:wipe(id)
   self.records:note(self:now(), "sim.wipe", id)
 end
 
+--- Copies the directory of a member that is down, as a backup tool does.
+---@param id integer
+function RealCluster:copy_directory(id)
+  local dir = self.members[id].dir
+  assert(shell.finish("rm -rf -- %s && cp -R -- %s %s", dir .. ".older", dir,
+    dir .. ".older"))
+end
+
+--- Replaces the directory of a member that is down by the copy from before its
+--- last start. Its own directory is moved aside.
+---@param id integer
+function RealCluster:set_back(id)
+  local member = self.members[id]
+  assert(os.rename(member.dir, member.dir .. ".own"))
+  assert(os.rename(member.dir .. ".older", member.dir))
+  member.is_lost = true
+  self.counts.set_backs = self.counts.set_backs + 1
+  self.records:note(self:now(), "sim.set_back", id)
+end
+
+--- Gives a member that has refused an older copy its own directory again.
+---@param id integer
+---@return boolean is_done
+function RealCluster:undo_set_back(id)
+  local member = self.members[id]
+  if member.process or member.code ~= "rolled_back" then
+    return false
+  end
+  assert(os.rename(member.dir, member.dir .. ".older"))
+  assert(os.rename(member.dir .. ".own", member.dir))
+  member.is_lost, member.code = false, nil
+  return true
+end
+
 --- Damages an old entry in the log of a member.
 ---@param id integer
 ---@return boolean is_done false: no entry is old enough

@@ -54,7 +54,8 @@ local function listed(counts, names)
   return parts[1] and table.concat(parts, ", ") or "none"
 end
 
-local FAULTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
+local FAULTS = { "crashes", "kills", "pauses", "resets", "wipes",
+  "set_backs", "rots",
   "jumps", "drifts", "slow_disks", "disk_failures", "disk_fulls",
   "slow_links" }
 

@@ -130,6 +130,13 @@ function ActiveFaults:lose(id)
   self.lost_count = self.lost_count + 1
 end
 
+--- Notes that a member has its own disk again.
+---@param id integer
+function ActiveFaults:regain(id)
+  self.lost[id] = nil
+  self.lost_count = self.lost_count - 1
+end
+
 -- ---- limits ----------------------------------------------------------------
 
 --- Counts a use of something that is limited in a run.

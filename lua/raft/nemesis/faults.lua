@@ -117,8 +117,8 @@ end
 
 ---@class NetworkOptions: FaultOptions
 ---@field kind string? "loss" (the default), "duplicate", "reorder", "corrupt",
---- "delay" or "tail"
----@field amount string? a share of the messages, "5%"; of "delay": a time
+--- "delay" (random), "latency" (constant) or "tail"
+---@field amount string? a share of the messages, "5%"; of delays: a time
 
 --- Makes all messages of the cluster unreliable.
 ---@param given NetworkOptions?
@@ -204,6 +204,13 @@ end
 ---@return Nemesis
 function nemesis.wipe(given)
   return (single(kinds.wipe, given, 1))
+end
+
+--- Restarts a member with an older copy of its directory, which it must refuse.
+---@param given FaultOptions?
+---@return Nemesis
+function nemesis.set_back(given)
+  return (single(kinds.set_back, given, 1))
 end
 
 ---@class MembershipOptions: FaultOptions

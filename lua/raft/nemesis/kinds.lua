@@ -98,6 +98,7 @@ local NETWORKS = {
   loss = { "loss", "5%" }, duplicate = { "duplicate", "5%" },
   reorder = { "reorder", "10%" }, corrupt = { "corrupt", "1%" },
   delay = { "delay", "50ms" }, tail = { "tail", "2%" },
+  latency = { "delay", "200ms" },
 }
 
 -- An option of the network has one value, so only one fault at a time may set
@@ -105,7 +106,7 @@ local NETWORKS = {
 add("network", {
   kind = { "one_of", default = "loss",
            words = { "loss", "duplicate", "reorder", "corrupt", "delay",
-                     "tail" } },
+                     "tail", "latency" } },
   amount = { "string" },
 }, function (cluster, active, o)
   local option, usual = NETWORKS[o.kind][1], NETWORKS[o.kind][2]
@@ -114,7 +115,7 @@ add("network", {
     return nil
   end
   cluster:network {
-    [option] = option == "delay" and { "1us", amount } or amount,
+    [option] = o.kind == "delay" and { "1us", amount } or amount,
   }
   return {
     targets = {}, held = { option }, what = "network",
@@ -325,6 +326,31 @@ add("wipe", {}, function (cluster, active, o)
     what, finish = lose(cluster, active, id, "wipe")
   end
   return what and { targets = { id }, what = what, finish = finish }
+end)
+
+-- The member must stop while the fault lasts, so another one that knows its
+-- newer log has to be reachable.
+add("set_back", {}, function (cluster, active, o)
+  local id = active:pick(cluster, o.target, "process")
+  if not id or not lose(cluster, active, id, "set_back") then
+    return nil
+  end
+  cluster:restart(id)
+  return {
+    targets = { id }, what = "process",
+    hold = function (length)
+      cycle.sleep(cluster, length)
+      cluster:wait_until(function ()
+        return cluster:status(id).code == "rolled_back"
+      end, "30s")
+    end,
+    finish = function ()
+      if cluster:undo_set_back(id) then
+        active:regain(id)
+        cluster:restart(id)
+      end
+    end,
+  }
 end)
 
 -- ---- membership ------------------------------------------------------------

@@ -29,7 +29,7 @@ local NEEDS = {
   ["partition ring"] = { 4, all }, ["partition random"] = { 2, all },
   ["reset member"] = { 2, all }, slow_link = { 2, all },
   transfer = { 2, all },
-  ["disk rot"] = { 3, voters }, wipe = { 3, voters },
+  ["disk rot"] = { 3, voters }, wipe = { 3, voters }, set_back = { 3, voters },
   ["membership vote"] = { 3, voters },
   ["membership replace"] = { 1, spares },
 }

@@ -310,7 +310,7 @@ local MOST = { await = 3, await_leader = 1, client = 2, clock = 2, crash = 1,
   network = 1, now = 0, pause = 1, random = 1, reset = 2, restart = 1,
   resume = 1, rot = 1, set_members = 2, settle = 0, sleep = 1, slow_link = 3,
   snapshot = 1, spares = 0, start = 1, status = 1, transfer = 1,
-  wait_until = 2, wipe = 1 }
+  wait_until = 2, wipe = 1, set_back = 1, undo_set_back = 1 }
 
 user_line.check_calls("cluster", Cluster, MOST)
 

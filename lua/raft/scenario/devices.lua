@@ -158,6 +158,34 @@ function Cluster:wipe(id)
   return true
 end
 
+--- Cuts the power of a member and replaces its directory by an older copy.
+--- Start the member again with cluster:restart.
+---@param id integer
+---@return true? is_done nil: a quorum might not recover
+---@return string? message
+function Cluster:set_back(id)
+  check_id(self, "cluster:set_back", id)
+  if not self.handle:may_lose(id) then
+    return nil, "a quorum might not recover"
+  elseif (self.initial.set_back or 0) == 0 then
+    user_line.raise("cluster:set_back: expected sim_options = { set_back = 1 },"
+      .. " which keeps copies of the directories")
+  end
+  self.handle:crash(id)
+  self.handle:lose(id)
+  self.handle:set_back(id, 0)
+  return true
+end
+
+--- Gives a member that has stopped with rolled_back its own directory again.
+---@param id integer
+---@return boolean is_done false in the simulator, which does not keep it
+function Cluster:undo_set_back(id)
+  check_id(self, "cluster:undo_set_back", id)
+  local handle = self.handle ---@type any
+  return type(handle) == "table" and handle:undo_set_back(id)
+end
+
 --- Cuts the power of a member and damages an old segment of its log. Start the
 --- member again with cluster:restart.
 ---@param id integer

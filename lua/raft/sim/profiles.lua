@@ -62,6 +62,30 @@ profiles.set_backs = {
   crash = 3, kill = 2, isolate = 1, transfer = 1, set_back = 6,
 }
 
+--- Slow is not dead: syncs of 0.4 to 5 s, round trips of up to 400 ms, clocks
+--- that jump by days, and directories that are restored from older copies.
+profiles.slow = {
+  clients = 2, operation_us = 400 * MS, deadline_us = 20000 * MS,
+  duration_us = 30000 * MS, fault_us = 1200 * MS, fault_length_us = 6000 * MS,
+  loss = 2, disk_slow = 3, disk_slow_all = 1, disk_slow_min_us = 400 * MS,
+  slow_sync_us = 5000 * MS, slow_network = 5, slow_link = 1,
+  slow_link_us = 200 * MS, jump = 4, jump_us = 3 * 86400 * 1000 * MS,
+  set_back = 1, crash = 1, kill = 1, isolate = 1, transfer = 1,
+}
+
+--- Values at the ends of their ranges: no entry is kept before a snapshot, a
+--- state has several snapshot blocks, a link is slower than the 16 heartbeats
+--- that leases remember, and members forge the sender of messages.
+profiles.extremes = {
+  clients = 4, keys = 24, key_padding_bytes = 6000, operation_us = 60 * MS,
+  lease_us = 600 * MS, lease_reads = 500, check_quorum_us = 3000 * MS,
+  forge_every = 50, loss = 5, duplicate = 5, reorder = 20, skew_us = 5000 * MS,
+  fault_us = 400 * MS, fault_length_us = 2500 * MS, crash = 2, crash_all = 1,
+  isolate = 3, slow_link = 10, slow_link_us = 1500 * MS, jump = 3,
+  limits = { retained_entries = 0, snapshot_bytes = 65536,
+    snapshot_window = 2 },
+}
+
 -- Election timeouts as short as message delays: leaders change all the time,
 -- and late messages belong to a term two terms back.
 local function contested(more)
@@ -213,6 +237,7 @@ profiles.everything = {
   disk_failure = 1, disk_slow = 1, disk_full = 1, machine_death = 1,
   memory_death = 1, wipe = 1, rot = 1, jump = 1, drift = 1,
   client_reset = 1, slow_link = 2, lost_entry = 1, inspect_disk = 500,
+  set_back = 4,
   change = 1, transfer = 2, obey = 1, heal = "some", uses = 1,
   limits = SMALL,
 }
@@ -255,7 +280,7 @@ profiles.names = {
   "contested", "contested_five", "reads", "leases", "handovers",
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
-  "full_disks", "set_backs",
+  "full_disks", "set_backs", "slow", "extremes",
 }
 
 return profiles

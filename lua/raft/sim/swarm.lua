@@ -33,7 +33,7 @@ local FAULTS = {
 local LIMITS = {
   { "append_entries", 1, 4 }, { "inflight_messages", 1, 4 },
   { "cached_bytes", 512, 4096 }, { "apply_entries", 1, 4 },
-  { "snapshot_bytes", 2048, 16384 }, { "retained_entries", 1, 16 },
+  { "snapshot_bytes", 2048, 16384 }, { "retained_entries", 0, 15 },
 }
 
 local function draw_some(generator, rows, options)

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: MIT
+**
+** operator.c - random requests of operators: other members, another leader. */
+
+#include "raft/membership.h"
+#include "sim/check/check.h"
+#include "sim/faults/nemesis.h"
+#include "sim/member/member.h"
+#include "sim/schedule/action.h"
+
+/* Which losses a cluster survives depends on who votes. So a run has either
+** configuration changes or lost data. */
+static bool may_change (const struct sim_nemesis *nemesis) {
+  return nemesis->losses == 0 && nemesis->sim->counters.wipes == 0;
+}
+
+/* Keeps most members as they are; some are added, removed, or change between
+** voter and learner. A removed member is never added again, so a long run ends
+** with few members. */
+void sim_nemesis_change (struct sim_nemesis *nemesis) {
+  struct simulation *sim = nemesis->sim;
+  struct sim_member *leader = simulation_leader (sim);
+  struct sim_action action = { .kind = SIM_ACTION_MEMBERS };
+  struct raft_status status;
+  raft_id last = RAFT_ID_NONE;
+  if (leader == NULL || !may_change (nemesis)) {
+    return;
+  }
+  raft_get_status (replica_raft (leader->replica), &status);
+  for (raft_id id = 1; id <= sim->member_count; id++) {
+    const struct raft_configuration *now = status.configuration;
+    uint64_t drawn = sim_draw (sim, SIM_DECISION_FAULT, 0, 8);
+    bool is_learner = raft_id_set_has (&now->learners, id);
+    if (raft_configuration_has (now, id)) {
+      last = id;
+      action.to |= drawn == 0 || (is_learner && drawn < 4) ? 1u << id : 0;
+      action.from |= drawn >= (is_learner ? 4 : 2) ? 1u << id : 0;
+    } else if (id > sim->checks->used && drawn < 3) {
+      action.to |= drawn == 0 ? 1u << id : 0;
+      action.from |= drawn > 0 ? 1u << id : 0;
+    }
+  }
+  action.from |= action.from == 0 ? 1u << last : 0;
+  action.to &= ~action.from;
+  action.target = (uint32_t)leader->id;
+  sim_act (sim, &action);
+}
+
+void sim_nemesis_transfer (struct sim_nemesis *nemesis) {
+  struct simulation *sim = nemesis->sim;
+  struct sim_member *leader = simulation_leader (sim);
+  struct sim_action action = { .kind = SIM_ACTION_TRANSFER };
+  if (leader != NULL) {
+    action.target = (uint32_t)leader->id;
+    action.value = sim_draw (sim, SIM_DECISION_FAULT, 0, sim->member_count + 1);
+    sim_act (sim, &action);
+  }
+}
