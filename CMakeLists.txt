@@ -320,6 +320,7 @@ set (binding_sources
   bindings/node/signal.c
   bindings/parts.c
   bindings/recover.c
+  bindings/replay/replay.c
   bindings/request.c
   bindings/sim/action.c
   bindings/sim/faults.c

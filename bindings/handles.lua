@@ -48,6 +48,14 @@
 ---@field reopen function
 ---@field close fun(self)
 
+--- See replay/replay.h.
+---@class raft.core.Replay
+---@field read fun(self, contents: string): string?, string?, string?
+---@field limit fun(self, limits: table)
+---@field admit fun(self, entry: string): boolean, string?
+---@field keep fun(self, is_ok: boolean, result: string)
+---@field hash fun(self): string?
+
 --- See engine/engine.c.
 ---@class raft.core.Engine
 ---@field step fun(self, event: table): table[]?, string?, string?

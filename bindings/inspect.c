@@ -15,7 +15,7 @@
 **   survey:batch(offset) -> a batch of the segment that was read last:
 **       { offset = , size = , number = , term = , vote = , records = { … } };
 **       or nil
-**   survey:snapshot(index, with_blocks) -> { index = , term = , … }
+**   survey:snapshot(index, with_blocks, with_contents) -> { index = , … }
 **
 ** Takes no lock and changes nothing, so a member may use the directory
 ** meanwhile. Then the end of its log may be newer than the part that was read
@@ -46,6 +46,7 @@ struct inspection {
   uint64_t number;            /* of that segment */
   struct wal_snapshot_reader reader;
   int status;                 /* result of the last request to the reader */
+  struct raft_buffer *contents; /* gets the blocks that it reads, or NULL */
   bool is_open;
 };
 
@@ -330,8 +331,8 @@ static const struct field_words optional_words
   = { OPTIONAL_WORDS, 4, WAL_MEMBERS };
 static const char *const ENTRY_WORDS[]
   = { "noop", "configuration", "command", "session_open", "session_close",
-      "agreed" };
-static const struct field_words entry_words = { ENTRY_WORDS, 6, 1 };
+      "agreed", "version", "switch" };
+static const struct field_words entry_words = { ENTRY_WORDS, 8, 1 };
 
 static void set_text (lua_State *L, const char *name, struct wire_view text) {
   if (text.size > 0) {
@@ -361,6 +362,7 @@ static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   field_set_boolean (L, "intact", wire_entry_is_intact (&entry));
   lua_pushlstring (L, (const char *)entry.payload, entry.payload_size);
   lua_setfield (L, -2, "payload");
+  set_text (L, "encoded", (struct wire_view){ body, size });
 }
 
 /* Whether a later record of the same batch removes the entry at 'index'. */
@@ -432,8 +434,9 @@ static int inspect_batch (lua_State *L) {
 static void on_done (struct wal_snapshot_reader *reader, int status,
                      const uint8_t *data, size_t size) {
   struct inspection *box = reader->owner;
-  (void)data;
-  (void)size;
+  if (status == RAFT_OK && box->contents != NULL) {
+    status = raft_buffer_append (box->contents, data, size);
+  }
   box->status = status;
 }
 
@@ -467,9 +470,16 @@ static int read_snapshot (struct inspection *box, raft_index index,
 static int inspect_snapshot (lua_State *L) {
   struct inspection *box = check (L);
   raft_index index = (raft_index)luaL_checknumber (L, 2);
-  int status = read_snapshot (box, index, lua_toboolean (L, 3));
   const struct wal_snapshot_head *head = &box->reader.head;
+  int status;
+  box->contents = lua_toboolean (L, 4) ? binding_buffer_push (L) : NULL;
+  status = read_snapshot (box, index, lua_toboolean (L, 3));
   lua_newtable (L);
+  if (box->contents != NULL && status == RAFT_OK) {
+    set_text (L, "contents",
+              (struct wire_view){ box->contents->data, box->contents->size });
+    raft_buffer_free (box->contents);
+  }
   field_set_string (L, "name", box->reader.name);
   field_set_number (L, "index", index);
   field_set_number (L, "size", box->reader.file_size);

@@ -25,6 +25,7 @@
 #include "bindings/node/node.h"
 #include "bindings/parts.h"
 #include "bindings/recover.h"
+#include "bindings/replay/replay.h"
 #include "bindings/request.h"
 #include "bindings/sim/sim.h"
 #include "bindings/system/file.h"
@@ -146,5 +147,6 @@ LUALIB_API int luaopen_raft_core (lua_State *L) {
   binding_sim_open (L);
   binding_recover_open (L);
   binding_inspect_open (L);
+  binding_replay_open (L);
   return 1;
 }

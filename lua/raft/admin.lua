@@ -239,6 +239,52 @@ function Admin:snapshot()
   return ask(self.dir, "snapshot", {}, SNAPSHOT_TIMEOUT_US)
 end
 
+---@class raft.admin.Upgrade
+---@field machine string a module name, or the path of a Lua file
+---@field machine_options any? default: those of the version in force
+---@field sandbox boolean? default: as the version in force
+---@field limits table? sessions, session_bytes and session_expire
+---@field replaces integer? refused unless this version is in force
+---@field close_first boolean? members free the old state before they convert
+---@field timeout string? how long members may convert; default "60s"
+---@field dry_run boolean? changes nothing, and returns a raft.upgrade.Report
+---@field commands integer? how many commands a dry run compares; default 500
+---@field memory string|integer? limit for the machine of a dry run
+
+local UPGRADE = {
+  close_first = { "boolean" },
+  commands = { "whole", min = 1 },
+  dry_run = { "boolean" },
+  limits = { "table" },
+  machine = { "string", required = true },
+  machine_options = { "any" },
+  memory = { "size" },
+  options = { alias = "machine_options" },
+  replaces = { "whole", min = 1 },
+  sandbox = { "boolean" },
+  timeout = { "duration" },
+}
+
+--- Changes the machine's code on all members (docs/upgrade.md). The member must
+-- be the leader, except for a dry run.
+---@param given raft.admin.Upgrade
+---@return true?
+---@return any result { number = 2, hash = "…", index = 9, changed = true }; or
+--- the error message
+---@return string? code "machine": the new code failed, and the old one stays
+---@return table? detail
+function Admin:upgrade(given)
+  local o = options.check("admin:upgrade", given, UPGRADE)
+  o.limits = bounds.limits("admin:upgrade", o.limits, 2)
+  local function request(method, params, timeout_us)
+    return ask(self.dir, method, params, timeout_us)
+  end
+  if o.dry_run then
+    return require("raft.upgrade.rehearsal").dry_run(request, self, o)
+  end
+  return require("raft.upgrade.version").upgrade(request, o)
+end
+
 -- Whether no member has ever had the id. A follower may lack the latest
 -- configuration and answer wrongly; then the leader refuses to add the member.
 ---@return true?

@@ -6,7 +6,7 @@
 --   0    done
 --   1    failed or refused
 --   2    wrong arguments; serve: the machine's file is missing or wrong
---   3    propose: unknown whether the command was applied
+--   3    propose, upgrade: unknown whether it was applied
 --   4    internal error of luaraft
 --   5    serve: the member was removed from its cluster
 --   130  interrupted by Ctrl-C; serve, sim and chaos end normally then
@@ -70,8 +70,8 @@ local function failed(console, what, message, code)
   elseif code == "rolled_back" then
     return cli.ROLLED_BACK
   end
-  return what == "propose" and UNKNOWN_CODES[code] and cli.UNKNOWN
-    or cli.FAILED
+  return (what == "propose" or what == "upgrade") and UNKNOWN_CODES[code]
+    and cli.UNKNOWN or cli.FAILED
 end
 
 -- Prints the result of a request as JSON, or why it failed.
@@ -105,13 +105,17 @@ function commands.init(raft, console, given)
 end
 
 function commands.serve(raft, console, given)
+  if given.upgrade and not given.machine then
+    console.err("luaraft: serve: --upgrade needs the machine's file\n")
+    return cli.USAGE
+  end
   local timings = given.timings or {}
   local node, message, code = raft.node {
     dir = given.dir, machine = given.machine, listen = given.listen,
     addresses = given.addresses and members_by_id(given.addresses),
     format = tonumber(given.format),
     insecure = given.insecure or nil, memory = given.memory,
-    sandbox = not given.no_sandbox,
+    sandbox = not given.no_sandbox, upgrade = given.upgrade,
     machine_options = given.machine_options and given.machine_options.value,
     limits = given.limits, heartbeat = timings.heartbeat,
     election_timeout = timings.election_timeout,
@@ -201,6 +205,9 @@ function commands.bugs(_, console, given)
 end
 
 function commands.lint(_, console, given)
+  if given.replay or given.machine_options or given.memory then
+    return require("raft.cli.upgrade").replay(console, given, failed)
+  end
   return require("raft.cli.lint").run(console, given)
 end
 
@@ -218,6 +225,10 @@ end
 
 function commands.snapshot(raft, console, given)
   return require("raft.cli.admin").snapshot(raft, console, given, failed)
+end
+
+function commands.upgrade(raft, console, given)
+  return require("raft.cli.admin").upgrade(raft, console, given, failed)
 end
 
 function commands.join(raft, console, given)

@@ -314,7 +314,8 @@ end
 ---@return string? code
 function Directory:each(given, fn)
   local o = options.check("inspect:each", given, { from = { "whole", min = 1 },
-    to = { "whole", min = 1 }, all = { "boolean" } })
+    to = { "whole", min = 1 }, all = { "boolean" },
+    raw = { "boolean", inner = true } })
   local now, last, why = up_to_date(self)
   if not now then
     return nil, last --[[@as string]], why
@@ -326,7 +327,7 @@ function Directory:each(given, fn)
         local index = record.index
         if record.record == "entry" and (record.stands or o.all)
            and index >= (o.from or 1) and index <= (o.to or ALL_ENTRIES) then
-          fn(entry_of(record))
+          fn(o.raw and record or entry_of(record))
         end
       end)
     elseif code ~= "not_found" or not now.survey:holder() then

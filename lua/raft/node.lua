@@ -17,6 +17,7 @@ local node = {}
 ---@class raft.Node
 ---@field handle raft.core.Node? nil: the node is closed
 ---@field on_log fun(record: raft.node.Record)?
+---@field watch raft.upgrade.Watch? until its file was compared with the log
 local Node = {}
 Node.__index = Node
 
@@ -44,7 +45,9 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 
 ---@class raft.node.Options
 ---@field dir string the directory that raft.init made
----@field machine string a module name, or the path of a Lua file
+---@field machine string? a module name, or the path of a Lua file: the first
+--- version; not needed once the log has one
+---@field upgrade boolean? proposes the file if it is new, for development
 ---@field machine_options any? passed to the machine's new()
 ---@field listen string? "host:port"; default: the member's own address
 ---@field insecure boolean? allows an address that other computers can reach,
@@ -90,13 +93,14 @@ local NODE = {
                                 "wire" } },
   limits = { "table" },
   listen = { "address" },
-  machine = { "string", required = true },
+  machine = { "string" },
   machine_options = { "any" },
   memory = { "size" },
   mixed_vm = { "boolean", inner = true },
   on_log = { "function" },
   options = { alias = "machine_options" },
   sandbox = { "boolean", default = true },
+  upgrade = { "boolean" },
 }
 
 ---@class raft.init.Options
@@ -149,6 +153,10 @@ function node.start(given)
     return nil, message, code
   end
   local self = setmetatable({ handle = handle, on_log = o.on_log }, Node)
+  o.is_reported = o.on_log and LEVELS[level] >= LEVELS.warn
+  if o.machine and (o.upgrade or o.is_reported) then
+    self.watch = require("raft.upgrade.watch").new(o)
+  end
   return self
 end
 
@@ -222,6 +230,9 @@ function Node:step(timeout)
     handle:wait(us)
   end
   take_records(self, handle)
+  if self.watch and self.handle and self.watch:step(handle) then
+    self.watch = nil
+  end
   if not self.handle then
     return nil, "the node is closed", "closed"
   end
@@ -276,7 +287,7 @@ function Node:run()
   handle:signals(true)
   local ok
   repeat
-    local why = handle:wait()
+    local why = handle:wait(self.watch and self.watch.pause_us)
     ok = self:step()
   until not ok or why == "signal"
   if not self.handle then

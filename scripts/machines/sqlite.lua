@@ -20,6 +20,7 @@
 -- the same transaction as the command does, so that a member which is killed
 -- neither skips a command nor applies one twice. SQLite does not sync its file:
 -- after a power failure, lost commands are applied again from the log.
+-- PRAGMA user_version holds the machine's version in the same way.
 --
 -- Statements that could have different results on different members are
 -- refused, see sqlite_statement.lua. All members need the same versions of
@@ -33,7 +34,7 @@
 local driver = require "luasql.sqlite3"
 local statement = require "sqlite_statement"
 
-local SQLite = {}
+local SQLite = { local_options = { "path" } }
 SQLite.__index = SQLite
 
 -- Limits for the size of rows in bytes: of one result, and of the state hash.
@@ -102,12 +103,20 @@ local function open(self, path)
     must(self, "INSERT INTO raft_applied VALUES (0)")
   end
   self.held = held and held.at or 0
+  self.held_version = math.max(
+    must(self, "PRAGMA user_version")[1].user_version, 1)
   for _, row in ipairs(must(self, FUNCTIONS)) do
     self.steady[row.name] = true
   end
   if not self.path then
     os.remove(path) -- the file exists until it is closed
   end
+end
+
+-- The index of the last command in the database, and the version that applied
+-- it. The member applies the log entries after it.
+local function opened(self)
+  return self.held, self.held_version
 end
 
 --- Opens the database.
@@ -117,14 +126,10 @@ end
 function SQLite.new(options, stop)
   local self = setmetatable({ halt = stop }, SQLite)
   self.path = type(options) == "table" and options.path or nil
+  -- A temporary file is gone with its instance, like a state in memory.
+  self.opened = self.path and opened
   open(self, self.path or os.tmpname())
   return self
-end
-
---- The index of the last command in the database. The member applies the log
--- entries after it.
-function SQLite:opened()
-  return self.held
 end
 
 function SQLite:close()
@@ -186,14 +191,22 @@ local function commit(self, answers)
   return ok, ok and answers or why
 end
 
-function SQLite:apply(command, entry)
-  local is_list = type(command) == "table" and type(command[1]) == "table"
+-- Begins the transaction of an entry.
+local function begin(self, entry)
   must(self, "BEGIN IMMEDIATE")
   if must(self, ("UPDATE raft_applied SET at = %d WHERE at = %d"):format(
       entry.index, self.held)) ~= 1 then
     halt(self, "another member works on it: each needs a file of its own")
   end
-  self.held = entry.index
+  if entry.version and entry.version ~= self.held_version then
+    must(self, ("PRAGMA user_version = %d"):format(entry.version))
+  end
+  self.held, self.held_version = entry.index, entry.version or self.held_version
+end
+
+function SQLite:apply(command, entry)
+  local is_list = type(command) == "table" and type(command[1]) == "table"
+  begin(self, entry)
   must(self, "SAVEPOINT command")
   local ok, answers = pcall(run_all, self, is_list and command or { command },
     { time = entry.time, random = entry.random(2 ^ 53 - 1) })
@@ -208,6 +221,29 @@ function SQLite:apply(command, entry)
     error(answers, 0)
   end
   return is_list and answers or answers[1]
+end
+
+--- For the method migrate of a later version: runs statements in one
+--- transaction with the new version's number. An error refuses the upgrade.
+---@param image function? as migrate gets it; nil if the database has a path
+---@param entry table as migrate gets it
+---@param statements table as in a command with several
+function SQLite:convert(image, entry, statements)
+  if image then
+    self:restore(image)
+  end
+  begin(self, entry)
+  local ok, why = pcall(run_all, self, statements,
+    { time = entry.time, random = entry.random(2 ^ 53 - 1) })
+  if ok then
+    ok, why = commit(self, why)
+  elseif statement.OURS[why] then
+    halt(self, why)
+  end
+  if not ok then
+    must(self, "ROLLBACK")
+    error(why, 0)
+  end
 end
 
 function SQLite:query(question)

@@ -85,6 +85,7 @@ local THINGS = {
   ["node:"] = functions(local_of(raft.node, "Node")),
   ["raft.admin:"] = functions(admin),
   ["raft.admin:set"] = options(admin.set, "SET"),
+  ["raft.admin:upgrade"] = options(admin.upgrade, "UPGRADE"),
   ["raft.inspect:"] = functions(local_of(raft.inspect, "Directory")),
   ["client:"] = functions(client),
   ["client:query"] = options(client.query, "QUERY"),

@@ -5,6 +5,7 @@
 
 local address = require "raft.support.address"
 local change = require "raft.support.change"
+local cli_upgrade = require "raft.cli.upgrade"
 local core = require "raft.core"
 local json = require "raft.support.json"
 local quantity = require "raft.support.quantity"
@@ -73,6 +74,7 @@ function cli_admin.add(parser, read)
     :convert(read.directory)
   snapshot:argument("place", "The same without --dir."):args("?"):hidden(true)
     :convert(read.directory)
+  with_dir(cli_upgrade.add(parser, read))
   local join = parser:command("join",
     "Make the directory of a new member of an existing cluster.")
   join:option("--dir", "A directory that is empty or does not exist.")
@@ -211,6 +213,16 @@ function cli_admin.snapshot(raft, console, given, failed)
   end
   given.dir = given.dir or given.place
   return finish(console, failed, "snapshot", raft.admin(given.dir):snapshot())
+end
+
+--- luaraft upgrade
+function cli_admin.upgrade(raft, console, given, failed)
+  local ok, result, code, detail
+    = raft.admin(given.dir):upgrade(cli_upgrade.options(given))
+  if ok and given.dry_run then
+    return cli_upgrade.show(console, result, given)
+  end
+  return finish(console, failed, "upgrade", ok, result, code, detail)
 end
 
 -- The current members and the new one, for admin:set.

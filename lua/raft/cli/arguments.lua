@@ -39,7 +39,9 @@ end
 local function add_serve(parser)
   local command = parser:command("serve", "Run a member until a signal"
     .. " ends it.")
-  command:argument("machine", "A module name (raft.kv) or a Lua file.")
+  command:argument("machine", "A module name (raft.kv) or a Lua file; default:"
+    .. " the version in the log."):args("?")
+  command:flag("--upgrade", "For development: propose the file if it is new.")
   command:option("--dir", "The directory that init made.")
     :args(1):count(1):argname("DIR"):convert(named("--dir", directory))
   command:option("--listen", "Address to listen at; default: the member's own.")
@@ -202,6 +204,10 @@ local function add_lint(parser)
   command:option("--time", "Time limit for all tests.")
     :args(1):argname("TIME"):convert(named("--time", one_duration))
     :default("10s")
+  command:option("--replay", "Instead: try the file on the state and the latest"
+    .. " commands in a member's directory.")
+    :args(1):argname("DIR"):convert(named("--replay", directory))
+  require("raft.cli.upgrade").add_shared(command)
   command:flag("--no-sandbox", "Run the machine with all of Lua's libraries.")
   command:flag("--json", "Print JSON.")
 end

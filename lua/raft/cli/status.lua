@@ -115,8 +115,19 @@ local function snapshot_text(row)
     row.snapshots_taken)
 end
 
+---@param row table
+---@return string
+local function machine_text(row)
+  if row.machine_version == 0 then
+    return "no version yet: " .. (row.machine_version_pending or "starting")
+  end
+  return ("%s, version %.0f (%s) since entry %.0f%s"):format(row.machine_name,
+    row.machine_version, row.machine_version_hash, row.machine_version_index,
+    row.upgrade and "; " .. row.upgrade or "")
+end
+
 local function trouble_text(row)
-  local words = {}
+  local words = { row.upgrade_trouble }
   for _, pair in ipairs { { "apply_stalled", "the machine is stalled" },
     { "sync_stalled", "the disk is stalled" }, { "disk_full",
     "the disk is full" }, { "diverged", "results differ between members" } }
@@ -167,6 +178,9 @@ local function page(row)
   line("log", "%.0f-%.0f, durable %.0f, commit %.0f, applied %.0f; %.0f"
     .. " segments, %s", row.log_base + 1, row.last, row.stable, row.commit,
     row.applied, row.segments, bytes_text(row.log_bytes))
+  if row.machine_version then
+    line("machine", "%s", machine_text(row))
+  end
   line("snapshot", "%s", snapshot_text(row))
   line("sync", "%s; %.0f syncs, %s", times_text(row.sync_us,
     row.sync_longest_us), row.syncs, bytes_text(row.synced_bytes))

@@ -1,0 +1,231 @@
+/* SPDX-License-Identifier: MIT
+**
+** replay.c - decides which entries of a log reach the machine.
+**
+** A log also contains commands that clients repeated, and commands of expired
+** sessions. This file asks the session table as core/replica/machine/plan.c
+** does, with one entry per batch. */
+
+#include "bindings/replay/replay.h"
+
+#include <string.h>
+
+#include "bindings/value/field.h"
+#include "bindings/value/value.h"
+#include "replica/machine/result_hash.h"
+#include "session/contents.h"
+#include "session/keys.h"
+
+#define REPLAY "raft.replay"
+
+struct replay {
+  uint64_t cluster;
+  struct replica_meta meta; /* owns the session table */
+  struct replica_digest digest;
+  raft_index index;              /* of the last entry */
+  struct session_record *record; /* waits for its result, or NULL */
+};
+
+static struct replay *check (lua_State *L) {
+  return luaL_checkudata (L, 1, REPLAY);
+}
+
+static int replay_new (lua_State *L) {
+  struct field_table table = field_open (L, 1, "replay", "cluster ");
+  uint64_t cluster = field_bits (&table, "cluster");
+  struct replay *self = lua_newuserdata (L, sizeof *self);
+  struct raft_limits limits;
+  struct session_bounds bounds;
+  memset (self, 0, sizeof *self);
+  raft_limits_default (&limits);
+  bounds = replica_session_bounds (&limits);
+  self->cluster = cluster;
+  replica_meta_init (&self->meta);
+  replica_session_table_init (&self->meta.sessions, &raft_memory_plain,
+                              &bounds);
+  replica_digest_init (&self->digest, 1);
+  luaL_getmetatable (L, REPLAY);
+  lua_setmetatable (L, -2);
+  return 1;
+}
+
+static int replay_free (lua_State *L) {
+  replica_meta_free (&check (L)->meta);
+  return 0;
+}
+
+static void push_view (lua_State *L, const uint8_t *data, size_t size) {
+  if (size == 0) {
+    lua_pushnil (L);
+  } else {
+    lua_pushlstring (L, (const char *)data, size);
+  }
+}
+
+static int replay_read (lua_State *L) {
+  struct replay *self = check (L);
+  struct session_table like = { .memory = &raft_memory_plain,
+                                .bounds = self->meta.sessions.bounds };
+  struct replica_meta_reader reader;
+  struct replica_meta meta;
+  struct wire_view rest;
+  int status;
+  rest.data = (const uint8_t *)luaL_checklstring (L, 2, &rest.size);
+  replica_meta_init (&meta);
+  replica_meta_reader_init (&reader, &raft_memory_plain);
+  status = replica_meta_read (&reader, &rest, self->cluster, &like, &meta);
+  if (status == RAFT_OK && !reader.is_whole) {
+    status = RAFT_EMALFORMED;
+  }
+  replica_meta_reader_free (&reader);
+  if (status != RAFT_OK) {
+    replica_meta_free (&meta);
+    return binding_push_failure (L, status, NULL);
+  }
+  replica_meta_free (&self->meta);
+  self->meta = meta;
+  self->record = NULL;
+  self->digest.hash = meta.hash;
+  lua_pushlstring (L, (const char *)rest.data, rest.size);
+  push_view (L, meta.machine.data, meta.machine.size);
+  return 2;
+}
+
+static int replay_limit (lua_State *L) {
+  struct session_bounds *bounds = &check (L)->meta.sessions.bounds;
+  struct field_table table
+    = field_open (L, 2, "limits", "sessions session_bytes session_expire_us ");
+  bounds->sessions_max = field_required (&table, "sessions", RAFT_INDEX_MAX);
+  bounds->bytes_max = field_required (&table, "session_bytes", RAFT_INDEX_MAX);
+  bounds->expire_us
+    = field_required (&table, "session_expire_us", RAFT_INDEX_MAX);
+  return 0;
+}
+
+/* Returns RAFT_OK, or why the command is refused. */
+static int admit_command (struct replay *self, const struct wire_entry *entry,
+                          bool *is_fresh) {
+  struct session_table *table = &self->meta.sessions;
+  enum session_verdict verdict = SESSION_FRESH;
+  struct session_record *record;
+  if (entry->key.size > 0) {
+    verdict = replica_keys_command (table, entry, &record);
+  } else if (entry->session != 0) {
+    verdict = replica_session_command (table, entry->session, entry->sequence,
+                                       entry->first_unacknowledged, &record);
+    self->record = verdict == SESSION_FRESH ? record : NULL;
+  }
+  *is_fresh = verdict == SESSION_FRESH;
+  switch (verdict) {
+    case SESSION_LOST: return RAFT_ERESULT_LOST;
+    case SESSION_EXPIRED: return RAFT_ESESSION_EXPIRED;
+    case SESSION_CONFLICT: return RAFT_ECONFLICT;
+    case SESSION_FRESH:
+    case SESSION_DUPLICATE: break;
+  }
+  return RAFT_OK;
+}
+
+static int admit (struct replay *self, const struct wire_entry *entry,
+                  bool *is_fresh) {
+  struct session_table *table = &self->meta.sessions;
+  if (entry->kind == RAFT_ENTRY_SESSION_OPEN) {
+    (void)replica_session_open (table, entry->index);
+    replica_session_set_owner (table, entry->client);
+    return RAFT_OK;
+  } else if (entry->kind != RAFT_ENTRY_COMMAND
+             && entry->kind != RAFT_ENTRY_SESSION_CLOSE) {
+    return RAFT_OK;
+  } else if (!entry->is_from_owner
+             && replica_session_is_foreign (table, entry->session,
+                                            entry->client)) {
+    return RAFT_EDENIED;
+  } else if (entry->kind == RAFT_ENTRY_COMMAND) {
+    return admit_command (self, entry, is_fresh);
+  }
+  return replica_session_close (table, entry->session) ? RAFT_OK
+                                                       : RAFT_ESESSION_EXPIRED;
+}
+
+static void end_entry (struct replay *self) {
+  struct session_table *table = &self->meta.sessions;
+  while (self->index % SESSION_TRIM_ENTRIES == 0
+         && replica_session_trim (table) != 0) {
+  }
+  replica_session_batch_end (table);
+  self->record = NULL;
+}
+
+static int replay_admit (lua_State *L) {
+  struct replay *self = check (L);
+  struct session_table *table = &self->meta.sessions;
+  size_t size;
+  const uint8_t *bytes = (const uint8_t *)luaL_checklstring (L, 2, &size);
+  struct wire_entry entry;
+  bool is_fresh = false;
+  int status;
+  luaL_argcheck (L, wire_entry_decode (bytes, size, &entry) == RAFT_OK, 2,
+                 "expected an encoded entry");
+  if (replica_session_table_reserve (table, 1, 1) != RAFT_OK
+      || (entry.key.size > 0
+          && replica_keys_reserve (table, &entry) != RAFT_OK)) {
+    return luaL_error (L, "out of memory");
+  }
+  self->index = entry.index;
+  while (replica_session_time (table, entry.time) != 0) {
+  }
+  status = admit (self, &entry, &is_fresh);
+  if (status != RAFT_OK) {
+    replica_digest_result (&self->digest, entry.index, status, NULL, 0);
+  }
+  if (!is_fresh) {
+    end_entry (self);
+  } else if (entry.is_from_owner) {
+    entry.client = replica_session_owner (table, entry.session);
+  }
+  lua_pushboolean (L, is_fresh);
+  push_view (L, entry.client.data, entry.client.size);
+  return 2;
+}
+
+static int replay_keep (lua_State *L) {
+  struct replay *self = check (L);
+  int status = lua_toboolean (L, 2) ? RAFT_OK : RAFT_EAPPLY_FAILED;
+  size_t size;
+  const uint8_t *data = (const uint8_t *)luaL_checklstring (L, 3, &size);
+  replica_digest_result (&self->digest, self->index, status, data,
+                         status == RAFT_OK ? size : 0);
+  if (self->record != NULL) {
+    replica_session_keep (&self->meta.sessions, self->record, status, data,
+                          size);
+  }
+  end_entry (self);
+  return 0;
+}
+
+static int replay_hash (lua_State *L) {
+  struct replay *self = check (L);
+  if (self->meta.is_blind) {
+    lua_pushnil (L);
+  } else {
+    field_push_hex (L, self->digest.hash);
+  }
+  return 1;
+}
+
+static const luaL_Reg METHODS[] = {
+  { "admit", replay_admit }, { "hash", replay_hash }, { "keep", replay_keep },
+  { "limit", replay_limit }, { "read", replay_read }, { NULL, NULL },
+};
+
+void binding_replay_open (lua_State *L) {
+  if (luaL_newmetatable (L, REPLAY)) {
+    luaL_newlib (L, METHODS);
+    lua_setfield (L, -2, "__index");
+    lua_pushcfunction (L, replay_free);
+    lua_setfield (L, -2, "__gc");
+  }
+  lua_pop (L, 1);
+  lua_pushcfunction (L, replay_new);
+  lua_setfield (L, -2, "replay");
+}

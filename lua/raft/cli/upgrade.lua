@@ -1,0 +1,136 @@
+-- SPDX-License-Identifier: MIT
+--
+-- upgrade.lua - the subcommands luaraft upgrade and luaraft lint --replay:
+-- their options and output. raft/upgrade does the work.
+
+local json = require "raft.support.json"
+local parsers = require "raft.cli.parsers"
+local quantity = require "raft.support.quantity"
+local shorten = require "raft.support.shorten"
+
+local cli_upgrade = {}
+
+local named = parsers.named
+
+--- Adds the options that upgrade and lint --replay have in common.
+---@param command table from argparse
+function cli_upgrade.add_shared(command)
+  command:option("--machine-options", "For the new version's new(), as JSON;"
+    .. " default: as they are."):hidden_name("--options")
+    :args(1):argname("JSON"):convert(named("--machine-options", parsers.json))
+  command:option("--memory", "Memory limit for a replay; default 1GiB.")
+    :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
+end
+
+--- Adds the subcommand, without the options that name a member.
+---@param parser table from argparse
+---@param read table parsers of arguments, see raft/cli/arguments.lua
+---@return table command
+function cli_upgrade.add(parser, read)
+  local command = parser:command("upgrade",
+    "Change the machine's code on all members.")
+  command:argument("machine", "A module name (raft.kv) or a Lua file.")
+  cli_upgrade.add_shared(command)
+  command:mutex(
+    command:flag("--no-sandbox", "Run it with all of Lua's libraries."),
+    command:flag("--sandbox", "Run it in the sandbox; default: as before."))
+  command:option("--limits", 'New limits of sessions: {"sessions":10000}.')
+    :args(1):argname("JSON"):convert(named("--limits", parsers.limits))
+  command:option("--replaces", "Upgrade only if this version is in force.")
+    :args(1):argname("N"):convert(named("--replaces", read.number))
+  command:flag("--close-first", "Free the old state before the new one is"
+    .. " built, if memory does not hold both.")
+  command:option("--timeout", "How long members may convert; default 60s.")
+    :args(1):argname("TIME"):convert(read.duration)
+  command:flag("--dry-run", "Change nothing: convert a copy of the state, and"
+    .. " show which answers would differ.")
+  command:option("--commands", "With --dry-run: how many of the latest"
+    .. " commands to compare; default 500.")
+    :args(1):argname("N"):convert(named("--commands", read.number))
+  command:flag("--json", "With --dry-run: print JSON.")
+  return command
+end
+
+--- The options for admin:upgrade.
+---@param given table the parsed arguments
+---@return raft.admin.Upgrade
+function cli_upgrade.options(given)
+  local made = { machine = given.machine, sandbox = given.sandbox,
+    limits = given.limits, replaces = given.replaces, timeout = given.timeout,
+    close_first = given.close_first, dry_run = given.dry_run,
+    commands = given.commands, memory = given.memory }
+  if given.no_sandbox then
+    made.sandbox = false
+  end
+  if given.machine_options then
+    local value = given.machine_options.value
+    made.machine_options = value == nil and require("raft.core").null or value
+  end
+  return made
+end
+
+---@param result { status: string, value: any }
+---@return string
+local function answer_text(result)
+  return (result.status == "ok" and "" or "error ")
+    .. shorten.keep_first(json.encode(result.value), 200)
+end
+
+---@param report raft.upgrade.Report
+---@return string
+local function report_text(report)
+  if report.version == 0 then
+    return ("%s: the log has no version; the results of %d commands (entries"
+      .. " %.0f to %.0f) %s\n"):format(report.machine, report.commands,
+      report.first, report.last, report.matches and "are the stored ones"
+        or "differ from the stored ones: other code or options applied them")
+  end
+  local lines = {}
+  for i, one in ipairs(report.differences) do
+    lines[i] = ("entry %.0f: %s\n  version %.0f: %s\n  %s: %s\n"):format(
+      one.index, shorten.keep_first(json.encode(one.command), 200),
+      report.version, answer_text(one.old), report.machine,
+      answer_text(one.new))
+  end
+  lines[#lines + 1] = ("%s: %s; converting the state at entry %.0f pauses"
+    .. " writes for about %.0f ms and needs %.1f MiB\n"):format(report.machine,
+    report.commands == 0 and "no commands to compare"
+      or ("%d of %d answers differ from version %.0f"):format(report.differing,
+        report.commands, report.version),
+    report.last, math.ceil(report.pause_us / 1000), report.bytes / 2 ^ 20)
+  return table.concat(lines)
+end
+
+--- Prints the report of a replay. Other answers are what an upgrade is for, so
+-- they are no failure.
+---@param console raft.cli.Console
+---@param report raft.upgrade.Report
+---@param given table the parsed arguments
+---@return integer exit_code
+function cli_upgrade.show(console, report, given)
+  console.out(given.json and json.encode(report) .. "\n" or report_text(report))
+  return report.matches == false and 1 or 0
+end
+
+--- luaraft lint --replay
+---@param console raft.cli.Console
+---@param given table the parsed arguments
+---@param failed function prints a failure, see raft/cli.lua
+---@return integer exit_code
+function cli_upgrade.replay(console, given, failed)
+  local path, message = require("raft.machine").find(given.machine,
+    package.path)
+  if not path or not given.replay then
+    console.err(("luaraft lint: %s\n"):format(message
+      or "--machine-options and --memory need --replay"))
+    return 2
+  end
+  local ok, report, code = require("raft.upgrade.rehearsal").run(given.replay,
+    cli_upgrade.options(given))
+  if not ok then
+    return failed(console, "lint", report, code)
+  end
+  return cli_upgrade.show(console, report --[[@as raft.upgrade.Report]], given)
+end
+
+return cli_upgrade

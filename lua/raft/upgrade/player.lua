@@ -1,0 +1,147 @@
+-- SPDX-License-Identifier: MIT
+--
+-- player.lua - applies the log of a member's directory to a machine in this
+-- process, with the version in force at each entry. The directory is only read.
+--
+-- A failure raises a raft.upgrade.Failure.
+
+local core = require "raft.core"
+local version = require "raft.upgrade.version"
+
+local player = {}
+
+---@class raft.upgrade.Failure
+---@field message string
+---@field code string
+
+---@class raft.upgrade.Stored
+---@field number integer
+---@field index integer
+---@field code string
+---@field limits table
+
+---@class raft.upgrade.Player
+---@field directory raft.inspect.Directory
+---@field sessions raft.core.Replay
+---@field machine raft.core.Machine
+---@field stored raft.upgrade.Stored? the version in force; nil: the file runs
+---@field proposed table? the last entry, if it is a version
+---@field index integer of the last entry
+---@field time integer of that entry
+local Player = {}
+Player.__index = Player
+
+--- Returns a result, or raises the failure of a function that returned nil.
+---@generic T
+---@param result T?
+---@param message any
+---@param code string?
+---@return T
+function player.need(result, message, code)
+  return result or error({ code = code,
+    message = (tostring(message):gsub("^machine: ", "")) }, 0)
+end
+
+local need = player.need
+
+--- Decodes the payload of a VERSION entry (core/wire/machine_version.h).
+---@param index integer
+---@param payload string
+---@return raft.upgrade.Stored
+function player.stored(index, payload)
+  local list = version.decode(payload)
+  need(list[7], ("entry %.0f is not a version"):format(index), "corrupt")
+  return { number = list[1] + 1, index = index,
+    code = type(list[7]) == "string" and list[7] or version.encode(list[7]),
+    limits = { sessions = list[4], session_bytes = list[5],
+      session_expire_us = list[6] } }
+end
+
+--- Reads a snapshot.
+---@param directory raft.inspect.Directory
+---@param index integer 0: the state before the first entry
+---@return raft.core.Replay sessions
+---@return string? state of the machine
+---@return raft.upgrade.Stored?
+function player.snapshot(directory, index)
+  local sessions = core.replay { cluster = directory.log.cluster }
+  if index == 0 then
+    return sessions
+  end
+  local file = directory.survey:snapshot(index, true, true)
+  local state, bytes, code = sessions:read(need(file.contents, file.message,
+    file.code))
+  need(state, bytes and file.name .. ": " .. bytes, code)
+  local list = version.decode(bytes)
+  return sessions, state, list[2] and player.stored(list[1], list[2])
+end
+
+--- Starts at a snapshot.
+---@param directory raft.inspect.Directory
+---@param index integer of the snapshot; 0: at the first entry
+---@param options table for core.machine_open
+---@param first raft.upgrade.Stored? version 1, if it is in the log
+---@return raft.upgrade.Player
+function player.new(directory, index, options, first)
+  local sessions, state, stored = player.snapshot(directory, index)
+  stored = stored or first
+  local machine = need(core.machine_open(options, stored and stored.code,
+    stored and stored.number))
+  if machine:status().held_index > 0 then
+    machine:close()
+    need(nil, "expected a machine that starts empty, got one that opens stored"
+      .. " state: a replay would overwrite it", "exists")
+  elseif state then
+    need(machine:restore { state })
+  end
+  if stored then
+    sessions:limit(stored.limits)
+  end
+  return setmetatable({ directory = directory, sessions = sessions,
+    machine = machine, stored = stored, index = index, time = 0 }, Player)
+end
+
+--- Converts the state to other code.
+---@param code string
+---@param entry { index: integer, time: integer, random: string? }
+function Player:convert(code, entry)
+  need(self.machine:prepare { code = code, index = entry.index,
+    number = (self.stored and self.stored.number or 1) + 1,
+    time = entry.time, random = entry.random, closes_first = true })
+  need(self.machine:switch())
+end
+
+--- Whether an entry activates the version before it.
+---@param entry table
+---@return boolean
+function player.is_switch(entry)
+  return entry.kind == "switch" and entry.payload == version.encode(true)
+end
+
+--- Applies the next entry.
+---@param entry table a record of the survey
+---@return table? result { status, value }, if the machine got a command
+function Player:apply(entry)
+  need(entry.index == self.index + 1 or nil, ("expected entry %.0f, which the"
+    .. " member has just removed: try again"):format(self.index + 1), "busy")
+  local proposed = self.proposed
+  self.proposed = entry.kind == "version" and entry or nil
+  self.index, self.time = entry.index, entry.time
+  if proposed and player.is_switch(entry) then
+    local stored = player.stored(proposed.index, proposed.payload)
+    self:convert(stored.code, proposed)
+    self.stored = stored
+    self.sessions:limit(stored.limits)
+  end
+  local is_fresh, client = self.sessions:admit(entry.encoded)
+  if not is_fresh then
+    return nil
+  end
+  local result = need(self.machine:apply { { index = entry.index,
+    time = entry.time, random = entry.random, bytes = entry.payload,
+    client = client } })[1]
+  self.sessions:keep(result.status == "ok", version.encode(result.value))
+  return result
+end
+
+return player

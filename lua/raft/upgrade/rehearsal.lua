@@ -1,0 +1,243 @@
+-- SPDX-License-Identifier: MIT
+--
+-- rehearsal.lua - tries an upgrade on a member's directory, in this process.
+--
+--   log     snapshot ───────────── fork ───────────── last
+--   old     ●──────────────────────────────────────────● converted, timed
+--   new     ●──────────────────────● converted ────────●
+--                                   answers are compared
+--
+-- A log without a version does not say which code wrote it. Then the file
+-- applies the entries between two snapshots, and must arrive at the hash of all
+-- results that the second one contains.
+
+local core = require "raft.core"
+local inspect = require "raft.inspect"
+local player = require "raft.upgrade.player"
+local version = require "raft.upgrade.version"
+
+local rehearsal = {}
+
+local need = player.need
+
+local ANSWER_US = 10 * 1000 * 1000
+local COMMANDS = 500
+local SHOWN = 10 -- differences in a report
+
+---@class raft.upgrade.Report
+---@field machine string
+---@field version integer in force; 0: the log has none
+---@field first integer? the first entry whose answers were compared
+---@field last integer the last entry
+---@field commands integer how many commands were compared
+---@field differing integer? how many of their answers differ
+---@field differences table[]? the first: { index, command, old, new }, where an
+--- answer is { status = "ok" or "apply_failed", value }
+---@field pause_us integer? how long the conversion of the last state took
+---@field bytes integer? memory of the converted state
+---@field matches boolean? without a version: the file gives the stored results
+
+---@class raft.upgrade.Run
+---@field directory raft.inspect.Directory
+---@field given table
+---@field starts integer[] where a replay can begin, in order; 0: at entry 1
+---@field first raft.upgrade.Stored? version 1, if it is in the log
+---@field fork integer the entry before the first compared command
+---@field players raft.upgrade.Player[] to be closed
+
+---@param run raft.upgrade.Run
+---@param after integer
+---@param last integer
+---@param fn fun(entry: table)
+local function each_entry(run, after, last, fn)
+  need(run.directory:each({ from = after + 1, to = last, raw = true }, fn))
+end
+
+-- Finds version 1, the latest commands of the version in force, and the
+-- snapshots that the log continues.
+---@param run raft.upgrade.Run
+local function survey(run)
+  local log, most = run.directory.log, run.given.commands or COMMANDS
+  local latest, count = {}, 0
+  each_entry(run, 0, log.last, function(entry)
+    if entry.kind == "command" then
+      count = count + 1
+      latest[count], latest[count - most] = entry.index, nil
+    elseif player.is_switch(entry) then
+      latest, count = {}, 0
+    elseif entry.kind == "version" and not run.first then
+      local stored = player.stored(entry.index, entry.payload)
+      run.first = stored.number == 1 and stored or nil
+    end
+  end)
+  run.starts[1] = log.base == 0 and 0 or nil
+  for _, one in ipairs(run.directory.snapshots) do
+    if one.index >= log.base then
+      run.starts[#run.starts + 1] = one.index
+    end
+  end
+  run.fork = math.max(count > 0 and latest[math.max(count - most + 1, 1)] - 1
+    or log.last, need(run.starts[1], "no snapshot reaches the log", "corrupt"))
+end
+
+---@param run raft.upgrade.Run
+---@param index integer
+---@return raft.upgrade.Player
+local function start(run, index)
+  local given = run.given
+  local made = player.new(run.directory, index, {
+    machine = given.machine, options = given.machine_options,
+    sandbox = given.sandbox ~= false and not given.may_leave_sandbox,
+    unversioned = true, memory = given.memory,
+    instructions = version.INSTRUCTIONS,
+  }, run.first)
+  run.players[#run.players + 1] = made
+  return made
+end
+
+---@param run raft.upgrade.Run
+---@return raft.upgrade.Report
+local function check_unversioned(run)
+  local from, to = run.starts[#run.starts - 1], run.starts[#run.starts]
+  need(from, "the log has no version, and no snapshot to compare results with:"
+    .. " run luaraft snapshot first", "not_found")
+  local old, count = start(run, from), 0
+  each_entry(run, from, to, function(entry)
+    count = count + (old:apply(entry) and 1 or 0)
+  end)
+  local stored = need(player.snapshot(run.directory, to):hash(), "the snapshot"
+    .. " has no hash of all results: try another member", "not_found")
+  return { machine = run.given.machine, version = 0, first = from + 1,
+    last = to, commands = count, matches = old.sessions:hash() == stored }
+end
+
+-- Converts a state, and checks that a member could restart with the result.
+---@param one raft.upgrade.Player
+---@param code string
+---@param report raft.upgrade.Report
+local function convert_last(one, code, report)
+  local began = core.now()
+  one:convert(code, { index = one.index + 1, time = core.wall() })
+  report.pause_us = math.floor(core.now() - began)
+  report.bytes = one.machine:status().bytes
+  local ok, message, why = one.machine:snapshot()
+  if why ~= "no_method" then
+    need(ok, message, why)
+    local pieces = {}
+    repeat
+      pieces[#pieces + 1] = need(one.machine:pull())
+    until pieces[#pieces] == ""
+    need(one.machine:restore(pieces))
+  end
+end
+
+---@param report raft.upgrade.Report
+---@param entry table
+---@param old table
+---@param new table
+local function compare(report, entry, old, new)
+  report.first, report.commands = report.first or entry.index,
+    report.commands + 1
+  -- An error that only moved to another line is the same answer.
+  local function essence(result)
+    return result.status == "ok" and version.encode { result.value }
+      or (tostring(result.value):gsub("^[^:\n]*:%d+: ", ""))
+  end
+  if old.status ~= new.status or essence(old) ~= essence(new) then
+    report.differing = report.differing + 1
+    if report.differing <= SHOWN then
+      report.differences[report.differing] = { index = entry.index, old = old,
+        new = new, command = (select(2, core.decode(entry.payload))) }
+    end
+  end
+end
+
+---@param run raft.upgrade.Run
+---@return raft.upgrade.Report
+local function compare_versions(run)
+  local from, last, answers = 0, run.directory.log.last, {}
+  for _, index in ipairs(run.starts) do
+    from = index <= run.fork and index or from
+  end
+  local old = start(run, from)
+  each_entry(run, from, last, function(entry)
+    local result = old:apply(entry)
+    answers[entry.index] = entry.index > run.fork and result or nil
+  end)
+  local stored = assert(old.stored)
+  local code = need(version.collect(run.given, stored))
+  local report = { machine = run.given.machine, version = stored.number,
+    last = old.index, commands = 0, differing = 0, differences = {} }
+  convert_last(old, code, report)
+  old.machine:close()
+  if next(answers) then
+    local new = start(run, from)
+    each_entry(run, from, last, function(entry)
+      if entry.index == run.fork + 1 then
+        new:convert(code, { index = run.fork, time = entry.time })
+      end
+      local result = new:apply(entry)
+      if result and answers[entry.index] then
+        compare(report, entry, answers[entry.index], result)
+      end
+    end)
+  end
+  return report
+end
+
+--- Tries a machine's files on the state and the latest commands in a directory.
+---@param dir string of a member, which may be running
+---@param given table machine, machine_options and sandbox as for admin:upgrade;
+--- commands: how many are compared; may_leave_sandbox: the old code may run
+--- without the sandbox
+---@return true?
+---@return raft.upgrade.Report|string report or the error message
+---@return string? code
+function rehearsal.run(dir, given)
+  local ok, directory, code = inspect.open(dir)
+  if not ok then
+    return nil, tostring(directory), code
+  elseif directory.problems[1] then
+    return nil, directory.problems[1].message, directory.problems[1].code
+  end
+  local run = { directory = directory, given = given, starts = {},
+    players = {}, fork = 0 }
+  local is_done, result = pcall(function()
+    survey(run)
+    local has_version = run.first
+      or select(3, player.snapshot(run.directory, run.starts[#run.starts]))
+    return (has_version and compare_versions or check_unversioned)(run)
+  end)
+  for _, one in ipairs(run.players) do
+    one.machine:close()
+  end
+  directory.survey:close()
+  if is_done then
+    return true, result
+  elseif type(result) ~= "table" then
+    error(result, 0)
+  end
+  return nil, result.message,
+    result.code == "apply_failed" and "machine" or result.code
+end
+
+--- The same for a running member.
+---@param ask raft.upgrade.Ask
+---@param member raft.Admin
+---@param given table the options of admin:upgrade, checked
+---@return true?
+---@return raft.upgrade.Report|string report or the error message
+---@return string? code
+function rehearsal.dry_run(ask, member, given)
+  local ok, now, code = ask("version", {}, ANSWER_US)
+  if not ok then
+    return nil, now, code
+  elseif now.number == 0 then
+    return nil, "the log has no version yet: luaraft status --long says why",
+      "unsupported"
+  end
+  given.may_leave_sandbox = version.decode(now.code).sandbox == false
+  return rehearsal.run(member.dir, given)
+end
+
+return rehearsal

@@ -1,0 +1,162 @@
+-- SPDX-License-Identifier: MIT
+--
+-- version.lua - makes the next version of a machine from its files, and asks
+-- the leader to activate it.
+
+local core = require "raft.core"
+
+local version = {}
+
+-- For one call of a machine on the operator's computer: some seconds.
+version.INSTRUCTIONS = 2 ^ 30
+
+local ANSWER_US = 10 * 1000 * 1000
+local TIMEOUT_US = 60 * 1000 * 1000
+local RETRY_US = 50 * 1000
+
+--- Sends an admin request; returns true and the answer, or nil, message, code
+--- and detail.
+---@alias raft.upgrade.Ask fun(method: string, params: table, us: number): ...
+
+--- What a member answers to the request "version".
+---@class raft.upgrade.InForce
+---@field number integer 0: the log has no version yet
+---@field hash string?
+---@field index integer? of the entry with this version
+---@field code string? an encoded raft.machine.Code
+---@field semantics integer? the highest number that all members know
+---@field earlier table[]? the versions before it
+
+---@param value any
+---@return string
+function version.encode(value)
+  return (select(2, assert(core.encode(value))))
+end
+
+---@param bytes string?
+---@return table value empty if there is none
+function version.decode(bytes)
+  local ok, value = core.decode(bytes or "")
+  return ok and type(value) == "table" and value or {}
+end
+
+--- Loads a machine's files, without calling new(). Options and sandbox that are
+-- not given are those of the version in force.
+---@param given { machine: string, machine_options: any, sandbox: boolean? }
+---@param in_force { code: string?, semantics: integer? }
+---@return string? code an encoded raft.machine.Code
+---@return string? message
+---@return string? error_code
+function version.collect(given, in_force)
+  local old = version.decode(in_force.code)
+  local options, sandbox = given.machine_options, given.sandbox
+  if options == nil then
+    options = old.options
+  end
+  if sandbox == nil then
+    sandbox = old.sandbox
+  end
+  local machine, message = core.machine_open {
+    machine = given.machine, options = options, sandbox = sandbox,
+    semantics = in_force.semantics and math.min(in_force.semantics,
+      require("raft.machine.semantics").NEWEST),
+    describes = true, instructions = version.INSTRUCTIONS,
+  }
+  if not machine then
+    return nil, (message:gsub("^machine: ", "")), "machine"
+  end
+  local code = machine:code()
+  machine:close()
+  return code
+end
+
+---@param code string
+---@return string text "shop.lua (900000 bytes), prices (200000 bytes)"
+local function largest_files(code)
+  local decoded, list = version.decode(code), {}
+  for name, text in pairs(decoded.sources) do
+    list[#list + 1] = { name == "" and decoded.name or name, #text }
+  end
+  table.sort(list, function(a, b)
+    return a[2] > b[2] or a[2] == b[2] and a[1] < b[1]
+  end)
+  local words = {}
+  for i = 1, math.min(#list, 3) do
+    words[i] = ("%s (%d bytes)"):format(list[i][1], list[i][2])
+  end
+  return table.concat(words, ", ")
+end
+
+-- Refuses options that the version would not contain.
+---@param given any
+---@param code string
+---@return string? message
+local function check_shared(given, code)
+  local shared = version.decode(code).options
+  if given ~= nil and shared == nil and (given == core.null
+     or type(given) == "table" and next(given) == nil) then
+    return nil
+  elseif given ~= nil and version.encode(given) ~= version.encode(shared) then
+    return "expected options that all members share, got local ones: give"
+      .. " those to serve; the machine's local_options says which they are"
+  end
+end
+
+--- Proposes code, and waits for the outcome.
+---@param ask raft.upgrade.Ask
+---@param code string
+---@param replaces integer
+---@param given { close_first: boolean?, timeout: number?, limits: table? }
+---@return true?
+---@return any result or the error message
+---@return string? error_code
+---@return table? detail
+function version.propose(ask, code, replaces, given)
+  local timeout = given.timeout or TIMEOUT_US
+  local ok, result, why, detail = ask("upgrade", { {
+    code = code, replaces = replaces, close_first = given.close_first,
+    timeout_us = timeout, limits = given.limits } }, timeout + ANSWER_US)
+  if ok then
+    return true, result
+  elseif why == "too_large" then
+    result = ("%s; the largest files: %s"):format(result, largest_files(code))
+  elseif why == "unknown" or why == "timeout" then
+    result = result .. "; the upgrade may have happened, and can be repeated"
+  end
+  return nil, result, why, detail
+end
+
+--- Replaces the version in force by a machine's files.
+---@param ask raft.upgrade.Ask
+---@param given table the options of admin:upgrade, checked
+---@return true?
+---@return any result or the error message
+---@return string? error_code
+---@return table? detail
+function version.upgrade(ask, given)
+  local ends = core.now() + math.min(given.timeout or TIMEOUT_US, ANSWER_US)
+  while true do
+    local ok, now, why, detail = ask("version", {}, ANSWER_US)
+    if not ok then
+      return nil, now, why, detail
+    end
+    local code, result = version.collect(given, now)
+    if not code then
+      return nil, result, "machine"
+    end
+    result = check_shared(given.machine_options, code)
+    if result then
+      return nil, result, "invalid"
+    end
+    ok, result, why, detail = version.propose(ask, code,
+      given.replaces or now.number, given)
+    -- A cluster that has just started is still writing version 1.
+    if now.number > 0 or why ~= "busy" and why ~= "conflict"
+       or core.now() > ends then
+      return ok, result, why, detail
+    end
+    core.poll({}, {}, RETRY_US)
+  end
+end
+
+return version

@@ -1,0 +1,161 @@
+-- SPDX-License-Identifier: MIT
+--
+-- watch.lua - compares the file that a member was started with to the version
+-- in force. It reports a difference, or with the option 'upgrade' proposes the
+-- file.
+--
+-- A member that starts runs through the versions of its log. So the comparison
+-- waits until it has applied its log, and sees the same version twice.
+
+local core = require "raft.core"
+local json = require "raft.support.json"
+local semantics = require "raft.machine.semantics"
+local shell = require "raft.support.shell"
+local version = require "raft.upgrade.version"
+
+local watch = {}
+
+local FIRST_PAUSE_US, LONGEST_PAUSE_US = 50 * 1000, 1000 * 1000
+local ANSWER_US = 5 * 1000 * 1000
+local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
+  unknown = true, timeout = true, overloaded = true }
+
+---@class raft.upgrade.Watch
+---@field given table the options of raft.node
+---@field pause_us number until the next step is useful
+---@field due number
+---@field seen table? the status at the step before
+---@field code string? to be proposed
+---@field replaces integer?
+local Watch = {}
+Watch.__index = Watch
+
+---@param given table the options of raft.node
+---@return raft.upgrade.Watch
+function watch.new(given)
+  return setmetatable({ given = given, pause_us = FIRST_PAUSE_US, due = 0 },
+    Watch)
+end
+
+-- Adds a line to the member's log.
+---@param self raft.upgrade.Watch
+---@param status table
+---@param text string?
+local function report(self, status, text)
+  if not text or not self.given.is_reported then
+    return
+  end
+  local record = { time = core.now(), level = "warn", member = status.id,
+    group = 0, term = status.term, kind = "machine.file", text = text }
+  record.json = json.encode(record)
+  record.wall, record.fields = core.wall(), { text = text }
+  record.text = "machine.file " .. text
+  self.given.on_log(record)
+end
+
+-- The hashes that the same files and options have under each semantics.
+---@param code string
+---@return table<string, boolean>
+local function hashes_of(code)
+  local decoded, hashes = version.decode(code), {}
+  for number = 1, semantics.NEWEST do
+    decoded.semantics = number
+    hashes[core.machine_hash(version.encode(decoded))] = true
+  end
+  return hashes
+end
+
+-- The earlier version that the file was, with the options in force or with the
+-- member's own.
+---@param given table
+---@param code string
+---@param now raft.upgrade.InForce
+---@return integer? number
+local function earlier_number(given, code, now)
+  local hashes = hashes_of(code)
+  local own = hashes_of(version.collect(given, {}) or code)
+  for _, earlier in ipairs(now.earlier or {}) do
+    if hashes[earlier.hash] or own[earlier.hash] then
+      return earlier.number
+    end
+  end
+end
+
+---@param given table
+---@param code string
+---@param now raft.upgrade.InForce
+---@return string
+local function command_for(given, code, now)
+  local old, new = version.decode(now.code), version.decode(code)
+  local words = { "luaraft upgrade", shell.typed(given.machine), "--dir",
+    shell.typed(given.dir) }
+  if old.sandbox ~= new.sandbox then
+    words[#words + 1] = new.sandbox and "--sandbox" or "--no-sandbox"
+  end
+  if version.encode(old.options) ~= version.encode(new.options) then
+    words[#words + 1] = "--machine-options "
+      .. shell.typed(json.encode(new.options))
+  end
+  return table.concat(words, " ")
+end
+
+-- Sets self.code if the file is to be proposed.
+---@param self raft.upgrade.Watch
+---@param now raft.upgrade.InForce
+---@return string? text for the log
+local function compare(self, now)
+  local given = self.given
+  local code, message = version.collect(given, now)
+  local text = ("%s differs from version %.0f (in force since entry %.0f)")
+    :format(given.machine, now.number, now.index)
+  if not code then
+    return ("%s and does not load: %s"):format(text, message)
+  elseif hashes_of(code)[now.hash] then
+    return nil
+  end
+  local was = earlier_number(given, code, now)
+  if was then
+    text = ("%s; it was version %.0f, to go back"):format(text, was)
+  elseif given.upgrade then
+    self.code, self.replaces = code, now.number
+    return text .. ": this member proposes it as soon as it leads"
+  end
+  return text .. ": " .. command_for(given, code, now)
+end
+
+--- Does what is due.
+---@param handle raft.core.Node
+---@return boolean is_done no further step is needed
+function Watch:step(handle)
+  if core.now() < self.due or handle:phase() ~= "open" then
+    return false
+  end
+  self.due = core.now() + self.pause_us
+  self.pause_us = math.min(self.pause_us * 1.25, LONGEST_PAUSE_US)
+  local function ask(method, params, us)
+    local answer, message, code = handle:order(method, version.encode(params),
+      us)
+    return answer and true, answer or message, code
+  end
+  local before, status = self.seen, handle:status()
+  self.seen = status
+  if not before or not status or before.leader == 0 or status.upgrade
+     or status.applied < before.last or (status.machine_version or 0) == 0
+     or status.machine_version ~= before.machine_version then
+    return false
+  elseif not self.code then
+    local ok, now = ask("version", {}, ANSWER_US)
+    report(self, status, ok and compare(self, now) or nil)
+    return ok == true and not self.code
+  elseif status.machine_version ~= self.replaces or status.role ~= "leader" then
+    return status.machine_version ~= self.replaces
+  end
+  local ok, message, code = version.propose(ask, self.code, self.replaces, {})
+  if ok or IS_TEMPORARY[code] then
+    return ok == true
+  end
+  report(self, status, self.given.machine .. ": " .. message)
+  return true
+end
+
+return watch
