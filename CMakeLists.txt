@@ -168,6 +168,7 @@ set (replica_sources
 
 set (recover_sources
   core/recover/copy_snapshot.c
+  core/recover/read_backup.c
   core/recover/read_directory.c
   core/recover/recover.c
   core/recover/write_log.c

@@ -429,6 +429,7 @@ build = {
         "core/raft/transfer.c",
         "core/raft/vote.c",
         "core/recover/copy_snapshot.c",
+        "core/recover/read_backup.c",
         "core/recover/read_directory.c",
         "core/recover/recover.c",
         "core/recover/write_log.c",

@@ -5,11 +5,17 @@
 
 #include "bindings/recover.h"
 
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
 #include "bindings/value/field.h"
 #include "bindings/node/node.h"
 #include "bindings/sim/sim.h"
 #include "bindings/value/value.h"
 #include "uv/directory.h"
+#include "uv/disk.h"
 
 static void set_hex (lua_State *L, const char *name, uint64_t value) {
   field_push_hex (L, value);
@@ -90,7 +96,77 @@ static int directory_is_within (lua_State *L) {
   return 1;
 }
 
+/* ---- backups ----------------------------------------------------------- */
+
+static int backup_read (lua_State *L) {
+  struct real_restore restore = { 0 };
+  struct node_init_options init;
+  struct replica_survivor survivor;
+  struct raft_detail detail = { "" };
+  int status;
+  restore.from = luaL_checkstring (L, 1);
+  restore.backup.name = luaL_checkstring (L, 2);
+  restore.limits = &init.limits;
+  restore.is_interrupted = binding_sim_is_interrupted;
+  raft_limits_default (&init.limits);
+  if (!lua_isnoneornil (L, 3)) {
+    binding_node_read_init (L, 3, &init);
+    restore.into = init.dir;
+    restore.backup.id = init.id;
+    restore.backup.value = &init.value;
+  }
+  status = real_directory_restore (&restore, &survivor, &detail);
+  if (status != RAFT_OK) {
+    return binding_push_failure (L, status, &detail);
+  }
+  binding_survivor_push (L, &survivor);
+  field_set_number (L, "bytes", survivor.bytes);
+  set_hex (L, "checksum", survivor.checksum);
+  if (survivor.machine_number != 0) {
+    field_set_number (L, "machine_version", survivor.machine_number);
+    set_hex (L, "machine_hash", survivor.machine_hash);
+  }
+  return 1;
+}
+
+static int backup_create (lua_State *L) {
+  static const char suffix[] = ".part-XXXXXX";
+  size_t size;
+  const char *path = luaL_checklstring (L, 1, &size);
+  char *name = lua_newuserdata (L, size + sizeof suffix);
+  int file;
+  memcpy (name, path, size);
+  memcpy (name + size, suffix, sizeof suffix);
+  file = mkstemp (name); /* mode 0600 */
+  if (file < 0) {
+    struct raft_detail detail;
+    int status = raft_fail (&detail, real_disk_error (errno), "%s: %s", path,
+                            strerror (errno));
+    return binding_push_failure (L, status, &detail);
+  }
+  (void)close (file);
+  lua_pushstring (L, name);
+  return 1;
+}
+
+static int backup_publish (lua_State *L) {
+  struct raft_detail detail;
+  const char *path = luaL_checkstring (L, 1);
+  int status = real_directory_publish (path, luaL_checkstring (L, 2), &detail);
+  if (status != RAFT_OK) {
+    return binding_push_failure (L, status, &detail);
+  }
+  lua_pushboolean (L, 1);
+  return 1;
+}
+
 void binding_recover_open (lua_State *L) {
+  lua_pushcfunction (L, backup_read);
+  lua_setfield (L, -2, "backup_read");
+  lua_pushcfunction (L, backup_create);
+  lua_setfield (L, -2, "backup_create");
+  lua_pushcfunction (L, backup_publish);
+  lua_setfield (L, -2, "backup_publish");
   lua_pushcfunction (L, directory_look);
   lua_setfield (L, -2, "directory_look");
   lua_pushcfunction (L, directory_recover);

@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#include "base/checksum.h"
 #include "recover/inside.h"
 
 static void next_block (struct rescue *rescue);
@@ -80,6 +81,9 @@ static int encode_meta (struct rescue *rescue) {
   replica_meta_writer_init (&writer, rescue->options.memory);
   raft_slice_release (&rescue->meta.first);
   rescue->meta.first = raft_slice_retain (rescue->first);
+  if (rescue->options.backup != NULL) {
+    rescue_backup_meta (rescue);
+  }
   status = replica_meta_encode (&writer, &rescue->meta,
                                 &rescue->meta.sessions);
   while (status == RAFT_OK && !is_whole) {
@@ -115,6 +119,7 @@ static void on_written (struct wal_snapshot_writer *writer, int status) {
 static void take_block (struct rescue *rescue, struct wire_view data) {
   int status = RAFT_OK;
   rescue->image.size = 0;
+  rescue->checksum = raft_checksum (data.data, data.size, rescue->checksum);
   if (!rescue->has_meta) {
     status = take_meta (rescue, &data);
   }
@@ -175,6 +180,7 @@ static void on_head (struct wal_snapshot_reader *reader, int status,
   (void)size;
   reader->done = on_block;
   rescue->head = reader->head;
+  rescue->checksum = reader->head.index;
   if (status != RAFT_OK) {
     close_file (rescue, status, &reader->detail);
   } else if (rescue->wal != NULL) {
@@ -194,5 +200,9 @@ void rescue_read_snapshot (struct rescue *rescue, raft_index index,
   reader->fs = rescue->options.from;
   reader->done = on_head;
   reader->owner = rescue;
-  wal_snapshot_open (reader, index);
+  if (rescue->options.backup != NULL) {
+    wal_snapshot_open_backup (reader, rescue->options.backup->name);
+  } else {
+    wal_snapshot_open (reader, index);
+  }
 }

@@ -45,6 +45,7 @@ struct rescue {
   struct replica_meta_reader decoding;
   struct replica_meta meta;
   bool has_meta;
+  uint64_t checksum;          /* of the blocks read so far */
   int snapshot_status;
   void (*snapshot_done) (struct rescue *rescue);
   /* The new directory: */
@@ -84,6 +85,15 @@ void rescue_look (struct rescue *rescue);
 ** error with 'status' set. */
 void rescue_read_segment (struct rescue *rescue, uint64_t number,
                           void (*is_read) (struct rescue *rescue));
+
+/* ---- read_backup.c ------------------------------------------------------- */
+
+/* Like rescue_look, for a backup. */
+void rescue_look_at_backup (struct rescue *rescue);
+/* Sets 'value' to the configuration of the restored cluster. */
+void rescue_backup_configuration (struct rescue *rescue);
+/* Changes 'meta' of a backup to that of the restored cluster. */
+void rescue_backup_meta (struct rescue *rescue);
 
 /* ---- copy_snapshot.c ------------------------------------------------ */
 

@@ -84,6 +84,10 @@ static int make_configuration (struct rescue *rescue) {
     = wire_configuration_find (old, survivor->identity.member);
   struct wire_configuration *value = &rescue->value;
   struct raft_detail why;
+  if (rescue->options.backup != NULL) {
+    rescue_backup_configuration (rescue);
+    return RAFT_OK;
+  }
   if (self == NULL) {
     rescue_fail (rescue,
                  raft_fail (&why, RAFT_ENOT_FOUND, "expected a member of its "
@@ -164,6 +168,10 @@ int replica_recover (struct rescue **made,
   replica_session_table_init (&rescue->like, options->memory, &bounds);
   replica_meta_init (&rescue->meta);
   *made = rescue;
-  rescue_look (rescue);
+  if (options->backup != NULL) {
+    rescue_look_at_backup (rescue);
+  } else {
+    rescue_look (rescue);
+  }
   return RAFT_OK;
 }

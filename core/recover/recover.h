@@ -52,6 +52,18 @@ struct replica_survivor {
                                    cluster, but cannot be recovered */
   raft_index configuration_index;
   struct wire_configuration configuration;
+  /* Of a backup: */
+  uint64_t bytes;               /* of the file */
+  uint64_t checksum;            /* of its content */
+  uint64_t machine_number;      /* of the version in force; 0: none */
+  uint64_t machine_hash;
+};
+
+/* A backup to read instead of a member's directory (read_backup.c). */
+struct replica_backup_source {
+  const char *name;             /* of its file in 'from' */
+  raft_id id;                   /* with 'into': one of the members of 'value' */
+  const struct wire_configuration *value; /* of the new cluster */
 };
 
 struct replica_recover_options {
@@ -59,6 +71,7 @@ struct replica_recover_options {
   struct port_fs *from;         /* locked and read, never written */
   struct port_fs *into;         /* an empty directory; NULL: only read
                                    'from' */
+  const struct replica_backup_source *backup; /* or NULL */
   struct port_clock *clock;
   struct raft_limits limits;
   void *owner;

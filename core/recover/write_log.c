@@ -216,7 +216,7 @@ static int write_last (struct rescue *rescue) {
   entry.term = rescue->survivor.term + 1;
   entry.index = rescue->survivor.last_index + 1;
   entry.time = rescue->survivor.last_time + 1;
-  entry.random = clock->random (clock);
+  entry.random = rescue->options.backup != NULL ? 0 : clock->random (clock);
   block = wire_configuration_entry (rescue->options.memory, &entry,
                                     &rescue->value);
   if (block != NULL) {
@@ -318,6 +318,10 @@ static void begin_log (struct rescue *rescue) {
 static void on_snapshot (struct rescue *rescue) {
   if (rescue->snapshot_status != RAFT_OK) {
     rescue_fail (rescue, rescue->snapshot_status, &rescue->detail);
+  } else if (rescue->options.backup != NULL
+             && rescue->checksum != rescue->survivor.checksum) {
+    struct raft_detail why = { "the backup was replaced while it was read" };
+    rescue_fail (rescue, RAFT_ECONFLICT, &why);
   }
   begin_log (rescue);
 }

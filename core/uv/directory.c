@@ -38,6 +38,7 @@ struct directory_maker {
   struct raft_slice entry;
   raft_id id;
   bool only_looks;
+  const struct replica_backup_source *backup; /* or NULL */
   const struct raft_limits *limits;
   bool (*is_interrupted) (void); /* may be NULL */
   bool is_done;
@@ -108,6 +109,7 @@ static void begin_recovery (struct directory_maker *maker) {
   struct replica_recover_options options;
   memset (&options, 0, sizeof options);
   options.memory = &maker->arena.memory;
+  options.backup = maker->backup;
   options.from = &maker->from.port;
   options.into = maker->only_looks ? NULL : &maker->disk.port;
   options.clock = &maker->clock;
@@ -352,7 +354,9 @@ static int recover_at (struct directory_maker *maker, const char *into,
   return status == RAFT_OK
            ? RAFT_OK
            : raft_fail (detail, status, "cannot recover %s from %s: %s%s",
-                        into, maker->from.disk.path, maker->detail.text,
+                        into, maker->backup != NULL ? maker->backup->name
+                                                    : maker->from.disk.path,
+                        maker->detail.text,
                         is_gone ? "" : "; remove the remaining files there");
 }
 
@@ -372,4 +376,55 @@ int real_directory_recover (const char *from, const char *into,
   status = recover_at (&maker, into, detail);
   real_disk_free (&maker.from.disk);
   return status;
+}
+
+/* ---- backups ------------------------------------------------------------ */
+
+/* Like 'init', a restore creates missing parents. A failure shows when the
+** directory itself is made. */
+static void make_parent (const char *path) {
+  struct fs_request request = { .operation = FS_MAKE };
+  struct real_disk disk;
+  char *parent = parent_of (path);
+  if (parent != NULL && real_disk_init (&disk, parent) == RAFT_OK) {
+    real_disk_perform (&disk, &request);
+    real_disk_free (&disk);
+  }
+  free (parent);
+}
+
+int real_directory_restore (const struct real_restore *restore,
+                            struct replica_survivor *survivor,
+                            struct raft_detail *detail) {
+  struct directory_maker maker = { .is_interrupted = restore->is_interrupted,
+                                   .only_looks = restore->into == NULL,
+                                   .backup = &restore->backup,
+                                   .limits = restore->limits,
+                                   .survivor = survivor };
+  int status;
+  if (real_disk_init (&maker.from.disk, restore->from) != RAFT_OK) {
+    return raft_fail (detail, RAFT_ENOMEM, "out of memory");
+  }
+  maker.from.disk.is_read_only = true;
+  if (maker.only_looks) {
+    status = run (&maker, detail);
+  } else {
+    make_parent (restore->into);
+    status = recover_at (&maker, restore->into, detail);
+  }
+  real_disk_free (&maker.from.disk);
+  return status;
+}
+
+int real_directory_publish (const char *path, const char *target,
+                            struct raft_detail *detail) {
+  int file = open (path, O_WRONLY | O_CLOEXEC);
+  int status = file >= 0 && fsync (file) == 0 && rename (path, target) == 0
+                 ? sync_parent (target) : real_disk_error (errno);
+  if (file >= 0) {
+    (void)close (file);
+  }
+  return status == RAFT_OK ? RAFT_OK
+                           : raft_fail (detail, status, "%s: %s", target,
+                                        raft_error_text (status));
 }

@@ -54,6 +54,24 @@ int real_directory_recover (const char *from, const char *into,
                             struct replica_survivor *survivor,
                             struct raft_detail *detail);
 
+struct real_restore {
+  const char *from;  /* the directory that contains the backup */
+  const char *into;  /* NULL: the backup is only verified */
+  struct replica_backup_source backup;
+  const struct raft_limits *limits;
+  bool (*is_interrupted) (void);
+};
+
+/* Like real_directory_recover, from a backup. */
+int real_directory_restore (const struct real_restore *restore,
+                            struct replica_survivor *survivor,
+                            struct raft_detail *detail);
+
+/* Makes the file 'path' durable under the name 'target' in the same directory.
+** Errors: those of the disk, with an explanation in *detail. */
+int real_directory_publish (const char *path, const char *target,
+                            struct raft_detail *detail);
+
 /* Returns whether 'path' is inside the directory 'outer', after resolving
 ** links. 'path' need not exist. Also returns false if this cannot be
 ** determined. */

@@ -38,6 +38,7 @@ struct replica_read {
   uint64_t life;       /* how often the slot was used */
   struct replica_caller caller;
   raft_index index;    /* must be applied first; of a state hash: its index */
+  bool is_backup;      /* asks for a snapshot */
   bool is_digest;      /* asks for the state hash */
   enum raft_read_kind kind; /* for the engine */
   raft_time max_age_us;

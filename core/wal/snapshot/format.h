@@ -156,6 +156,7 @@ void wal_snapshot_writer_free (struct wal_snapshot_writer *writer);
 struct wal_snapshot_reader {
   struct port_fs *fs;
   struct wal_snapshot_head head;
+  const char *backup; /* name of the file if it is not 'name'; or NULL */
   uint64_t file_size;
   int64_t file;
   bool is_open;
@@ -176,6 +177,9 @@ struct wal_snapshot_reader {
 /* Opens the snapshot for an index and reads its head. */
 void wal_snapshot_open (struct wal_snapshot_reader *reader,
                         raft_index index);
+/* Opens a copy of a snapshot under any name, which must outlive the reader. */
+void wal_snapshot_open_backup (struct wal_snapshot_reader *reader,
+                               const char *name);
 /* Returns the number of blocks. */
 uint64_t wal_snapshot_blocks (const struct wal_snapshot_reader *reader);
 void wal_snapshot_read (struct wal_snapshot_reader *reader, uint64_t block);

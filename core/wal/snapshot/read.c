@@ -18,7 +18,7 @@ static void submit (struct wal_snapshot_reader *reader,
   memset (request, 0, sizeof *request);
   request->operation = operation;
   request->file = reader->file;
-  request->name = reader->name;
+  request->name = reader->backup != NULL ? reader->backup : reader->name;
   request->offset = offset;
   request->size = is_head ? WAL_SNAPSHOT_HEAD
                           : WAL_SNAPSHOT_BLOCK + WAL_SNAPSHOT_SUM;
@@ -91,6 +91,14 @@ void wal_snapshot_open (struct wal_snapshot_reader *reader,
                         raft_index index) {
   raft_buffer_init (&reader->bytes, &raft_memory_plain);
   wal_snapshot_name (index, reader->name);
+  submit (reader, FS_OPEN, 0, on_opened);
+}
+
+void wal_snapshot_open_backup (struct wal_snapshot_reader *reader,
+                               const char *name) {
+  raft_buffer_init (&reader->bytes, &raft_memory_plain);
+  memcpy (reader->name, "backup", sizeof "backup");
+  reader->backup = name;
   submit (reader, FS_OPEN, 0, on_opened);
 }
 

@@ -32,6 +32,9 @@ local KINDS = {
   metrics = { "metrics", function (text)
     return text:find "^# HELP raft_"
   end },
+  backup = { "a backup", function (text)
+    return text:sub(1, 8) == "luasnap\0"
+  end },
   -- Any file: for directories that only luaraft writes to.
   own = { "a file", function ()
     return true

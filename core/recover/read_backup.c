@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT
+**
+** read_backup.c - a backup as the source of a new directory.
+**
+** A backup is a snapshot file. It is restored like a directory that has this
+** snapshot and no entries, once for each member of the new cluster.
+**
+** Rule: entry 1, the snapshot and the last entry depend only on the backup and
+**       the new configuration. So members that are restored from the same file
+**       have equal logs (Log Matching, Paper 5.3), and members from different
+**       files are of different clusters.
+** Rule: nothing names the old members, which may still run. */
+
+#include "recover/inside.h"
+#include "wire/machine_version.h"
+
+static void on_read (struct rescue *rescue) {
+  struct replica_survivor *survivor = &rescue->survivor;
+  const struct wal_snapshot_head *head = &rescue->head;
+  if (rescue->snapshot_status != RAFT_OK) {
+    rescue->status = rescue->snapshot_status; /* 'detail' explains it */
+  } else {
+    survivor->identity = head->identity;
+    survivor->term = survivor->last_term = head->term;
+    survivor->last_index = survivor->snapshot_index = head->index;
+    survivor->last_time = head->time;
+    survivor->configuration = rescue->meta.configuration;
+    survivor->configuration_index = rescue->meta.configuration_index;
+    survivor->bytes = wal_snapshot_file_size (head->size);
+    survivor->checksum = rescue->checksum;
+  }
+  replica_meta_free (&rescue->meta);
+  rescue_looked (rescue);
+}
+
+void rescue_look_at_backup (struct rescue *rescue) {
+  /* The limits of the cluster that wrote it are unknown. */
+  struct session_bounds any
+    = { UINT32_MAX, RAFT_INDEX_MAX, UINT32_MAX, RAFT_TIME_MAX };
+  replica_session_table_init (&rescue->like, rescue->options.memory, &any);
+  rescue_read_snapshot (rescue, 0, on_read);
+}
+
+void rescue_backup_configuration (struct rescue *rescue) {
+  rescue->survivor.identity.member = rescue->options.backup->id;
+  rescue->value = *rescue->options.backup->value;
+  rescue->value.recovered = rescue->survivor.checksum >> 11 | 1;
+}
+
+/* Idempotency keys stay: their commands are part of the state. */
+void rescue_backup_meta (struct rescue *rescue) {
+  struct replica_meta *meta = &rescue->meta;
+  meta->configuration = rescue->value;
+  meta->configuration_index = 1;
+  while (meta->sessions.least_recent != NULL) {
+    (void)replica_session_close (&meta->sessions,
+                                 meta->sessions.least_recent->id);
+  }
+}
