@@ -87,7 +87,7 @@ function parts.clients()
 end
 
 function parts.restart()
-  local cluster = start("restart", 1, '{"snapshot_bytes":"64GiB"}')
+  local cluster = start("restart", 1, '{"snapshot_bytes":"1GiB"}')
   local client, sent = cluster:client("60s"), 0
   local function put(ok, message)
     assert(ok, message)
