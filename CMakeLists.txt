@@ -78,6 +78,7 @@ set (wire_sources
   core/wire/refusal.c
   core/wire/rpc.c
   core/wire/scan.c
+  core/wire/upgrade.c
   core/wire/value.c
   core/wire/version.c
 )
@@ -119,6 +120,7 @@ set (replica_sources
   core/replica/log/reads.c
   core/replica/log/write.c
   core/replica/machine/apply.c
+  core/replica/machine/committed.c
   core/replica/machine/divergence.c
   core/replica/machine/machine.c
   core/replica/machine/plan.c
@@ -164,6 +166,15 @@ set (replica_sources
   core/replica/status.c
   core/replica/status_map.c
   core/replica/step.c
+  core/replica/upgrade/code.c
+  core/replica/upgrade/convert.c
+  core/replica/upgrade/decide.c
+  core/replica/upgrade/first.c
+  core/replica/upgrade/reports.c
+  core/replica/upgrade/request.c
+  core/replica/upgrade/status.c
+  core/replica/upgrade/upgrade.c
+  core/replica/upgrade/versions.c
 )
 
 set (recover_sources

@@ -65,7 +65,9 @@ enum raft_trace_level {
   X(SNAPSHOT_AWAITED, "replica.snapshot_awaited", WARN, "from:n last:n")      \
   X(UNREACHABLE, "replica.unreachable", WARN, "peer:m reason:w address:s")  \
   X(WARNING, "server.warning", WARN, "why:s")                                 \
-  X(DENIED, "server.denied", WARN, "why:s")
+  X(DENIED, "server.denied", WARN, "why:s") \
+  X(VERSION, "replica.version", INFO, "number:n index:n hash:x")              \
+  X(UPGRADE_REFUSED, "replica.upgrade_refused", INFO, "index:n why:s")
 
 /* Events of the simulator itself. They are not part of the trace hash, which
 ** covers the member events that result from them. Each simulated message has a

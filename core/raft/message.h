@@ -19,7 +19,9 @@ enum raft_entry_kind {
   RAFT_ENTRY_COMMAND = 3,      /* for the state machine */
   RAFT_ENTRY_SESSION_OPEN = 4, /* opens a client session, its id is the index */
   RAFT_ENTRY_SESSION_CLOSE = 5,
-  RAFT_ENTRY_AGREED = 6        /* features enabled from here on */
+  RAFT_ENTRY_AGREED = 6,       /* features enabled from here on */
+  RAFT_ENTRY_VERSION = 7,      /* proposes code for the state machine */
+  RAFT_ENTRY_SWITCH = 8        /* whether that code applies from here on */
 };
 /* Members may skip unknown kinds from here on. */
 #define RAFT_ENTRY_MUST_UNDERSTAND 128

@@ -29,6 +29,7 @@
 #include "replica/requests/requests.h"
 #include "replica/snapshot/snapshot.h"
 #include "replica/stall.h"
+#include "replica/upgrade/upgrade.h"
 #include "wire/message.h"
 #include "wire/rpc.h"
 #include "wire/value.h"
@@ -75,6 +76,7 @@ struct replica {
   struct replica_machine *machine;
   struct replica_members *members;
   struct replica_requests *requests;
+  struct replica_upgrade *upgrade;
   enum raft_role role;
   raft_term term;
   raft_id leader;

@@ -4,7 +4,8 @@
 **
 ** The log is opened first, because it locks the directory: no machine may open
 ** its files there while another process uses them. The engine is created last,
-** because its election timeout starts then. */
+** because its election timeout starts then. A snapshot in format 2 says which
+** code the machine runs, so its metadata is read before the machine opens. */
 
 #include <string.h>
 
@@ -31,6 +32,7 @@ void replica_on_log_opened (struct replica *replica, int status,
   struct raft_detail why;
   if (status == RAFT_OK) {
     replica->identity = recovered->identity;
+    replica_first_version_note (replica, recovered->version);
     status = replica_members_recover (replica, recovered, &why);
     detail = &why;
   }

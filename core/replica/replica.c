@@ -149,6 +149,7 @@ void replica_warn (struct replica *replica, const char *why) {
 /* Answers all waiting requests. */
 static void fail_waiting (struct replica *replica) {
   replica_requests_fail (replica);
+  replica_upgrade_fail (replica);
   replica_admin_fail (replica, RAFT_EUNKNOWN);
   replica_take_failed (replica, RAFT_ECLOSED, NULL);
 }
@@ -192,9 +193,10 @@ static int make_parts (struct replica *replica) {
   replica->members = replica_members_new (replica);
   replica->requests = replica_requests_new (replica);
   replica->snapshots = replica_snapshots_new (replica);
+  replica->upgrade = replica_upgrade_new (replica);
   return replica->log != NULL && replica->machine != NULL
              && replica->members != NULL && replica->requests != NULL
-             && replica->snapshots != NULL
+             && replica->snapshots != NULL && replica->upgrade != NULL
            ? RAFT_OK : RAFT_ENOMEM;
 }
 
@@ -273,6 +275,9 @@ void replica_free (struct replica *replica) {
   if (replica->requests != NULL) {
     replica_requests_free (replica);
   }
+  if (replica->upgrade != NULL) {
+    replica_upgrade_free (replica);
+  }
   free_scratch (replica);
   raft_release (memory, replica, sizeof *replica);
 }
@@ -293,6 +298,7 @@ void replica_get_status (const struct replica *replica,
   status->apply_stall = replica->stall.apply_age;
   status->stalled = replica->stall.is_apply || replica->stall.is_sync;
   replica_members_get_status (replica, status);
+  replica_upgrade_get_status (replica, status);
 }
 
 const struct raft *replica_raft (const struct replica *replica) {

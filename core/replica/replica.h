@@ -89,6 +89,7 @@ struct replica_status {
   raft_time snapshot_time;       /* of its last entry, by the wall clock */
   uint64_t snapshots_taken;      /* since the process started */
   uint64_t features_agreed;      /* in use (members/features.c) */
+  uint64_t machine_version;      /* in force; 0: the log has none yet */
   uint64_t sessions;
   uint64_t session_bytes;
   uint64_t pending_proposals;
@@ -97,8 +98,8 @@ struct replica_status {
                                     committed but not applied; 0: none */
   bool stalled;
   bool leaving;                  /* removed from the cluster, will stop */
-  bool ordered;                  /* a configuration change or a transfer is
-                                    pending */
+  bool ordered;                  /* a configuration change, a transfer or an
+                                    upgrade is pending */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -113,6 +113,7 @@ int replica_status_encode (struct replica *replica, struct raft_buffer *out,
   replica_log_map (replica, &map);
   replica_snapshots_map (replica, &map);
   replica_machine_map (replica, &map);
+  replica_upgrade_map (replica, &map);
   map_health (replica, &map);
   replica_probes_map (replica, &map);
   map_trouble (replica, &map);

@@ -64,7 +64,8 @@ static bool process_once (struct replica *replica) {
         replica_process_apply,   replica_process_sessions,
         replica_process_reads,   replica_process_stall,
         replica_process_change,  replica_process_transfer,
-        replica_process_members, replica_process_features };
+        replica_process_members, replica_process_features,
+        replica_process_upgrade };
   size_t i;
   for (i = 0; i < sizeof parts / sizeof parts[0]; i++) {
     if (replica->state == REPLICA_OPEN && parts[i](replica)) {
@@ -170,6 +171,8 @@ static int on_message (struct replica *replica, raft_id from,
   }
   if (message.is_result_hash) {
     replica_on_result_hash (replica, from, &message.result_hash);
+  } else if (message.is_upgrade) {
+    replica_on_upgrade_report (replica, from, &message.upgrade);
   } else if (message.is_snapshot) {
     replica_on_snapshot (replica, from, &message.snapshot);
   } else if (message.is_snapshot_result) {
@@ -221,6 +224,7 @@ raft_time replica_deadline (const struct replica *replica) {
     deadline = earlier (deadline, replica_probes_deadline (replica));
     deadline = earlier (deadline, replica_snapshots_deadline (replica));
     deadline = earlier (deadline, replica_apply_deadline (replica));
+    deadline = earlier (deadline, replica_upgrade_deadline (replica));
     deadline = earlier (deadline, replica_keep_alive_deadline (replica));
   }
   return deadline;

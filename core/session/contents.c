@@ -12,9 +12,9 @@
 #include "wire/value.h"
 #include "wire/version.h"
 
-/* All before the sessions. The machine's version fits an entry. */
+/* All before the sessions. Each of two versions fits an entry. */
 static uint64_t head_max (const struct session_table *like) {
-  return 2 * RAFT_MIB + like->bounds.result_max;
+  return 2 * RAFT_MIB + 2 * like->bounds.result_max;
 }
 
 /* Sessions, their stored results, and one batch of results above the limit. A

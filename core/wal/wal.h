@@ -67,6 +67,7 @@ struct wal_recovered {
   /* The configuration entry before it, if available. */
   struct raft_slice previous;
   raft_index previous_index;
+  struct raft_slice version; /* the first entry of kind VERSION, or empty */
   const struct wal_peer *peers;
   uint32_t peer_count;
   uint64_t bytes; /* of all segments */

@@ -241,3 +241,8 @@ bool wire_entry_is_intact (const struct wire_entry *entry) {
   return raft_checksum (entry->payload, entry->payload_size, 0)
          == entry->payload_checksum;
 }
+
+uint8_t wire_entry_kind (const uint8_t *bytes) {
+  return (bytes[0] & COMPACT_MASK) == COMPACT_MARK
+           ? (uint8_t)(bytes[0] - COMPACT_MARK) : bytes[0];
+}

@@ -98,6 +98,9 @@ size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 int wire_entry_decode (const uint8_t *bytes, size_t size,
                        struct wire_entry *entry);
 
+/* The kind of a valid encoded entry, without decoding it. */
+uint8_t wire_entry_kind (const uint8_t *bytes);
+
 /* Returns whether the payload matches its checksum. */
 bool wire_entry_is_intact (const struct wire_entry *entry);
 

@@ -34,6 +34,7 @@ struct wire_greeting {
   raft_id member;        /* 0: a client */
   uint64_t incarnation;  /* 0: a client */
   uint64_t machine_hash; /* 0: unknown */
+  uint64_t semantics;    /* the highest (machine_version.h); 0: no versions */
   /* Random number of this start of the member (wal/record.h); 0: the build has
   ** no positions. */
   uint64_t start;

@@ -6,10 +6,12 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/checksum.h"
 #include "wire/value.h"
 
 #define VERSION_FIELDS 7
+#define EARLIER_BYTES 24 /* of one earlier version */
 
 int wire_machine_version_encode (struct raft_buffer *out,
                                  const struct wire_machine_version *version) {
@@ -93,7 +95,82 @@ int wire_code_decode (struct wire_view bytes, struct wire_code *code) {
 }
 
 bool wire_switch_is_yes (struct wire_view payload) {
-  struct wire_cursor cursor = { payload.data, payload.size, 0 };
-  bool is_yes = false;
-  return wire_cursor_boolean (&cursor, &is_yes) == RAFT_OK && is_yes;
+  return payload.size == 1 && payload.data[0] == WIRE_SWITCH_YES;
+}
+
+/* ---- in snapshots ------------------------------------------------------ */
+
+static int put_earlier (struct raft_buffer *out, struct wire_view kept,
+                        const struct wire_earlier_version *replaced) {
+  uint8_t last[EARLIER_BYTES];
+  size_t added = replaced != NULL ? sizeof last : 0;
+  int status;
+  if (kept.size + added > WIRE_EARLIER_MAX * EARLIER_BYTES) {
+    kept.data += added;
+    kept.size -= added;
+  }
+  status = wire_value_binary_head (out, (uint32_t)(kept.size + added));
+  status |= raft_buffer_append (out, kept.data, kept.size);
+  if (replaced != NULL) {
+    raft_store_u64 (last, replaced->number);
+    raft_store_u64 (last + 8, replaced->index);
+    raft_store_u64 (last + 16, replaced->hash);
+    status |= raft_buffer_append (out, last, sizeof last);
+  }
+  return status;
+}
+
+int wire_versions_encode (struct raft_buffer *out,
+                          const struct wire_versions *versions,
+                          const struct wire_earlier_version *replaced) {
+  struct wire_view current = versions->current, proposed = versions->proposed;
+  int status = wire_value_array (out, proposed.size > 0 ? 7 : 3);
+  status |= wire_value_unsigned (out, versions->index);
+  status |= wire_value_binary (out, current.data, current.size);
+  status |= put_earlier (out, versions->earlier, replaced);
+  if (proposed.size > 0) {
+    status |= wire_value_binary (out, proposed.data, proposed.size);
+    status |= wire_value_unsigned (out, versions->proposed_index);
+    status |= wire_value_unsigned (out, versions->proposed_time);
+    status |= wire_value_unsigned (out, versions->proposed_random);
+  }
+  return status == RAFT_OK ? RAFT_OK : RAFT_ENOMEM;
+}
+
+int wire_versions_decode (struct wire_view bytes,
+                          struct wire_versions *versions) {
+  struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
+  uint32_t count;
+  memset (versions, 0, sizeof *versions);
+  if (bytes.size == 0) {
+    return RAFT_OK;
+  }
+  if (wire_cursor_array (&cursor, &count) != RAFT_OK
+      || (count != 3 && count != 7) || !read_number (&cursor, &versions->index)
+      || wire_cursor_string (&cursor, &versions->current) != RAFT_OK
+      || versions->current.size == 0
+      || wire_cursor_string (&cursor, &versions->earlier) != RAFT_OK
+      || versions->earlier.size % EARLIER_BYTES != 0) {
+    return RAFT_EMALFORMED;
+  }
+  if (count == 7
+      && (wire_cursor_string (&cursor, &versions->proposed) != RAFT_OK
+          || !read_number (&cursor, &versions->proposed_index)
+          || !read_number (&cursor, &versions->proposed_time)
+          || !read_number (&cursor, &versions->proposed_random))) {
+    return RAFT_EMALFORMED;
+  }
+  return cursor.at == bytes.size ? RAFT_OK : RAFT_EMALFORMED;
+}
+
+uint32_t wire_versions_earlier_count (const struct wire_versions *versions) {
+  return (uint32_t)(versions->earlier.size / EARLIER_BYTES);
+}
+
+struct wire_earlier_version wire_versions_earlier (
+  const struct wire_versions *versions, uint32_t position) {
+  const uint8_t *at = versions->earlier.data + (size_t)position * EARLIER_BYTES;
+  return (struct wire_earlier_version){
+    raft_load_u64 (at), raft_load_u64 (at + 8), raft_load_u64 (at + 16)
+  };
 }

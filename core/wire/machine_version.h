@@ -14,7 +14,14 @@
 **    code]
 **
 ** The payload of a SWITCH entry is true or false. Readers skip unknown keys,
-** and elements at the end of the array. */
+** and elements at the end of the array.
+**
+** A snapshot stores the version in force with its first index, and up to
+** WIRE_EARLIER_MAX earlier ones (number, index and hash, 8 bytes each). If its
+** last entry proposes a version, that follows:
+**
+**   [index, payload, earlier]
+**   [index, payload, earlier, payload, index, time, random] */
 
 #ifndef RAFT_WIRE_MACHINE_VERSION_H
 #define RAFT_WIRE_MACHINE_VERSION_H
@@ -26,11 +33,16 @@
 /* Upper bound of what a VERSION entry's payload adds to the code, in bytes. */
 #define WIRE_VERSION_ENVELOPE 64
 
+#define WIRE_EARLIER_MAX 1024
+#define WIRE_SWITCH_NO 0xc2
+#define WIRE_SWITCH_YES 0xc3
+
 /* The limits that decide answers (base/limit.h). */
+#define WIRE_SESSION_LIMITS(X) X(sessions) X(session_bytes) X(session_expire_us)
 struct wire_session_limits {
-  uint64_t sessions;
-  uint64_t session_bytes;
-  uint64_t session_expire_us;
+#define X(name) uint64_t name;
+  WIRE_SESSION_LIMITS (X)
+#undef X
 };
 
 struct wire_machine_version {
@@ -49,6 +61,24 @@ struct wire_code {
   uint64_t options_hash; /* 0: there are none */
 };
 
+struct wire_earlier_version {
+  uint64_t number;
+  raft_index index;
+  uint64_t hash;
+};
+
+/* The versions in a snapshot. 'current' and 'proposed' are payloads of VERSION
+** entries, or empty. */
+struct wire_versions {
+  raft_index index;
+  struct wire_view current;
+  struct wire_view earlier;
+  struct wire_view proposed;
+  raft_index proposed_index;
+  raft_time proposed_time;
+  uint64_t proposed_random;
+};
+
 RAFT_HIDDEN_BEGIN
 
 /* Appends the payload of a VERSION entry. Errors: RAFT_ENOMEM. */
@@ -61,6 +91,19 @@ int wire_code_decode (struct wire_view bytes, struct wire_code *code);
 
 /* Whether the payload of a SWITCH entry activates the version before it. */
 bool wire_switch_is_yes (struct wire_view payload);
+
+/* Appends the versions, with 'replaced' as the last of the earlier ones unless
+** it is NULL. Errors: RAFT_ENOMEM. */
+int wire_versions_encode (struct raft_buffer *out,
+                          const struct wire_versions *versions,
+                          const struct wire_earlier_version *replaced);
+/* Empty bytes mean no version. Errors: RAFT_EMALFORMED. */
+int wire_versions_decode (struct wire_view bytes,
+                          struct wire_versions *versions);
+/* The earlier versions, the oldest first. */
+uint32_t wire_versions_earlier_count (const struct wire_versions *versions);
+struct wire_earlier_version wire_versions_earlier (
+  const struct wire_versions *versions, uint32_t position);
 
 RAFT_HIDDEN_END
 

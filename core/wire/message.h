@@ -23,6 +23,7 @@
 **   SNAPSHOT_RESULT        index, salt, next, outcome
 **   SNAPSHOT_WANTED        index
 **   POSITION               none
+**   UPGRADE                see upgrade.h
 **   PROBE                  is_answer, sent, sync_us, backlog_us, round_trip_us,
 **                          wall
 **
@@ -37,6 +38,7 @@
 #include "base/slice.h"
 #include "raft/raft.h"
 #include "wire/rpc.h"
+#include "wire/upgrade.h"
 #include "wire/version.h"
 
 #define WIRE_MESSAGE_METHOD "raft"
@@ -49,6 +51,7 @@ enum wire_message_kind {
   WIRE_MESSAGE_SNAPSHOT_RESULT = 66,
   WIRE_MESSAGE_SNAPSHOT_REQUEST = 67,
   WIRE_MESSAGE_POSITION = 68, /* [kind, term]: only the position counts */
+  WIRE_MESSAGE_UPGRADE = 69,
   WIRE_MESSAGE_PROBE = 71
 };
 
@@ -119,6 +122,8 @@ struct wire_message {
   bool is_snapshot_request;
   bool is_position;
   bool is_probe;
+  bool is_upgrade;
+  struct wire_upgrade_report upgrade;
   struct wire_probe probe;
   struct wire_snapshot snapshot; /* its data points into the received bytes */
   struct wire_snapshot_result snapshot_result;

@@ -452,6 +452,9 @@ static int read_fields (struct message_reader *reader, uint64_t kind,
       return read_snapshot_request (reader);
     case WIRE_MESSAGE_PROBE:
       return wire_probe_read (&reader->cursor, reader->message, reader->detail);
+    case WIRE_MESSAGE_UPGRADE:
+      return wire_upgrade_read (&reader->cursor, reader->message,
+                                reader->detail);
     case WIRE_MESSAGE_POSITION:
       reader->message->is_position = true;
       return RAFT_OK;
@@ -471,6 +474,7 @@ static uint32_t body_fields (uint64_t kind) {
     case RAFT_MESSAGE_VOTE_RESULT: return 3;
     case WIRE_MESSAGE_POSITION:
     case RAFT_MESSAGE_TIMEOUT_NOW: return 2;
+    case WIRE_MESSAGE_UPGRADE:
     case WIRE_MESSAGE_SNAPSHOT: return 9;
     case WIRE_MESSAGE_SNAPSHOT_RESULT: return 6;
     case WIRE_MESSAGE_SNAPSHOT_REQUEST: return 3;

@@ -309,6 +309,23 @@ int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
   return status;
 }
 
+int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
+                         raft_id to, const struct wire_upgrade_report *report) {
+  struct message_frame frame = { out, 0, 0, group, from, to };
+  const uint64_t numbers[]
+    = { WIRE_MESSAGE_UPGRADE, report->term, report->subject, report->index,
+        report->hash, report->parts.name, report->parts.options,
+        report->parts.limits };
+  int status = frame_begin (&frame, report->text.size);
+  if (status == RAFT_OK) {
+    put (wire_value_array (out, 9));
+    put_all (&frame, numbers, 8);
+    put (wire_value_binary (out, report->text.data, report->text.size));
+    frame_end (&frame);
+  }
+  return status;
+}
+
 int wire_position_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to, raft_term term) {
   struct message_frame frame = { out, 0, 0, group, from, to };

@@ -55,6 +55,9 @@ bool wire_version_supports_entry (const struct wire_version *version,
   if (kind == RAFT_ENTRY_AGREED) {
     return (version->features & WIRE_FEATURE_AGREE) != 0;
   }
+  if (kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH) {
+    return (version->features & WIRE_FEATURE_FORMAT_2) != 0;
+  }
   return (kind >= RAFT_ENTRY_NOOP && kind <= RAFT_ENTRY_SESSION_CLOSE)
          || kind >= RAFT_ENTRY_MUST_UNDERSTAND;
 }
@@ -63,6 +66,9 @@ bool wire_version_supports_message (const struct wire_version *version,
                                     uint64_t kind) {
   if (kind == RAFT_MESSAGE_READ || kind == RAFT_MESSAGE_READ_RESULT) {
     return (version->features & WIRE_FEATURE_READ) != 0;
+  }
+  if (kind == WIRE_MESSAGE_UPGRADE) {
+    return (version->features & WIRE_FEATURE_FORMAT_2) != 0;
   }
   if (kind == WIRE_MESSAGE_PROBE) {
     return (version->features & WIRE_FEATURE_PROBE) != 0;

@@ -154,6 +154,7 @@ static void accept_incoming (struct replica *replica, raft_index first,
   }
   replica_cache_truncate (&replica->log->cache, first);
   replica_configuration_cut (replica, first);
+  replica_first_version_cut (replica, first);
   for (i = first; i < first + count; i++) {
     raft_assert (i >= replica->log->incoming_first
                  && i < replica->log->incoming_first
@@ -162,6 +163,7 @@ static void accept_incoming (struct replica *replica, raft_index first,
       &replica->log->cache,
       replica->log->slices[i - replica->log->incoming_first]);
     replica_log_take_configuration (replica, i);
+    replica_first_version_note (replica, replica_log_cached (replica, i));
   }
 }
 

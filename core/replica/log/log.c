@@ -54,6 +54,7 @@ static int keep_recovered (struct replica *replica,
   log->recovered.runs = log->runs;
   log->recovered.configuration = raft_slice_borrowed (NULL, 0);
   log->recovered.previous = raft_slice_borrowed (NULL, 0);
+  log->recovered.version = raft_slice_borrowed (NULL, 0);
   log->recovered.peers = NULL;
   log->last = recovered->last_index;
   return RAFT_OK;
@@ -154,6 +155,7 @@ void replica_log_begin_after (struct replica *replica,
   if (!is_kept) {
     log->last_index = head->index;
     log->run_count = 0;
+    replica_first_version_cut (replica, 0);
   }
   if (log->term < head->term) {
     /* The power failed when the snapshot was durable and its term was not yet.

@@ -29,31 +29,10 @@
 
 static const uint8_t apply_nil[1] = { 0xc0 };
 
-void replica_apply (struct replica *replica, raft_index first, uint32_t count,
-                    uint64_t ticket) {
-  struct replica_apply *apply = &replica->machine->apply;
-  raft_assert (apply->next == apply->end
-               && first == replica->machine->applied + 1);
-  apply->next = first;
-  apply->end = first + count;
-  apply->load = NULL;
-  if (ticket != 0) {
-    apply->load = replica_load_use (replica, ticket);
-  }
-}
-
-static struct raft_slice apply_bytes (const struct replica *replica,
-                                      raft_index index) {
-  const struct replica_load *load = replica->machine->apply.load;
-  struct raft_slice bytes;
-  if (load != NULL) {
-    raft_assert (index >= load->wal.first
-                 && index < load->wal.first + load->wal.loaded);
-    return load->wal.entries[index - load->wal.first];
-  }
-  bytes = replica_log_cached (replica, index);
-  raft_assert (bytes.data != NULL);
-  return bytes;
+/* Code and limits may change with such an entry. */
+static bool is_own_batch (struct raft_slice entry) {
+  uint8_t kind = wire_entry_kind (entry.data);
+  return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH;
 }
 
 /* The end (exclusive) of the batch that begins at 'first'. */
@@ -65,7 +44,11 @@ static raft_index batch_end (const struct replica *replica,
   raft_index i;
   end = end < replica->machine->apply.end ? end : replica->machine->apply.end;
   for (i = first; i < end && bytes < APPLY_PART_BYTES; i++) {
-    bytes += apply_bytes (replica, i).size;
+    struct raft_slice entry = replica_committed (replica, i);
+    if (is_own_batch (entry)) {
+      return i == first ? i + 1 : i;
+    }
+    bytes += entry.size;
   }
   return i;
 }
@@ -74,7 +57,7 @@ static raft_index batch_end (const struct replica *replica,
 
 static bool apply_read (struct replica *replica, raft_index index,
                         struct wire_entry *entry) {
-  struct raft_slice bytes = apply_bytes (replica, index);
+  struct raft_slice bytes = replica_committed (replica, index);
   if (wire_entry_decode (bytes.data, bytes.size, entry) == RAFT_OK
       && entry->index == index && wire_entry_is_intact (entry)) {
     return true;
@@ -91,7 +74,7 @@ static int plan_reserve (struct replica *replica, raft_index end) {
   raft_index i;
   replica_keys_sweep (table, table->time); /* of an attempt that failed */
   for (i = replica->machine->apply.next; i < end; i++) {
-    struct raft_slice bytes = apply_bytes (replica, i);
+    struct raft_slice bytes = replica_committed (replica, i);
     struct wire_entry entry;
     if (wire_entry_decode (bytes.data, bytes.size, &entry) == RAFT_OK) {
       sessions += entry.kind == RAFT_ENTRY_SESSION_OPEN;
@@ -131,6 +114,7 @@ static bool plan_one (struct replica *replica, raft_index index,
   plan->sequence = entry.sequence;
   plan_time (replica, entry.time);
   if (entry.kind == RAFT_ENTRY_COMMAND) {
+    replica->machine->last_command = index;
     replica_plan_command (replica, &entry, plan);
   } else if (entry.kind == RAFT_ENTRY_SESSION_OPEN) {
     replica_plan_open (replica, &entry, plan);
@@ -138,6 +122,9 @@ static bool plan_one (struct replica *replica, raft_index index,
     replica_plan_close (replica, &entry, plan);
   } else if (entry.kind == RAFT_ENTRY_AGREED) {
     return replica_apply_features (replica, &entry);
+  } else if (entry.kind == RAFT_ENTRY_VERSION
+             || entry.kind == RAFT_ENTRY_SWITCH) {
+    return replica_versions_apply (replica, &entry);
   } else if (entry.kind != RAFT_ENTRY_NOOP
              && entry.kind != RAFT_ENTRY_CONFIGURATION
              && entry.kind < RAFT_ENTRY_MUST_UNDERSTAND) {
@@ -151,7 +138,7 @@ static bool plan_one (struct replica *replica, raft_index index,
 /* Entry 1 is stored for members that join after the log was compacted. */
 static int keep_first (struct replica *replica) {
   return replica->machine->apply.next == 1
-           ? replica_store_first_entry (replica, apply_bytes (replica, 1))
+           ? replica_store_first_entry (replica, replica_committed (replica, 1))
            : RAFT_OK;
 }
 
@@ -279,6 +266,7 @@ void replica_apply_free (struct replica *replica) {
   for (uint32_t i = 0; i < apply->count; i++) {
     release_result (&apply->results[i]);
   }
+  replica_committed_unpin (replica);
   raft_buffer_free (&apply->request.bytes);
 }
 
@@ -436,9 +424,8 @@ static void apply_finish (struct replica *replica) {
   apply->next = apply->batch_end;
   apply->batch_end = 0;
   apply->must_report = true;
-  if (apply->next == apply->end && apply->load != NULL) {
-    replica_load_release (apply->load);
-    apply->load = NULL;
+  if (apply->next == apply->end) {
+    replica_committed_release (replica);
   }
   replica_stall_applied (replica);
 }
@@ -486,7 +473,7 @@ bool replica_process_apply (struct replica *replica) {
                                         batch */
   }
   return apply->next < apply->end && !replica_is_encoding (replica)
-         && apply_start (replica);
+         && replica_committed_have_code (replica) && apply_start (replica);
 }
 
 /* ---- turns ------------------------------------------------------------- */
@@ -529,9 +516,4 @@ bool replica_has_applied (const struct replica *replica) {
 
 bool replica_has_unreported (const struct replica *replica) {
   return replica->machine->apply.must_report;
-}
-
-raft_index replica_apply_next (const struct replica *replica) {
-  const struct replica_apply *apply = &replica->machine->apply;
-  return apply->next < apply->end ? apply->next : 0;
 }

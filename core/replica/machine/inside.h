@@ -39,6 +39,8 @@ struct replica_apply {
   raft_index end;       /* end (exclusive) of the committed entries; next ==
                            end: there are none */
   struct replica_load *load; /* has the entries; NULL: they are in the cache */
+  struct raft_slice *pinned; /* the last ones before 'end'; NULL: none */
+  size_t pinned_count;
   raft_index batch_end; /* end (exclusive) of the batch; 0: no batch is
                            pending */
   bool is_answered;     /* by the machine */
@@ -56,6 +58,7 @@ struct replica_apply {
 /* All state of this directory. */
 struct replica_machine {
   struct machine_request life; /* OPEN and CLOSE; owner NULL: not pending */
+  void (*opened) (struct replica *replica, struct wire_view code);
   bool is_open;
   bool is_closing;
   bool is_closed;
@@ -63,6 +66,9 @@ struct replica_machine {
   char vm[16];               /* the Lua that runs the machine */
   raft_index held_index;     /* up to which the machine stored its state
                                 itself; 0: it does not */
+  uint64_t held_version;     /* of that state */
+  uint64_t version;          /* of the code that runs, from 1 */
+  raft_index last_command;   /* no later command was applied */
   raft_index applied;        /* all results up to here are handled */
   raft_time applied_time;    /* of that entry */
   struct session_table sessions;
@@ -86,6 +92,16 @@ void replica_plan_open (struct replica *replica, const struct wire_entry *entry,
 void replica_plan_close (struct replica *replica,
                          const struct wire_entry *entry,
                          struct replica_plan *plan);
+
+/* ---- committed.c ------------------------------------------------------ */
+/* An entry from apply.next up to apply.end. */
+struct raft_slice replica_committed (const struct replica *replica,
+                                     raft_index index);
+/* Whether the machine runs the code for the next of them. */
+bool replica_committed_have_code (struct replica *replica);
+/* All of them are applied. */
+void replica_committed_release (struct replica *replica);
+void replica_committed_unpin (struct replica *replica);
 
 /* ---- divergence.c ----------------------------------------------------- */
 /* The result hash has reached an index at which members compare it. */

@@ -39,7 +39,7 @@ void replica_machine_free (struct replica *replica) {
 
 static raft_index last_known (const struct replica *replica) {
   raft_index chosen = replica_opening_chosen (replica);
-  raft_index last = replica_recovered (replica)->last_index;
+  raft_index last = replica_last (replica);
   return chosen > last ? chosen : last;
 }
 
@@ -47,6 +47,11 @@ static raft_index last_known (const struct replica *replica) {
 static int take_machine (struct replica *replica,
                          const struct machine_request *request,
                          struct raft_detail *detail) {
+  memcpy (replica->machine->vm, request->vm, sizeof replica->machine->vm);
+  replica->machine->vm[sizeof replica->machine->vm - 1] = '\0';
+  if (request->status == RAFT_ENOT_FOUND && request->version.number == 0) {
+    return RAFT_OK; /* the member has no file */
+  }
   if (request->status != RAFT_OK) {
     return raft_fail (detail, request->status, "%.*s",
                       (int)sizeof request->message - 1,
@@ -54,7 +59,6 @@ static int take_machine (struct replica *replica,
                         ? request->message
                         : raft_error_text (request->status));
   }
-  replica->machine->is_open = true;
   if (request->held_index > last_known (replica)) {
     return raft_fail (detail, RAFT_EMACHINE,
                       "the machine holds index %llu, the log ends at %llu",
@@ -62,9 +66,8 @@ static int take_machine (struct replica *replica,
                       (unsigned long long)last_known (replica));
   }
   replica->machine->held_index = request->held_index;
-  replica->machine->hash = request->hash;
-  memcpy (replica->machine->vm, request->vm, sizeof replica->machine->vm);
-  replica->machine->vm[sizeof replica->machine->vm - 1] = '\0';
+  replica->machine->held_version = request->held_version;
+  replica_machine_switched (replica, request->version.number, request->hash);
   return RAFT_OK;
 }
 
@@ -74,9 +77,10 @@ static void on_machine_opened (struct replica *replica,
   int status = take_machine (replica, request, &why);
   if (status != RAFT_OK) {
     replica_stop (replica, status, why.text);
-    return;
   }
-  replica_opening_restore (replica);
+  replica->machine->is_open = request->status == RAFT_OK;
+  replica->machine->opened (
+    replica, (struct wire_view){ request->bytes.data, request->bytes.size });
 }
 
 static void on_life (struct machine_request *request) {
@@ -85,10 +89,8 @@ static void on_life (struct machine_request *request) {
   request->owner = NULL; /* not pending any more */
   if (request->operation == MACHINE_CLOSE) {
     replica->machine->is_closed = true;
-  } else if (replica->state == REPLICA_OPENING) {
-    on_machine_opened (replica, request);
   } else {
-    replica->machine->is_open = request->status == RAFT_OK;
+    on_machine_opened (replica, request);
   }
   replica_leave (replica);
 }
@@ -102,7 +104,18 @@ static void submit (struct replica *replica,
   replica->options.machine->submit (replica->options.machine, request);
 }
 
-void replica_machine_open (struct replica *replica) {
+void replica_machine_open (struct replica *replica,
+                           const struct machine_version *version,
+                           void (*done) (struct replica *replica,
+                                         struct wire_view code)) {
+  struct machine_request *request = &replica->machine->life;
+  raft_assert (request->owner == NULL);
+  replica->machine->opened = done;
+  request->version = *version;
+  request->held_index = request->held_version = 0;
+  request->bytes.size = 0;
+  request->status = RAFT_OK;
+  request->message[0] = '\0';
   submit (replica, MACHINE_OPEN);
 }
 
@@ -114,7 +127,8 @@ bool replica_machine_close (struct replica *replica) {
   struct replica_machine *machine = replica->machine;
   if (!machine->is_closing
       && (machine->apply.batch_end == 0 || machine->apply.is_answered)
-      && !replica_is_querying (replica) && machine->life.owner == NULL) {
+      && !replica_is_querying (replica) && !replica_is_converting (replica)
+      && machine->life.owner == NULL) {
     machine->is_closing = true;
     if (machine->is_open) {
       submit (replica, MACHINE_CLOSE);
@@ -153,6 +167,40 @@ const char *replica_machine_vm (const struct replica *replica) {
   return replica->machine->vm;
 }
 
+/* ---- versions ---------------------------------------------------------- */
+
+raft_index replica_last_command (const struct replica *replica) {
+  return replica->machine->last_command;
+}
+
+bool replica_machine_is_ahead (const struct replica *replica) {
+  return replica->machine->held_version > replica->machine->version;
+}
+
+void replica_machine_switched (struct replica *replica, uint64_t version,
+                               uint64_t hash) {
+  replica->machine->version = version > 0 ? version : 1;
+  replica->machine->hash = hash;
+}
+
+void replica_machine_set_limits (struct replica *replica,
+                                 struct wire_session_limits limits) {
+  struct raft_limits all = replica->options.limits;
+#define X(name) all.name = limits.name;
+  WIRE_SESSION_LIMITS (X)
+#undef X
+  replica->machine->sessions.bounds = replica_session_bounds (&all);
+}
+
+void replica_machine_expire_excess (struct replica *replica) {
+  struct session_table *table = &replica->machine->sessions;
+  while (table->session_count > table->bounds.sessions_max) {
+    uint64_t id = table->least_recent->id;
+    (void)replica_session_close (table, id);
+    replica_trace (replica, RAFT_TRACE_SESSION, id, false, RAFT_REASON_LIMIT);
+  }
+}
+
 /* ---- starting from a snapshot ------------------------------------------ */
 
 bool replica_machine_needs (const struct replica *replica, raft_index index) {
@@ -161,12 +209,13 @@ bool replica_machine_needs (const struct replica *replica, raft_index index) {
 
 void replica_machine_was_reset (struct replica *replica) {
   replica->machine->held_index = 0;
+  replica->machine->held_version = 0;
 }
 
 void replica_machine_continue (struct replica *replica, raft_index index,
                                raft_time time) {
   struct replica_machine *machine = replica->machine;
-  machine->applied = index;
+  machine->applied = machine->last_command = index;
   machine->applied_time = time;
   machine->apply.next = machine->apply.end = index + 1;
 }
@@ -179,6 +228,7 @@ void replica_machine_adopt (struct replica *replica,
   machine->sessions = meta->sessions;
   machine->digest.hash = meta->hash;
   machine->digest.is_blind = meta->is_blind;
+  replica_versions_adopt (replica, meta->machine);
 }
 
 void replica_machine_hash_from (struct replica *replica, raft_index index) {
@@ -190,6 +240,7 @@ void replica_machine_hash_from (struct replica *replica, raft_index index) {
 
 void replica_machine_describe (const struct replica *replica,
                                struct replica_meta *meta) {
+  meta->machine = replica_versions_stored (replica);
   meta->hash = replica->machine->digest.hash;
   meta->is_blind = replica->machine->digest.is_blind;
 }

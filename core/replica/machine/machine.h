@@ -9,6 +9,7 @@
 
 #include "port/machine.h"
 #include "session/contents.h"
+#include "wire/machine_version.h"
 #include "wire/message.h"
 
 struct replica;
@@ -23,8 +24,13 @@ RAFT_HIDDEN_BEGIN
 /* NULL: out of memory. */
 struct replica_machine *replica_machine_new (const struct replica *replica);
 void replica_machine_free (struct replica *replica);
-/* Opens the machine; ends with replica_opening_restore, or the member stops. */
-void replica_machine_open (struct replica *replica);
+/* Opens the machine, or opens it anew. 'done' gets the code of the member's own
+** file (port/machine.h). After a failure the member has stopped by then; a
+** member without a file goes on with a machine that is not open. */
+void replica_machine_open (struct replica *replica,
+                           const struct machine_version *version,
+                           void (*done) (struct replica *replica,
+                                         struct wire_view code));
 bool replica_machine_is_open (const struct replica *replica);
 /* The member closes: closes the machine when it has answered all requests.
 ** True: it is closed. */
@@ -44,6 +50,18 @@ void replica_machine_get_status (const struct replica *replica,
 void replica_machine_map (const struct replica *replica,
                           struct status_map *map);
 
+/* ---- machine.c: versions ---------------------------------------------- */
+/* No command after this index was applied. 0: the log has had none so far. */
+raft_index replica_last_command (const struct replica *replica);
+/* The machine's own files belong to a later version than its code. */
+bool replica_machine_is_ahead (const struct replica *replica);
+void replica_machine_switched (struct replica *replica, uint64_t version,
+                               uint64_t hash);
+void replica_machine_set_limits (struct replica *replica,
+                                 struct wire_session_limits limits);
+/* Expires the least recently used sessions above a limit that was lowered. */
+void replica_machine_expire_excess (struct replica *replica);
+
 /* ---- machine.c: starting from a snapshot ------------------------------ */
 /* Whether the machine lacks the state of a snapshot. A machine that stores its
 ** state itself may have a later one. */
@@ -53,23 +71,26 @@ void replica_machine_was_reset (struct replica *replica);
 /* The state of the machine is that of 'index': applying continues there. */
 void replica_machine_continue (struct replica *replica, raft_index index,
                                raft_time time);
-/* Takes over sessions and result hash of a snapshot. *old receives the previous
-** session table. */
+/* Takes over sessions, result hash and versions of a snapshot. *old receives
+** the previous session table. */
 void replica_machine_adopt (struct replica *replica,
                             const struct replica_meta *meta,
                             struct session_table *old);
 /* Results up to 'index' are in the result hash. If the machine has a later
 ** state, those between are missing, and the hash is not compared. */
 void replica_machine_hash_from (struct replica *replica, raft_index index);
-/* What a snapshot contains of the result hash. */
+/* What a snapshot contains of result hash and versions. */
 void replica_machine_describe (const struct replica *replica,
                                struct replica_meta *meta);
 
-/* ---- apply.c ---------------------------------------------------------- */
+/* ---- apply.c, committed.c --------------------------------------------- */
 /* The engine has committed entries. ticket: of the LOAD that has them; 0: they
 ** are in the cache. */
 void replica_apply (struct replica *replica, raft_index first, uint32_t count,
                     uint64_t ticket);
+/* Drops committed entries that the snapshot being installed covers. False: call
+** again later. */
+bool replica_apply_skip (struct replica *replica);
 bool replica_process_apply (struct replica *replica);
 /* Frees expired sessions, some in each loop iteration. */
 bool replica_process_sessions (struct replica *replica);

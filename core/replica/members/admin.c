@@ -341,6 +341,9 @@ static int check_moment (const struct replica *replica,
   if (replica->role != RAFT_LEADER) {
     return RAFT_ENOT_LEADER;
   }
+  if (replica_is_upgrading (replica)) {
+    return raft_fail (reader->why, RAFT_EBUSY, "an upgrade is under way");
+  }
   if (reader->expected != 0
       && reader->expected != replica->members->configuration_index) {
     return raft_fail (

@@ -91,9 +91,15 @@ static bool has_all_features (struct replica *replica) {
 static int propose (struct replica *replica, uint64_t features) {
   struct raft_buffer *payload = replica_answer_begin (replica);
   int status = wire_value_unsigned (payload, features);
-  return status != RAFT_OK ? status
-                           : replica_propose (replica, RAFT_ENTRY_AGREED,
-                                              payload->data, payload->size);
+  if (status != RAFT_OK) {
+    return status;
+  }
+  /* Commands may be held for version 1, which needs format 2. */
+  return (features & ~replica_features (replica) & WIRE_FEATURE_FORMAT_2) != 0
+           ? replica_propose_now (replica, RAFT_ENTRY_AGREED, payload->data,
+                                  payload->size)
+           : replica_propose (replica, RAFT_ENTRY_AGREED, payload->data,
+                              payload->size);
 }
 
 /* Proposes a feature once per term: entries of a leader are not truncated
@@ -114,12 +120,12 @@ bool replica_process_features (struct replica *replica) {
   if ((wanted & WIRE_FEATURE_AGREE) == 0 || (wanted & ~known) == 0) {
     return false;
   }
-  if (propose (replica, wanted & ~base) != RAFT_OK) {
+  if (propose (replica, wanted & ~base) == RAFT_ENOMEM) {
     replica_retry (replica);
     return false;
   }
   features->again_at = replica->now + AGREE_AGAIN_US;
-  return false; /* the proposal is stepped at the end of the loop iteration */
+  return true;
 }
 
 /* Decodes the payload of an AGREED entry. */

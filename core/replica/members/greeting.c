@@ -26,6 +26,9 @@ void replica_greeting (const struct replica *replica, raft_id answered,
   greeting->member = replica->identity.member;
   greeting->incarnation = replica->identity.incarnation;
   greeting->machine_hash = replica_machine_hash (replica);
+  if ((replica->version.features & WIRE_FEATURE_FORMAT_2) != 0) {
+    greeting->semantics = WIRE_SEMANTICS;
+  }
   memcpy (greeting->vm, replica_machine_vm (replica), sizeof greeting->vm);
   if (address != NULL) {
     memcpy (greeting->address, address, strlen (address) + 1);
@@ -153,11 +156,13 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
 }
 
 /* Members may run different machines while one is replaced. If results differ,
-** the result hashes show it. */
+** the result hashes show it. Once the log has a version, it decides. */
 static void compare_machine (struct replica *replica,
                              struct replica_peer *peer, uint64_t theirs) {
   if (peer != NULL && theirs != 0 && replica_machine_hash (replica) != 0
       && theirs != replica_machine_hash (replica)
+      && replica_versions_stored (replica).size == 0
+      && replica_first_version_index (replica) == 0
       && theirs != peer->machine_hash) {
     peer->machine_hash = theirs;
     replica_trace (replica, RAFT_TRACE_MACHINE, peer->member,
@@ -217,6 +222,7 @@ int replica_check_greeting (struct replica *replica,
     compare_machine (replica, peer, greeting->machine_hash);
     if (peer != NULL) {
       peer->version = version_of (greeting);
+      peer->semantics = greeting->semantics;
       if (origin->dialled == RAFT_ID_NONE) {
         peer->start = greeting->start; /* it will send on this connection */
       }
@@ -458,6 +464,11 @@ bool replica_process_peers (struct replica *replica) {
 }
 
 /* ---- what other directories ask ---------------------------------------- */
+
+const struct replica_peer *replica_peer_of (const struct replica *replica,
+                                            raft_id member) {
+  return replica_peer_find (&replica->members->peers, member);
+}
 
 bool replica_peer_is_accepted (const struct replica *replica,
                                raft_id member) {

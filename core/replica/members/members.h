@@ -90,6 +90,9 @@ void replica_connect_members (struct replica *replica);
 bool replica_process_members (struct replica *replica);
 
 /* ---- peer.c, greeting.c ----------------------------------------------- */
+/* NULL: the member has never greeted (peer.h). */
+const struct replica_peer *replica_peer_of (const struct replica *replica,
+                                            raft_id member);
 /* Whether messages of a member count: its incarnation is durable here. */
 bool replica_peer_is_accepted (const struct replica *replica, raft_id member);
 /* Whether the build of a member, by its greeting, can decode messages of a

@@ -43,6 +43,7 @@ struct replica_peer *replica_peer_add (struct replica_peers *peers,
   peer->told = LINK_NONE;
   peer->has_accepted = false;
   peer->version = (struct wire_version){ 0, 0, 0 };
+  peer->semantics = 0;
   peer->start = 0;
   peer->has_position = false;
   peer->machine_hash = 0;

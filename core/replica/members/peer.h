@@ -30,6 +30,7 @@ struct replica_peer {
   enum replica_link told; /* as the engine knows */
   bool has_accepted;     /* this process's greeting */
   struct wire_version version; /* of its greeting; 0: none since the start */
+  uint64_t semantics;    /* of its greeting */
   uint64_t start;        /* of the process that last connected; 0: unknown */
   bool has_position;     /* ours was sent since the link is up */
   uint64_t machine_hash; /* if it differs from ours, and this was traced; 0:

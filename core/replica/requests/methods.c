@@ -19,6 +19,8 @@
 **   transfer       [] or [id]
 **   step_down      []
 **   snapshot       []
+**   upgrade        [{ code, … }]
+**   version        []
 **
 ** Rule: all limits are checked before a request is stored. A request above a
 **       limit is refused at once, and the answer says when to try again. */
@@ -213,7 +215,8 @@ static struct replica_read *add_read (struct replica *replica,
   struct raft_slice bytes;
   uint32_t slot = 0;
   int status = RAFT_OK;
-  if (replica_snapshot_awaited (replica) > 0) {
+  if (replica_snapshot_awaited (replica) > 0
+      || replica_code_is_missing (replica)) {
     status = replica->role == RAFT_LEADER ? RAFT_EBUSY /* about to transfer */
                                           : RAFT_ENOT_LEADER;
   } else if (replica_reads_waiting (&replica->requests->reads)
@@ -353,6 +356,8 @@ static const struct service_method methods[] = {
   { "transfer", RAFT_RIGHT_ADMIN, NULL, replica_admin_transfer },
   { "step_down", RAFT_RIGHT_ADMIN, NULL, replica_admin_step_down },
   { "snapshot", RAFT_RIGHT_ADMIN, NULL, replica_admin_snapshot },
+  { "upgrade", RAFT_RIGHT_ADMIN, NULL, replica_admin_upgrade },
+  { "version", RAFT_RIGHT_ADMIN, NULL, replica_admin_version },
 };
 
 static const struct service_method *find_method (struct wire_view name) {

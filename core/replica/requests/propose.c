@@ -138,6 +138,10 @@ static void batch_refuse (struct replica *replica, int status) {
 
 void replica_flush_proposals (struct replica *replica) {
   struct replica_calls *calls = &replica->requests->calls;
+  if (replica_upgrade_holds (replica)
+      || replica_first_version_holds (replica)) {
+    return;
+  }
   while (calls->proposal_next < calls->proposal_count
          && replica->state == REPLICA_OPEN) {
     size_t first = calls->proposal_next, bytes;
@@ -172,6 +176,27 @@ int replica_propose (struct replica *replica, uint8_t kind,
   entry.payload_size = (uint32_t)size;
   entry.payload_checksum = raft_checksum (payload, size, 0);
   return replica_calls_propose (&replica->requests->calls, &nobody, &entry);
+}
+
+int replica_propose_now (struct replica *replica, uint8_t kind,
+                         const uint8_t *payload, size_t size) {
+  struct replica_requests *requests = replica->requests;
+  struct replica_calls *calls = &requests->calls;
+  size_t held = calls->proposal_count, held_bytes = calls->payloads.size;
+  int status = replica_propose (replica, kind, payload, size);
+  requests->batch_first = held;
+  requests->batch_count = 1;
+  if (status == RAFT_OK) {
+    status = batch_reserve (replica, 1, WIRE_ENTRY_HEAD + size);
+  }
+  calls->proposal_count = held;
+  if (status == RAFT_OK) {
+    status = batch_step (replica);
+  }
+  calls->payloads.size = held_bytes;
+  raft_block_release (requests->batch);
+  requests->batch = NULL;
+  return status;
 }
 
 /* ---- accepted ---------------------------------------------------------- */

@@ -260,7 +260,8 @@ bool replica_process_reads (struct replica *replica) {
   struct replica_reads *reads = &replica->requests->reads;
   uint32_t slot;
   bool moved = false;
-  if (replica_is_restoring (replica)) {
+  if (replica_is_restoring (replica)
+      || !replica_upgrade_allows_queries (replica)) {
     return false;
   }
   while ((slot = reads->lists[READ_APPLYING].first) != 0

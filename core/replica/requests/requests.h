@@ -51,7 +51,12 @@ void replica_requests_map (const struct replica *replica,
 /* Proposes an entry that no client waits for. Errors: RAFT_ENOMEM. */
 int replica_propose (struct replica *replica, uint8_t kind,
                      const uint8_t *payload, size_t size);
-/* Steps the proposals that came in this loop iteration. */
+/* The same, but at once, ahead of the proposals that wait. Errors: those of
+** raft_step. */
+int replica_propose_now (struct replica *replica, uint8_t kind,
+                         const uint8_t *payload, size_t size);
+/* Steps the proposals that came in this loop iteration, unless they are held
+** for a version of the machine. */
 void replica_flush_proposals (struct replica *replica);
 /* The engine has accepted proposals: encodes their entries. */
 void replica_append_proposals (struct replica *replica,

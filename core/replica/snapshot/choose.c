@@ -28,6 +28,7 @@
 #include "replica/snapshot/inside.h"
 
 static void next_snapshot (struct replica *replica);
+static void restore_chosen (struct replica *replica);
 
 /* The first refusal is about the newest snapshot, and explains most. */
 static void refuse (struct replica *replica, raft_index index, int status,
@@ -117,10 +118,10 @@ static void go_on (struct replica *replica) {
     }
     await (replica);
   }
-  if (!replica_machine_is_open (replica)) {
-    replica_machine_open (replica);
+  if (opening->is_chosen && opening->head.is_format_2) {
+    restore_chosen (replica); /* its metadata names the code */
   } else {
-    replica_opening_restore (replica);
+    replica_code_load (replica, raft_slice_borrowed (NULL, 0), restore_chosen);
   }
 }
 
@@ -130,6 +131,7 @@ static int check_snapshot (const struct replica *replica,
                            struct raft_detail *detail) {
   const struct wal_snapshot_head *head = &replica->snapshots->opening.head;
   const struct wal_identity *own = &replica->identity;
+  raft_index version = replica_first_version_index (replica);
   char name[WAL_SNAPSHOT_NAME];
   wal_snapshot_name (head->index, name);
   if (head->identity.cluster != own->cluster
@@ -140,6 +142,11 @@ static int check_snapshot (const struct replica *replica,
                       "%llu, made elsewhere", name,
                       (unsigned long long)own->member,
                       (unsigned long long)head->identity.member);
+  }
+  /* Other code may have applied the entries up to version 1. */
+  if (head->index < version && version <= replica_opening_newest (replica)) {
+    return raft_fail (detail, RAFT_ENOT_FOUND, "%s: older than version 1 of "
+                      "the machine", name);
   }
   if (head->index < replica_recovered (replica)->base_index) {
     return raft_fail (
@@ -368,13 +375,13 @@ static void on_restored (struct replica *replica, int status) {
   next_snapshot (replica);
 }
 
-/* A machine that stores its state may have a later one than the snapshot. */
-void replica_opening_restore (struct replica *replica) {
+static void restore_chosen (struct replica *replica) {
   const struct replica_opening *opening = &replica->snapshots->opening;
+  if (replica->state != REPLICA_OPENING) {
+    return;
+  }
   if (opening->is_chosen) {
-    replica_restore_start (
-      replica, opening->head.index,
-      replica_machine_needs (replica, opening->head.index), on_restored);
+    replica_restore_start (replica, opening->head.index, on_restored);
   } else {
     replica_open_engine (replica);
   }

@@ -86,6 +86,7 @@ struct replica_restore {
   bool is_machine_fault;    /* 'status' is of the machine, not of the file */
   struct raft_detail detail;
   void (*done) (struct replica *replica, int status);
+  void (*restored) (struct replica *replica); /* replica_restore_machine */
 };
 
 /* ---- opening ----------------------------------------------------------- */
@@ -220,7 +221,6 @@ void replica_restore_init (struct replica_restore *restore,
 ** disk or machine is pending any more. wants_machine false: only the part
 ** before the machine's is read. */
 void replica_restore_start (struct replica *replica, raft_index index,
-                            bool wants_machine,
                             void (*done) (struct replica *replica,
                                           int status));
 /* After replica_restore_start: 'meta' was decoded while the snapshot was

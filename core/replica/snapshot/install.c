@@ -158,14 +158,13 @@ static void on_restored (struct replica *replica, int status) {
 }
 
 static bool process_waiting (struct replica *replica) {
-  if (!replica_has_applied (replica) || replica_is_querying (replica)) {
+  if (!replica_upgrade_yield (replica) || !replica_has_applied (replica)
+      || replica_is_querying (replica)) {
     return false;
   }
   replica->snapshots->receive.state = INSTALL_RESTORING;
-  replica_restore_start (
-    replica, replica->snapshots->receive.what.index,
-    replica_machine_needs (replica, replica->snapshots->receive.what.index),
-    on_restored);
+  replica_restore_start (replica, replica->snapshots->receive.what.index,
+                         on_restored);
   replica_restore_reuse (replica, &replica->snapshots->receive.meta);
   return true;
 }
@@ -177,6 +176,7 @@ static void adopt_log (struct replica *replica, raft_index index) {
                                  meta->configuration_index);
   replica_connect_members (replica);
   replica_fail_calls (replica);
+  replica_first_version_cut (replica, 0);
   replica_log_restart (replica, index);
 }
 

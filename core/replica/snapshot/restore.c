@@ -150,6 +150,26 @@ static int take_meta (struct replica *replica, struct wire_view *data) {
   return status;
 }
 
+/* Files of the machine that are ahead only by a conversion are replaced: the
+** log may not confirm it. */
+static bool lacks_state (const struct replica *replica, raft_index index) {
+  return replica_machine_needs (
+    replica, replica_machine_is_ahead (replica) ? index + 1 : index);
+}
+
+static void on_code (struct replica *replica) {
+  struct replica_restore *restore = &replica->snapshots->restore;
+  if (replica_code_is_missing (replica)) {
+    replica_code_stop_missing (replica);
+  }
+  restore->wants_machine = lacks_state (replica, restore->reader.head.index);
+  if (restore->wants_machine && is_wanted (replica)) {
+    submit (replica, MACHINE_RESTORE);
+  } else {
+    close_file (replica);
+  }
+}
+
 static void take_block (struct replica *replica, struct wire_view data) {
   struct replica_restore *restore = &replica->snapshots->restore;
   bool had_meta = restore->has_meta;
@@ -160,10 +180,8 @@ static void take_block (struct replica *replica, struct wire_view data) {
     fail (replica, status);
   } else if (!restore->has_meta) {
     next_block (replica);
-  } else if (!restore->wants_machine) {
-    close_file (replica);
   } else if (!had_meta) {
-    submit (replica, MACHINE_RESTORE);
+    replica_code_load (replica, restore->meta.machine, on_code);
   } else {
     push_rest (replica);
   }
@@ -222,14 +240,13 @@ void replica_restore_init (struct replica_restore *restore,
 }
 
 void replica_restore_start (struct replica *replica, raft_index index,
-                            bool wants_machine,
                             void (*done) (struct replica *replica,
                                           int status)) {
   struct replica_restore *restore = &replica->snapshots->restore;
   raft_assert (!restore->is_reading);
   replica_meta_free (&restore->meta);
   restore->is_reading = true;
-  restore->wants_machine = wants_machine;
+  restore->wants_machine = false;
   restore->has_machine = false;
   restore->has_meta = false;
   restore->is_known = false;
@@ -243,6 +260,28 @@ void replica_restore_start (struct replica *replica, raft_index index,
   restore->reader.owner = replica;
   restore->reader.done = on_head;
   wal_snapshot_open (&restore->reader, index);
+}
+
+static void on_machine_restored (struct replica *replica, int status) {
+  struct replica_restore *restore = &replica->snapshots->restore;
+  if (status != RAFT_OK) {
+    replica_stop (replica, status, restore->detail.text);
+  } else if (restore->wants_machine) {
+    replica_machine_was_reset (replica);
+  }
+  replica_meta_free (&restore->meta);
+  restore->restored (replica);
+}
+
+void replica_restore_machine (struct replica *replica,
+                              struct raft_slice versions,
+                              void (*done) (struct replica *replica)) {
+  struct replica_restore *restore = &replica->snapshots->restore;
+  replica_restore_start (replica, replica->snapshots->index,
+                         on_machine_restored);
+  restore->meta.machine = raft_slice_retain (versions);
+  restore->is_known = true;
+  restore->restored = done;
 }
 
 void replica_restore_reuse (struct replica *replica,

@@ -46,8 +46,6 @@ void replica_snapshots_map (const struct replica *replica,
 void replica_opening_start (struct replica *replica);
 /* The log has been opened: its first index is known. */
 void replica_opening_check_log (struct replica *replica);
-/* The machine has been opened; ends with replica_open_engine. */
-void replica_opening_restore (struct replica *replica);
 /* The newest snapshot in the directory, damaged or not: the log may lack the
 ** entries that it covers. */
 raft_index replica_opening_newest (const struct replica *replica);
@@ -59,6 +57,10 @@ const char *replica_opening_error (const struct replica *replica);
 /* ---- take.c, request.c ------------------------------------------------ */
 /* The session table is being encoded: no entry may be applied. */
 bool replica_is_encoding (const struct replica *replica);
+/* A snapshot is being taken. */
+bool replica_is_taking (const struct replica *replica);
+/* One was requested, and has neither succeeded nor failed yet. */
+bool replica_snapshot_is_asked (const struct replica *replica);
 /* Serves the admin request 'snapshot'. */
 void replica_admin_snapshot (struct replica *replica,
                              const struct replica_caller *caller,
@@ -67,6 +69,13 @@ void replica_admin_snapshot (struct replica *replica,
 ** code. */
 void replica_take_failed (struct replica *replica, int status,
                           const char *why);
+
+/* ---- restore.c -------------------------------------------------------- */
+/* Gives the machine the code of 'versions' and the state of the newest
+** snapshot; sessions stay. After a failure the member stops before 'done'. */
+void replica_restore_machine (struct replica *replica,
+                              struct raft_slice versions,
+                              void (*done) (struct replica *replica));
 
 /* ---- send.c ----------------------------------------------------------- */
 /* Sends 'member' a snapshot that covers at least index 'least'. */

@@ -409,6 +409,7 @@ static bool process_idle (struct replica *replica) {
     return true;
   }
   if (!is_due (replica) || replica_is_applying (replica)
+      || !replica_upgrade_allows_snapshot (replica)
       || replica->snapshots->receive.state != RECEIVE_IDLE) {
     return false;
   }

@@ -15,6 +15,23 @@ void wal_contents_init (struct wal_contents *contents,
   contents->memory = memory;
 }
 
+static void cut_version (struct wal_contents *contents, raft_index first) {
+  if (contents->version_index >= first) {
+    raft_slice_release (&contents->version);
+    contents->version_index = 0;
+  }
+}
+
+int wal_contents_note_version (struct wal_contents *contents, raft_index index,
+                               struct raft_slice entry) {
+  if (contents->version_index != 0) {
+    return RAFT_OK;
+  }
+  contents->version_index = index;
+  return raft_slice_copy (contents->memory, entry.data, entry.size,
+                          &contents->version);
+}
+
 static void pop_configuration (struct wal_contents *contents) {
   contents->configuration_count--;
   raft_slice_release (
@@ -28,6 +45,7 @@ void wal_contents_free_runs (struct wal_contents *contents) {
   contents->run_count = 0;
   contents->run_capacity = 0;
   contents->keeps_runs = false;
+  cut_version (contents, 0);
 }
 
 void wal_contents_free (struct wal_contents *contents) {
@@ -91,6 +109,7 @@ void wal_contents_truncate (struct wal_contents *contents, raft_index first) {
          && contents->runs[contents->run_count - 1].first >= first) {
     contents->run_count--;
   }
+  cut_version (contents, first);
   contents->last_index = first - 1;
 }
 
@@ -127,6 +146,7 @@ static void add_run (struct wal_contents *contents, raft_index index,
 
 void wal_contents_reset (struct wal_contents *contents, raft_index index,
                          raft_term term) {
+  cut_version (contents, 0);
   while (contents->configuration_count > 0) {
     pop_configuration (contents);
   }
@@ -139,6 +159,7 @@ void wal_contents_reset (struct wal_contents *contents, raft_index index,
 
 void wal_contents_shorten (struct wal_contents *contents, raft_index index) {
   raft_assert (index < contents->base_index);
+  cut_version (contents, 0);
   while (contents->configuration_count > 0
          && contents->configurations[contents->configuration_count - 1].index
               > index) {

@@ -57,6 +57,9 @@ struct wal_contents {
   struct wal_configuration *configurations;
   size_t configuration_count;
   size_t configuration_capacity;
+  /* During recovery: the first entry of kind VERSION. Index 0: none. */
+  struct raft_slice version;
+  raft_index version_index;
   struct wal_peer *peers;
   size_t peer_count;
   size_t peer_capacity;
@@ -140,6 +143,11 @@ bool wal_contents_has_batch (const struct wal_contents *contents,
 ** to the index after the last entry in that batch. */
 const struct wal_place *wal_contents_find (
   const struct wal_contents *contents, raft_index index, raft_index *end);
+
+/* Keeps a copy of an entry of kind VERSION, if it is the first one.
+** Errors: RAFT_ENOMEM. */
+int wal_contents_note_version (struct wal_contents *contents, raft_index index,
+                               struct raft_slice entry);
 
 /* Returns the latest configuration, or NULL if there is none. */
 const struct wal_configuration *wal_contents_configuration (

@@ -138,6 +138,7 @@ static void tell (struct wal *wal) {
     recovered.previous = configuration[-1].entry;
     recovered.previous_index = configuration[-1].index;
   }
+  recovered.version = contents->version;
   recovered.peers = contents->peers;
   recovered.peer_count = (uint32_t)contents->peer_count;
   recovered.bytes = wal->status.bytes;

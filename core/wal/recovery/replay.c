@@ -216,14 +216,19 @@ static int replay_truncate (struct replaying *now) {
 static int append (struct replaying *now, const struct wire_entry *envelope) {
   struct wal_contents *contents = now->replay->contents;
   struct wal_new_entry entry;
+  int status = RAFT_OK;
   entry.index = envelope->index;
   entry.term = envelope->term;
   entry.time = envelope->time;
   entry.is_configuration = envelope->kind == RAFT_ENTRY_CONFIGURATION;
   entry.bytes = raft_slice_borrowed (now->body, now->record.size);
-  if (entry.is_configuration
-      && raft_slice_copy (contents->memory, now->body, now->record.size,
-                          &entry.bytes) != RAFT_OK) {
+  if (entry.is_configuration) {
+    status = raft_slice_copy (contents->memory, now->body, now->record.size,
+                              &entry.bytes);
+  } else if (envelope->kind == RAFT_ENTRY_VERSION) {
+    status = wal_contents_note_version (contents, entry.index, entry.bytes);
+  }
+  if (status != RAFT_OK) {
     return raft_fail (now->replay->detail, RAFT_ENOMEM,
                       "%s: out of memory in recovery", now->replay->name);
   }
@@ -251,7 +256,7 @@ static int replay_entry (struct replaying *now) {
     return raft_fail (now->replay->detail, RAFT_EUNSUPPORTED,
                       "%s: expected entries of kinds 1 to %d at offset %llu, "
                       "got kind %d", now->replay->name,
-                      RAFT_ENTRY_AGREED,
+                      RAFT_ENTRY_SWITCH,
                       (unsigned long long)now->place.offset, envelope.kind);
   }
   return append (now, &envelope);

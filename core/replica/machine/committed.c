@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: MIT
+**
+** committed.c - the committed entries that wait to be applied.
+**
+** They are in a load, or in the cache, which then keeps all later entries too.
+** A new member may wait for its code until it has received a long log. So
+** entries that wait for code are pinned: they get references of their own. */
+
+#include <string.h>
+
+#include "replica/inside.h"
+#include "replica/machine/inside.h"
+
+void replica_apply (struct replica *replica, raft_index first, uint32_t count,
+                    uint64_t ticket) {
+  struct replica_apply *apply = &replica->machine->apply;
+  raft_assert (apply->next == apply->end
+               && first == replica->machine->applied + 1);
+  apply->next = first;
+  apply->end = first + count;
+  apply->load = NULL;
+  if (ticket != 0) {
+    apply->load = replica_load_use (replica, ticket);
+  }
+}
+
+struct raft_slice replica_committed (const struct replica *replica,
+                                     raft_index index) {
+  const struct replica_apply *apply = &replica->machine->apply;
+  const struct replica_load *load = apply->load;
+  struct raft_slice bytes;
+  if (load != NULL) {
+    raft_assert (index >= load->wal.first
+                 && index < load->wal.first + load->wal.loaded);
+    return load->wal.entries[index - load->wal.first];
+  }
+  if (apply->pinned != NULL) {
+    return apply->pinned[apply->pinned_count - (apply->end - index)];
+  }
+  bytes = replica_log_cached (replica, index);
+  raft_assert (bytes.data != NULL);
+  return bytes;
+}
+
+raft_index replica_apply_next (const struct replica *replica) {
+  const struct replica_apply *apply = &replica->machine->apply;
+  return apply->next < apply->end && apply->pinned == NULL ? apply->next : 0;
+}
+
+/* Without memory the cache keeps the entries. */
+static void pin (struct replica *replica) {
+  struct replica_apply *apply = &replica->machine->apply;
+  size_t count = (size_t)(apply->end - apply->next);
+  struct raft_slice *pinned
+    = raft_allocate (replica->memory, count * sizeof *pinned);
+  if (pinned == NULL) {
+    return;
+  }
+  for (size_t i = 0; i < count; i++) {
+    pinned[i] = raft_slice_retain (replica_committed (replica,
+                                                      apply->next + i));
+  }
+  apply->pinned = pinned;
+  apply->pinned_count = count;
+}
+
+void replica_committed_unpin (struct replica *replica) {
+  struct replica_apply *apply = &replica->machine->apply;
+  if (apply->pinned == NULL) {
+    return;
+  }
+  for (size_t i = 0; i < apply->pinned_count; i++) {
+    raft_slice_release (&apply->pinned[i]);
+  }
+  raft_release (replica->memory, apply->pinned,
+                apply->pinned_count * sizeof *apply->pinned);
+  apply->pinned = NULL;
+}
+
+bool replica_committed_have_code (struct replica *replica) {
+  const struct replica_apply *apply = &replica->machine->apply;
+  if (replica_upgrade_admits (replica,
+                              replica_committed (replica, apply->next))) {
+    return true;
+  }
+  if (apply->pinned == NULL && replica_log_is_cache_full (replica)) {
+    pin (replica);
+  }
+  return false;
+}
+
+void replica_committed_release (struct replica *replica) {
+  struct replica_apply *apply = &replica->machine->apply;
+  if (apply->load != NULL) {
+    replica_load_release (apply->load);
+    apply->load = NULL;
+  }
+  replica_committed_unpin (replica);
+}
+
+bool replica_apply_skip (struct replica *replica) {
+  struct replica_apply *apply = &replica->machine->apply;
+  struct raft_event event;
+  raft_assert (replica_is_installing (replica));
+  if (apply->batch_end != 0 || apply->must_report) {
+    return false;
+  }
+  if (apply->next == apply->end) {
+    return true;
+  }
+  memset (&event, 0, sizeof event);
+  event.kind = RAFT_EVENT_APPLIED;
+  event.as.applied.index = apply->end - 1;
+  if (!replica_step_or_retry (replica, &event)) {
+    return false;
+  }
+  apply->next = apply->end;
+  replica_committed_release (replica);
+  return true;
+}

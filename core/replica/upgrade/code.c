@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT
+**
+** code.c - opens the machine with the code that belongs to a state.
+**
+** Rule: that is the version in force at the state's index. Before version 1 it
+**       is version 1 if the log has it, because all members ran that code when
+**       it was proposed. Only without both it is the member's own file. */
+
+#include <string.h>
+
+#include "replica/upgrade/inside.h"
+
+bool replica_code_is (const struct replica *replica,
+                      const struct upgrade_version *version) {
+  const struct upgrade_code *code = &replica->upgrade->code;
+  uint64_t number = code->running.number;
+  if (!code->is_loaded || version->number == 0) {
+    return code->is_loaded && number == 0;
+  }
+  return (number == 0 ? 1 : number) == version->number
+         && code->running.code.hash == version->code.hash;
+}
+
+bool replica_code_is_missing (const struct replica *replica) {
+  return replica->upgrade->code.is_missing;
+}
+
+void replica_code_stop_missing (struct replica *replica) {
+  replica_stop (replica, RAFT_EMACHINE, "the log has no version of the "
+                "machine yet: start this member with the machine's file");
+}
+
+void replica_code_unload (struct replica *replica) {
+  replica->upgrade->code.is_loaded = false;
+}
+
+/* 'version' points into 'bytes'. */
+static void set_running (struct upgrade_code *code, struct raft_slice bytes,
+                         const struct upgrade_version *version) {
+  raft_slice_release (&code->bytes);
+  code->bytes = raft_slice_retain (bytes);
+  code->running = *version;
+  code->fresh.size = 0;
+  code->is_missing = false;
+}
+
+void replica_code_switched (struct replica *replica) {
+  struct replica_upgrade *upgrade = replica->upgrade;
+  set_running (&upgrade->code, upgrade->versions.stored,
+               &upgrade->versions.proposed);
+}
+
+/* ---- opening ----------------------------------------------------------- */
+
+/* Keeps the code of the member's own file, to be proposed as version 1. */
+static void keep_own (struct replica *replica, struct wire_view own) {
+  struct upgrade_code *code = &replica->upgrade->code;
+  struct upgrade_version *running = &code->running;
+  struct wire_cursor cursor;
+  raft_slice_release (&code->bytes);
+  if (raft_slice_copy (replica->memory, own.data, own.size, &code->bytes)
+      != RAFT_OK) {
+    replica_stop (replica, RAFT_ENOMEM, NULL);
+    return;
+  }
+  cursor = (struct wire_cursor){ code->bytes.data, own.size, 0 };
+  if (wire_cursor_value (&cursor, &running->value.code) != RAFT_OK
+      || wire_code_decode (running->value.code, &running->code) != RAFT_OK) {
+    replica_stop (replica, RAFT_EMACHINE, "the machine's code is malformed");
+    return;
+  }
+  code->fresh = (struct wire_view){ cursor.data + cursor.at,
+                                    cursor.size - cursor.at };
+}
+
+static void on_opened (struct replica *replica, struct wire_view own) {
+  struct upgrade_code *code = &replica->upgrade->code;
+  code->is_loaded = true;
+  code->is_missing = !replica_machine_is_open (replica);
+  if (!code->is_missing && code->running.number == 0 && own.size > 0) {
+    keep_own (replica, own);
+  }
+  code->done (replica);
+}
+
+static void open_with (struct replica *replica, struct raft_slice bytes,
+                       const struct upgrade_version *version,
+                       void (*done) (struct replica *replica)) {
+  struct upgrade_code *code = &replica->upgrade->code;
+  struct machine_version given = { version->number, version->code.hash,
+                                   version->value.code.data,
+                                   version->value.code.size };
+  if (replica_code_is (replica, version)) {
+    done (replica);
+    return;
+  }
+  set_running (code, bytes, version);
+  code->is_loaded = false;
+  code->done = done;
+  replica_machine_open (replica, &given, on_opened);
+}
+
+void replica_code_load (struct replica *replica, struct raft_slice stored,
+                        void (*done) (struct replica *replica)) {
+  const struct upgrade_first *first = &replica->upgrade->first;
+  struct upgrade_versions versions;
+  if (replica_versions_decode (stored, &versions) != RAFT_OK) {
+    replica_stop (replica, RAFT_EUNSUPPORTED, "the snapshot has a version of "
+                  "the machine that this build cannot read");
+    done (replica);
+  } else if (versions.current.number != 0) {
+    open_with (replica, stored, &versions.current, done);
+  } else {
+    open_with (replica, first->entry, &first->version, done);
+  }
+}
+
+/* ---- opening again ----------------------------------------------------- */
+
+static void on_reloaded (struct replica *replica) {
+  replica->upgrade->code.is_reloading = false;
+}
+
+void replica_code_reload (struct replica *replica) {
+  struct replica_upgrade *upgrade = replica->upgrade;
+  raft_assert (replica_last_command (replica)
+               <= replica_snapshot_index (replica));
+  upgrade->code.is_reloading = true;
+  upgrade->code.is_loaded = false;
+  if (replica_snapshot_index (replica) == 0) {
+    replica_code_load (replica, upgrade->versions.stored, on_reloaded);
+  } else {
+    replica_restore_machine (replica, upgrade->versions.stored, on_reloaded);
+  }
+}
+
+void replica_code_skip_ahead (struct replica *replica) {
+  struct replica_upgrade *upgrade = replica->upgrade;
+  upgrade->code.is_reloading = true;
+  open_with (replica, upgrade->versions.stored, &upgrade->versions.proposed,
+             on_reloaded);
+}

@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: MIT
+**
+** convert.c - converts this member's state to the proposed version.
+**
+**   idle ─► (saving) ─► prepared ─┬─ yes ─► switched
+**                                 └─ no ──► discarded
+**
+** A member *tries* the version while its log ends with the VERSION entry, and
+** reports the result to the leader. If the log continues, the member waits
+** until the next entry is committed, and converts only after a yes.
+**
+** Rule: during a trial the old state stays open, or is in a durable snapshot.
+** Rule: a member that cannot convert after a yes stops. It never applies a
+**       later entry with the old code. */
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replica/upgrade/inside.h"
+
+static raft_index proposed_index (const struct replica *replica) {
+  return replica->upgrade->versions.value.proposed_index;
+}
+
+static bool is_trial (const struct replica *replica) {
+  return replica_last (replica) == proposed_index (replica)
+         && replica->leader != RAFT_ID_NONE;
+}
+
+/* ---- requests ---------------------------------------------------------- */
+
+static void on_machine (struct machine_request *request) {
+  struct replica *replica = request->owner;
+  replica_enter (replica);
+  replica->upgrade->convert.is_busy = false;
+  request->message[sizeof request->message - 1] = '\0';
+  if (request->status != RAFT_OK && request->message[0] == '\0') {
+    (void)snprintf (request->message, sizeof request->message, "%s",
+                    raft_error_text (request->status));
+  }
+  if (request->operation != MACHINE_PREPARE && request->status != RAFT_OK) {
+    replica_stop (replica, request->status, request->message);
+  } else if (request->operation == MACHINE_SWITCH) {
+    replica_machine_switched (replica, request->version.number, request->hash);
+    replica_code_switched (replica);
+  }
+  replica_request_done (request);
+  replica_leave (replica);
+}
+
+static void submit (struct replica *replica, enum machine_operation operation,
+                    enum upgrade_phase phase) {
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  struct machine_request *request = &convert->request;
+  convert->phase = phase;
+  convert->is_busy = true;
+  request->operation = operation;
+  request->is_cancelled = false;
+  request->bytes.size = 0;
+  request->status = RAFT_OK;
+  request->message[0] = '\0';
+  request->done = on_machine;
+  request->owner = replica;
+  replica->options.machine->submit (replica->options.machine, request);
+}
+
+static void prepare (struct replica *replica, bool closes_first) {
+  const struct upgrade_versions *versions = &replica->upgrade->versions;
+  const struct upgrade_version *proposed = &versions->proposed;
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  convert->entry.index = versions->value.proposed_index;
+  convert->entry.time = versions->value.proposed_time;
+  convert->entry.random = versions->value.proposed_random;
+  convert->request.entries = &convert->entry;
+  convert->request.entry_count = 1;
+  convert->request.version = (struct machine_version){
+    proposed->number, proposed->code.hash, proposed->value.code.data,
+    proposed->value.code.size
+  };
+  convert->request.closes_first = closes_first;
+  convert->is_closed = closes_first;
+  submit (replica, MACHINE_PREPARE, CONVERT_PREPARED);
+}
+
+void replica_convert_cancel (struct replica *replica) {
+  replica->upgrade->convert.request.is_cancelled = true;
+}
+
+bool replica_is_converting (const struct replica *replica) {
+  return replica->upgrade->convert.is_busy;
+}
+
+void replica_convert_reset (struct replica *replica) {
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  raft_assert (!convert->is_busy);
+  convert->phase = CONVERT_IDLE;
+  convert->outcome = OUTCOME_OPEN;
+  convert->is_closed = false;
+  convert->report_at = 0;
+}
+
+/* ---- the trial --------------------------------------------------------- */
+
+static void report (struct replica *replica,
+                    enum wire_upgrade_subject subject) {
+  const struct machine_request *request = &replica->upgrade->convert.request;
+  struct wire_upgrade_report message = { .subject = subject };
+  message.index = proposed_index (replica);
+  message.hash = request->hash;
+  message.text.data = (const uint8_t *)request->message;
+  message.text.size = strlen (request->message);
+  replica_upgrade_send (replica, replica->leader, &message);
+}
+
+static void save (struct replica *replica) {
+  replica->upgrade->convert.phase = CONVERT_SAVING;
+  (void)replica_snapshot (replica); /* a failure shows in its index */
+}
+
+static void prepare_if_saved (struct replica *replica) {
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  if (replica_snapshot_index (replica) == proposed_index (replica)) {
+    prepare (replica, true);
+    return;
+  }
+  convert->phase = CONVERT_PREPARED;
+  convert->request.status = RAFT_EIO;
+  (void)snprintf (convert->request.message, sizeof convert->request.message,
+                  "this upgrade needs a snapshot of the old state, and none "
+                  "could be written: see last_error in the status");
+}
+
+static bool process_trial (struct replica *replica) {
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  int status = convert->request.status;
+  if (convert->phase == CONVERT_IDLE) {
+    if (replica->upgrade->versions.proposed.value.closes_first) {
+      save (replica);
+    } else {
+      prepare (replica, false);
+    }
+  } else if (convert->phase == CONVERT_SAVING) {
+    if (replica_snapshot_is_asked (replica)) {
+      return false;
+    }
+    prepare_if_saved (replica);
+  } else if (status == RAFT_EBUSY && !convert->is_closed) {
+    save (replica);
+  } else if (replica->now >= convert->report_at) {
+    convert->report_at = replica->now + UPGRADE_REPEAT_US;
+    report (replica,
+            status == RAFT_OK ? WIRE_UPGRADE_READY : WIRE_UPGRADE_FAILED);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+raft_time replica_convert_deadline (const struct replica *replica) {
+  raft_time at = replica->upgrade->convert.report_at;
+  return at > replica->now ? at : RAFT_TIME_MAX;
+}
+
+/* ---- the outcome ------------------------------------------------------- */
+
+/* A majority has converted its state with the same code. If the code raises an
+** error here, this state differs from theirs. */
+static void stop_unconverted (struct replica *replica) {
+  const struct machine_request *request = &replica->upgrade->convert.request;
+  bool differs = request->status == RAFT_EAPPLY_FAILED;
+  struct raft_detail why;
+  int status = raft_fail (
+    &why,
+    differs ? RAFT_EDIVERGED
+    : request->status == RAFT_ENOMEM ? RAFT_ENOMEM : RAFT_EMACHINE,
+    "cannot change to version %llu (entry %llu); %s: %s",
+    (unsigned long long)request->version.number,
+    (unsigned long long)proposed_index (replica) + 1,
+    differs ? "the others could, so start it with --replace-state"
+            : "the next start tries again",
+    request->message);
+  report (replica, WIRE_UPGRADE_STOPPED);
+  replica_stop (replica, status, why.text);
+}
+
+static bool process_yes (struct replica *replica) {
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  if (convert->phase == CONVERT_SWITCHED) {
+    return false;
+  }
+  if (replica_machine_is_ahead (replica)
+      || !replica_machine_needs (replica, proposed_index (replica) + 1)) {
+    convert->phase = CONVERT_SWITCHED;
+    convert->is_closed = true;
+    replica_code_skip_ahead (replica);
+  } else if (convert->phase == CONVERT_PREPARED
+             && convert->request.status == RAFT_OK) {
+    convert->is_closed = true;
+    submit (replica, MACHINE_SWITCH, CONVERT_SWITCHED);
+  } else if (!convert->is_closed) {
+    prepare (replica, true); /* needs less memory than a trial */
+  } else {
+    stop_unconverted (replica);
+  }
+  return true;
+}
+
+static bool process_no (struct replica *replica) {
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  if (convert->phase == CONVERT_PREPARED && convert->is_closed) {
+    convert->phase = CONVERT_DISCARDED;
+    replica_code_reload (replica);
+  } else if (convert->phase == CONVERT_PREPARED) {
+    submit (replica, MACHINE_DISCARD, CONVERT_DISCARDED);
+  } else if (replica_machine_is_ahead (replica)
+             && replica_machine_needs (replica, proposed_index (replica) + 1)) {
+    replica_stop (replica, RAFT_EMACHINE, "the machine's own files have a "
+                  "version that was refused, and the snapshot from before it "
+                  "is lost: remove these files, and start again");
+  } else {
+    return replica_versions_reject (replica);
+  }
+  return true;
+}
+
+static bool is_waiting (const struct replica *replica) {
+  return replica->upgrade->convert.is_busy
+         || replica->upgrade->code.is_reloading
+         || replica_is_applying (replica) || replica_is_installing (replica);
+}
+
+bool replica_process_convert (struct replica *replica) {
+  const struct upgrade_convert *convert = &replica->upgrade->convert;
+  if (is_waiting (replica)) {
+    return false;
+  }
+  if (convert->outcome == OUTCOME_NO) {
+    return !replica_is_encoding (replica) && process_no (replica);
+  }
+  if (replica_is_taking (replica)) {
+    return false;
+  }
+  if (convert->outcome == OUTCOME_YES) {
+    return process_yes (replica);
+  }
+  return is_trial (replica) && !replica_machine_is_ahead (replica)
+         && process_trial (replica);
+}
+
+bool replica_convert_admits (struct replica *replica, struct raft_slice next) {
+  struct upgrade_convert *convert = &replica->upgrade->convert;
+  struct wire_entry entry;
+  if (convert->outcome != OUTCOME_OPEN) {
+    return convert->phase == CONVERT_SWITCHED && !is_waiting (replica);
+  }
+  if (wire_entry_decode (next.data, next.size, &entry) != RAFT_OK
+      || !wire_entry_is_intact (&entry)) {
+    return true; /* applying it stops the member */
+  }
+  if (entry.kind == RAFT_ENTRY_SWITCH
+      && wire_switch_is_yes (
+        (struct wire_view){ entry.payload, entry.payload_size })) {
+    convert->outcome = OUTCOME_YES;
+  } else {
+    convert->outcome = OUTCOME_NO;
+    replica_convert_cancel (replica);
+  }
+  return false;
+}

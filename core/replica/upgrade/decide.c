@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: MIT
+**
+** decide.c - the leader's part in an upgrade: it appends VERSION, collects the
+** results of the members, and appends the verdict.
+**
+** Rule: the verdict is yes if the leader and a majority of the voters have
+**       converted their states, all reported hashes are equal, and no member
+**       has failed. The others get OTHERS_US more, if they respond at all.
+** Rule: the leader appends nothing between the two entries. */
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replica/upgrade/inside.h"
+
+#define OTHERS_US (5 * RAFT_SECOND)
+
+bool replica_is_upgrading (const struct replica *replica) {
+  return replica->upgrade->decide.stage != DECIDE_IDLE;
+}
+
+/* While disks are full, the engine refuses commands, and clients learn why. */
+bool replica_upgrade_holds (const struct replica *replica) {
+  const struct upgrade_decide *decide = &replica->upgrade->decide;
+  return decide->stage == DECIDE_POLLING
+         || (decide->stage == DECIDE_DECIDED && !decide->is_disk_full);
+}
+
+void replica_decide_start (struct replica *replica,
+                           const struct upgrade_request *request) {
+  struct upgrade_decide *decide = &replica->upgrade->decide;
+  decide->stage = DECIDE_ACCEPTED;
+  decide->request = *request;
+  decide->term = replica->term;
+  decide->deadline = replica->now + request->timeout_us;
+  decide->is_disk_full = false;
+  decide->ready.count = 0;
+  decide->failure[0] = '\0';
+}
+
+/* ---- the answer -------------------------------------------------------- */
+
+static void finish (struct replica *replica, int status, const char *why) {
+  struct upgrade_decide *decide = &replica->upgrade->decide;
+  if (status == RAFT_OK) {
+    replica_upgrade_answer (replica, &decide->request.caller,
+                            decide->stage == DECIDE_APPENDED);
+  } else {
+    replica_answer_error (replica, &decide->request.caller, status, why);
+  }
+  raft_slice_release (&decide->request.code);
+  decide->stage = DECIDE_IDLE;
+}
+
+void replica_decide_abandon (struct replica *replica, int refusal) {
+  enum upgrade_stage stage = replica->upgrade->decide.stage;
+  if (stage == DECIDE_ACCEPTED) {
+    finish (replica, refusal, NULL);
+  } else if (stage != DECIDE_IDLE) {
+    finish (replica, RAFT_EUNKNOWN, "leadership was lost during the upgrade: "
+            "repeat it at the new leader, which is safe");
+  }
+}
+
+static bool process_appended (struct replica *replica) {
+  const struct upgrade_decide *decide = &replica->upgrade->decide;
+  const struct upgrade_versions *versions = &replica->upgrade->versions;
+  char why[sizeof decide->failure + 64];
+  if (replica_applied (replica) <= decide->index) {
+    return false;
+  }
+  if (versions->value.index == decide->index + 1) {
+    finish (replica, RAFT_OK, NULL);
+    return true;
+  }
+  (void)snprintf (why, sizeof why, "nothing changed, version %llu stays: %s",
+                  (unsigned long long)versions->current.number,
+                  decide->failure);
+  replica_trace_text (replica, RAFT_TRACE_UPGRADE_REFUSED, decide->index, 0,
+                      why);
+  finish (replica, RAFT_EMACHINE, why);
+  return true;
+}
+
+/* ---- VERSION ----------------------------------------------------------- */
+
+/* Entries of earlier terms may change the version. Members cannot convert
+** while they write a snapshot, and they write them at about the same time. */
+static int check_moment (const struct replica *replica,
+                         struct raft_detail *why) {
+  raft_term term = 0;
+  struct raft_detail obstacle = { "it is being written" };
+  (void)raft_term_of (replica->raft, replica_applied (replica), &term);
+  if (term != replica->term) {
+    return raft_fail (why, RAFT_EBUSY, "the leader is catching up");
+  }
+  if (replica->upgrade->versions.current.number == 0) {
+    int status = replica_first_obstacle (replica, &obstacle);
+    return raft_fail (why, status == RAFT_OK ? RAFT_EBUSY : status,
+                      "the log has no version 1 yet: %s", obstacle.text);
+  }
+  return replica_is_taking (replica)
+           ? raft_fail (why, RAFT_EBUSY, "a snapshot is being written")
+           : RAFT_OK;
+}
+
+static void append_version (struct replica *replica) {
+  struct upgrade_decide *decide = &replica->upgrade->decide;
+  const struct upgrade_request *request = &decide->request;
+  const struct upgrade_version *current = &replica->upgrade->versions.current;
+  struct wire_machine_version next = current->value;
+  struct raft_detail why;
+  int status;
+  next.replaces = current->number;
+  next.closes_first = request->closes_first;
+  next.code = (struct wire_view){ request->code.data, request->code.size };
+#define X(name)                                \
+  if (request->limits.name != 0) {             \
+    next.limits.name = request->limits.name;   \
+  }
+  WIRE_SESSION_LIMITS (X)
+#undef X
+  if (request->hash == current->code.hash
+      && memcmp (&next.limits, &current->value.limits, sizeof next.limits) == 0
+      && strcmp (next.vm, replica_machine_vm (replica)) == 0) {
+    finish (replica, RAFT_OK, NULL);
+    return;
+  }
+  if (request->replaces != 0 && request->replaces != current->number) {
+    status = raft_fail (&why, RAFT_ECONFLICT, "expected to replace version "
+                        "%llu, but version %llu is in force",
+                        (unsigned long long)request->replaces,
+                        (unsigned long long)current->number);
+    finish (replica, status, why.text);
+    return;
+  }
+  decide->stage = DECIDE_POLLING;
+  decide->index = replica_last (replica) + 1;
+  decide->deadline = replica->now + request->timeout_us;
+  status = replica_version_propose (replica, next);
+  if (status != RAFT_OK) {
+    finish (replica, status, NULL);
+  }
+}
+
+static bool process_accepted (struct replica *replica) {
+  struct raft_detail why;
+  int status = check_moment (replica, &why);
+  if (status == RAFT_OK) {
+    append_version (replica);
+  } else if (status != RAFT_EBUSY
+             || replica->now >= replica->upgrade->decide.deadline) {
+    finish (replica, status, why.text);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+/* ---- the verdict ------------------------------------------------------- */
+
+void replica_decide_on_report (struct replica *replica, raft_id from,
+                               const struct wire_upgrade_report *report) {
+  struct upgrade_decide *decide = &replica->upgrade->decide;
+  const struct upgrade_report *other = &decide->ready.list[0];
+  const char *text = (const char *)report->text.data;
+  if (report->subject == WIRE_UPGRADE_STOPPED) {
+    decide->stopped.member = from;
+    decide->stopped.start = replica_upgrade_start_of (replica, from);
+    (void)raft_fail (&decide->stopped_why, RAFT_OK, "member %llu has stopped "
+                     "before the upgrade of entry %llu: %.*s",
+                     (unsigned long long)from,
+                     (unsigned long long)report->index + 1,
+                     (int)report->text.size, text);
+  } else if (decide->stage != DECIDE_POLLING
+             || report->index != decide->index) {
+    return;
+  } else if (report->subject == WIRE_UPGRADE_FAILED) {
+    (void)snprintf (decide->failure, sizeof decide->failure,
+                    "%.*s (member %llu)", (int)report->text.size, text,
+                    (unsigned long long)from);
+    decide->stage = DECIDE_DECIDED;
+  } else if (decide->ready.count > 0 && other->hash != report->hash) {
+    (void)snprintf (decide->failure, sizeof decide->failure,
+                    "the states of members %llu and %llu differ: start the "
+                    "wrong one with luaraft serve --replace-state, or check "
+                    "migrate with luaraft lint",
+                    (unsigned long long)other->member,
+                    (unsigned long long)from);
+    decide->stage = DECIDE_DECIDED;
+  } else {
+    replica_reports_put (replica, &decide->ready, from, report);
+  }
+}
+
+static bool is_ready (const struct replica *replica, raft_id member) {
+  return replica_reports_find (replica, &replica->upgrade->decide.ready, member)
+         != NULL;
+}
+
+/* A member without which there can be no yes; 0: enough are ready. */
+static raft_id needed_member (const struct replica *replica) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  raft_id missing = RAFT_ID_NONE;
+  uint32_t ready = 0;
+  if (!is_ready (replica, replica->identity.member)) {
+    return replica->identity.member;
+  }
+  for (uint32_t i = 0; i < voters->count; i++) {
+    if (is_ready (replica, voters->ids[i])) {
+      ready++;
+    } else {
+      missing = voters->ids[i];
+    }
+  }
+  return ready > voters->count / 2 ? RAFT_ID_NONE : missing;
+}
+
+static bool expects_more (const struct replica *replica) {
+  struct raft_status status;
+  raft_get_status (replica->raft, &status);
+  for (uint32_t i = 0; i < status.member_count; i++) {
+    raft_id id = status.members[i].id;
+    const struct replica_peer *peer = replica_peer_of (replica, id);
+    if (peer != NULL && peer->link == LINK_UP && !status.members[i].silent
+        && !status.members[i].disk_full
+        && !status.members[i].snapshotting && !is_ready (replica, id)) {
+      return true;
+    }
+  }
+  return false;
+}
+
+static bool process_polling (struct replica *replica) {
+  struct upgrade_decide *decide = &replica->upgrade->decide;
+  raft_id needed = needed_member (replica);
+  if (needed == RAFT_ID_NONE && decide->deadline > replica->now + OTHERS_US) {
+    decide->deadline = replica->now + OTHERS_US;
+  }
+  if (replica->now < decide->deadline
+      && (needed != RAFT_ID_NONE || expects_more (replica))) {
+    return false;
+  }
+  if (needed != RAFT_ID_NONE) {
+    (void)snprintf (decide->failure, sizeof decide->failure,
+                    "the state was not converted within the timeout of %llu "
+                    "ms (member %llu)",
+                    (unsigned long long)(decide->request.timeout_us
+                                         / RAFT_MILLISECOND),
+                    (unsigned long long)needed);
+  }
+  decide->stage = DECIDE_DECIDED;
+  return true;
+}
+
+/* A refused SWITCH is tried again after each event, so before any command. */
+static bool process_decided (struct replica *replica) {
+  struct upgrade_decide *decide = &replica->upgrade->decide;
+  uint8_t verdict = decide->failure[0] == '\0' ? WIRE_SWITCH_YES
+                                               : WIRE_SWITCH_NO;
+  int status = replica_propose_now (replica, RAFT_ENTRY_SWITCH, &verdict, 1);
+  decide->is_disk_full = status == RAFT_EDISK_FULL;
+  if (status == RAFT_OK && decide->stage == DECIDE_DECIDED) {
+    decide->stage = DECIDE_APPENDED;
+  } else if (status == RAFT_ENOMEM) {
+    replica_retry (replica);
+  }
+  return status == RAFT_OK;
+}
+
+bool replica_process_decide (struct replica *replica) {
+  const struct upgrade_decide *decide = &replica->upgrade->decide;
+  if (replica->role != RAFT_LEADER || replica->term != decide->term) {
+    replica_decide_abandon (replica, RAFT_ENOT_LEADER);
+    return true;
+  }
+  switch (decide->stage) {
+    case DECIDE_ACCEPTED: return process_accepted (replica);
+    case DECIDE_POLLING: return process_polling (replica);
+    case DECIDE_DECIDED: return process_decided (replica);
+    case DECIDE_APPENDED: return process_appended (replica);
+    case DECIDE_IDLE: break;
+  }
+  return false;
+}
+
+raft_time replica_decide_deadline (const struct replica *replica) {
+  const struct upgrade_decide *decide = &replica->upgrade->decide;
+  return decide->stage == DECIDE_ACCEPTED || decide->stage == DECIDE_POLLING
+           ? decide->deadline : RAFT_TIME_MAX;
+}

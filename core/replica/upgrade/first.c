@@ -1,0 +1,313 @@
+/* SPDX-License-Identifier: MIT
+**
+** first.c - version 1: the code that all members run when the log has no
+** version yet.
+**
+**   follower ── runs: hashes of its code and limits ──► leader
+**            ◄─ no version: and what is in the way ────
+**
+** Rule: the leader writes version 1 when format 2 is in use and every member
+**       has announced the leader's own code in this term.
+** Rule: a member that knows no version applies nothing until it leads, or its
+**       leader has none either. Its file may have changed while it was away,
+**       and the log may have a version further on. */
+
+#include <string.h>
+
+#include "base/checksum.h"
+#include "replica/upgrade/inside.h"
+
+#define ANNOUNCE_US RAFT_SECOND /* between announcements that were answered */
+/* How long a new leader expects the others to announce their code. It holds
+** the first command of a cluster for that: version 1 before any command has
+** the newest semantics, and needs no snapshot. */
+#define EXPECT_US RAFT_SECOND
+
+static bool knows_versions (const struct replica *replica) {
+  return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0;
+}
+
+/* A member that has lost its snapshots cannot tell. */
+static bool has_no_version (const struct replica *replica) {
+  return replica->upgrade->versions.current.number == 0
+         && replica->upgrade->first.index == 0
+         && replica_snapshot_awaited (replica) == 0;
+}
+
+/* ---- the entry in the log ---------------------------------------------- */
+
+void replica_first_version_note (struct replica *replica,
+                                 struct raft_slice bytes) {
+  struct upgrade_first *first = &replica->upgrade->first;
+  struct upgrade_version version;
+  struct wire_entry entry;
+  if (replica->upgrade->versions.current.number != 0 || first->index != 0
+      || wire_entry_decode (bytes.data, bytes.size, &entry) != RAFT_OK
+      || entry.kind != RAFT_ENTRY_VERSION
+      || replica_version_decode (
+           (struct wire_view){ entry.payload, entry.payload_size }, &version)
+           != RAFT_OK
+      || version.number != 1) {
+    return;
+  }
+  first->entry = raft_slice_retain (bytes);
+  first->index = entry.index;
+  first->version = version;
+  replica_machine_set_limits (replica, replica_version_limits (replica));
+}
+
+void replica_first_version_cut (struct replica *replica, raft_index from) {
+  struct upgrade_first *first = &replica->upgrade->first;
+  if (first->index != 0 && first->index >= from) {
+    raft_slice_release (&first->entry);
+    first->index = 0;
+    memset (&first->version, 0, sizeof first->version);
+    replica_machine_set_limits (replica, replica_version_limits (replica));
+  }
+}
+
+raft_index replica_first_version_index (const struct replica *replica) {
+  return replica->upgrade->first.index;
+}
+
+/* ---- which code applies the entries before it -------------------------- */
+
+/* The code of a truncated version 1 stays if commands came before it: all
+** members ran that code. Otherwise it may be code for new logs only. */
+static bool has_right_code (const struct replica *replica) {
+  const struct upgrade_first *first = &replica->upgrade->first;
+  return replica_code_is (replica, &first->version)
+         || (first->index == 0 && replica_last_command (replica) != 0);
+}
+
+bool replica_first_admits (const struct replica *replica) {
+  const struct upgrade_first *first = &replica->upgrade->first;
+  return has_right_code (replica)
+         && (first->index != 0 || first->may_run_file
+             || !knows_versions (replica));
+}
+
+static bool change_code (struct replica *replica) {
+  if (replica_is_applying (replica) || replica_is_taking (replica)) {
+    return false;
+  }
+  if (replica_last_command (replica) <= replica_snapshot_index (replica)) {
+    replica_code_reload (replica);
+  } else {
+    replica_stop (replica, RAFT_EMACHINE, "this member has applied commands "
+                  "with a file that differs from version 1: start it again");
+  }
+  return true;
+}
+
+/* ---- what members run -------------------------------------------------- */
+
+static struct wire_upgrade_report announcement (const struct replica *replica) {
+  const struct wire_code *code = &replica->upgrade->code.running.code;
+  struct wire_session_limits limits = replica_version_limits (replica);
+  struct wire_upgrade_report report = { .subject = WIRE_UPGRADE_RUNS };
+  report.hash = code->hash;
+  report.parts.name = raft_checksum (code->name.data, code->name.size, 0);
+  report.parts.options = code->options_hash;
+#define X(name) \
+  report.parts.limits = raft_mix (report.parts.limits ^ limits.name);
+  WIRE_SESSION_LIMITS (X)
+#undef X
+  return report;
+}
+
+/* NULL: nothing. */
+static const char *difference (const struct wire_upgrade_report *own,
+                               const struct upgrade_report *other) {
+  if (other->hash == own->hash) {
+    return other->parts.limits != own->parts.limits ? "other session limits"
+                                                    : NULL;
+  }
+  return other->parts.name != own->parts.name ? "another file name"
+         : other->parts.options != own->parts.options ? "other options"
+                                                      : "another file";
+}
+
+static int check_members (const struct replica *replica,
+                          struct raft_detail *why) {
+  const struct wire_configuration *all = replica_configuration (replica);
+  const struct upgrade_first *first = &replica->upgrade->first;
+  struct wire_upgrade_report own = announcement (replica);
+  unsigned long long self = replica->identity.member;
+  int status = RAFT_OK;
+  for (uint32_t i = 0; i < all->member_count; i++) {
+    unsigned long long id = all->members[i].id;
+    const struct replica_peer *peer = replica_peer_of (replica, id);
+    const struct upgrade_report *report
+      = replica_reports_find (replica, &first->reports, id);
+    if (peer != NULL && peer->version.protocol != 0
+        && (peer->version.features & WIRE_FEATURE_FORMAT_2) == 0) {
+      return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu runs an older "
+                        "luaraft, or with --format 1", id);
+    }
+    if (report != NULL && difference (&own, report) != NULL) {
+      return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu has %s than "
+                        "member %llu", id, difference (&own, report), self);
+    }
+    if (report == NULL && id != self) {
+      status = raft_fail (why, replica->now < first->since + EXPECT_US
+                                 ? RAFT_EBUSY : RAFT_EUNSUPPORTED,
+                          "member %llu has not been heard", id);
+    }
+  }
+  return status;
+}
+
+int replica_first_obstacle (const struct replica *replica,
+                            struct raft_detail *why) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  size_t size = upgrade->code.running.value.code.size;
+  int status;
+  size = size > upgrade->code.fresh.size ? size : upgrade->code.fresh.size;
+  if (!knows_versions (replica)) {
+    return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu runs with --format "
+                      "1", (unsigned long long)replica->identity.member);
+  }
+  if (!has_no_version (replica) || upgrade->code.is_reloading) {
+    return raft_fail (why, RAFT_EBUSY, "this member is catching up");
+  }
+  if (replica->role != RAFT_LEADER) {
+    return raft_fail (why, RAFT_EBUSY, "%s",
+                      upgrade->first.obstacle.text[0] != '\0'
+                        ? upgrade->first.obstacle.text
+                        : "this member waits for a leader");
+  }
+  if (size == 0) {
+    return raft_fail (why, RAFT_EUNSUPPORTED, "the machine has no sources");
+  }
+  if (size > replica_version_code_max (replica)) {
+    return raft_fail (why, RAFT_EUNSUPPORTED, "the machine's code has %zu "
+                      "bytes, and the limit entry_bytes allows %zu", size,
+                      replica_version_code_max (replica));
+  }
+  if (replica_is_diverged (replica)) {
+    return raft_fail (why, RAFT_EUNSUPPORTED, "results of the members differ");
+  }
+  status = check_members (replica, why);
+  if (status == RAFT_OK
+      && (replica_features (replica) & WIRE_FEATURE_FORMAT_2) == 0) {
+    status = raft_fail (why, RAFT_EBUSY, "format 2 is not agreed on yet");
+  }
+  return status;
+}
+
+static void follow_term (struct replica *replica) {
+  struct upgrade_first *first = &replica->upgrade->first;
+  if (first->term != replica->term) {
+    first->term = replica->term;
+    first->since = first->announce_at = replica->now;
+    first->reports.count = 0;
+    first->obstacle.text[0] = '\0';
+  }
+}
+
+void replica_first_on_report (struct replica *replica, raft_id from,
+                              const struct wire_upgrade_report *report) {
+  struct upgrade_first *first = &replica->upgrade->first;
+  if (report->subject == WIRE_UPGRADE_NO_VERSION && from == replica->leader) {
+    first->may_run_file = true;
+    first->announce_at = replica->now + ANNOUNCE_US;
+    (void)raft_fail (&first->obstacle, RAFT_OK, "%.*s", (int)report->text.size,
+                     (const char *)report->text.data);
+  } else if (report->subject == WIRE_UPGRADE_RUNS
+             && replica->role == RAFT_LEADER && has_no_version (replica)) {
+    struct wire_upgrade_report answer = { .subject = WIRE_UPGRADE_NO_VERSION };
+    struct raft_detail why = { "" };
+    follow_term (replica);
+    replica_reports_put (replica, &first->reports, from, report);
+    (void)replica_first_obstacle (replica, &why);
+    answer.text = (struct wire_view){ (uint8_t *)why.text, strlen (why.text) };
+    replica_upgrade_send (replica, from, &answer);
+  }
+}
+
+/* ---- pending work ------------------------------------------------------ */
+
+static raft_time hold_end (const struct replica *replica) {
+  return replica->upgrade->first.since + EXPECT_US;
+}
+
+bool replica_first_version_holds (const struct replica *replica) {
+  return replica->upgrade->first.is_holding && replica->role == RAFT_LEADER
+         && has_no_version (replica) && replica->now < hold_end (replica);
+}
+
+/* Whether the log has a command is known when all of it is applied. */
+static bool lead (struct replica *replica) {
+  const struct upgrade_code *code = &replica->upgrade->code;
+  struct wire_machine_version version = { 0 };
+  bool is_new = replica_last_command (replica) == 0;
+  int status = replica_first_obstacle (replica, NULL);
+  replica->upgrade->first.is_holding = is_new && status != RAFT_EUNSUPPORTED;
+  if (status != RAFT_OK
+      || (is_new && replica_applied (replica) < replica_last (replica))) {
+    return false;
+  }
+  version.limits = replica_version_limits (replica);
+  version.code = is_new && code->fresh.size > 0 ? code->fresh
+                                                : code->running.value.code;
+  if (replica_version_propose (replica, version) != RAFT_OK) {
+    return false; /* tried again after the next event, a heartbeat at least */
+  }
+  replica_first_version_note (
+    replica, replica_log_cached (replica, replica_last (replica)));
+  return true;
+}
+
+static void maybe_announce (struct replica *replica) {
+  struct upgrade_first *first = &replica->upgrade->first;
+  if (!replica_peer_can_read (replica, replica->leader, WIRE_MESSAGE_UPGRADE)) {
+    if (first->obstacle.text[0] == '\0') {
+      (void)raft_fail (&first->obstacle, RAFT_OK, "member %llu runs an older "
+                       "luaraft, or with --format 1",
+                       (unsigned long long)replica->leader);
+    }
+  } else if (replica->now >= first->announce_at) {
+    struct wire_upgrade_report report = announcement (replica);
+    first->announce_at = replica->now + UPGRADE_REPEAT_US;
+    replica_upgrade_send (replica, replica->leader, &report);
+  }
+}
+
+bool replica_process_first (struct replica *replica) {
+  struct upgrade_first *first = &replica->upgrade->first;
+  if (replica->upgrade->code.is_reloading || replica_is_installing (replica)
+      || replica_snapshot_awaited (replica) > 0) {
+    return false;
+  }
+  if (!has_right_code (replica)) {
+    return change_code (replica);
+  }
+  if (replica_code_is_missing (replica) && replica_first_admits (replica)) {
+    replica_code_stop_missing (replica);
+    return false;
+  }
+  if (first->index != 0 || replica->leader == RAFT_ID_NONE
+      || !knows_versions (replica)) {
+    return false;
+  }
+  follow_term (replica);
+  if (!first->may_run_file
+      && (replica->role == RAFT_LEADER
+          || !replica_peer_can_read (replica, replica->leader,
+                                     WIRE_MESSAGE_UPGRADE))) {
+    first->may_run_file = true;
+    return true;
+  }
+  if (replica->role == RAFT_LEADER) {
+    return lead (replica);
+  }
+  maybe_announce (replica);
+  return false;
+}
+
+raft_time replica_first_deadline (const struct replica *replica) {
+  raft_time at = replica_first_version_holds (replica)
+                   ? hold_end (replica) : replica->upgrade->first.announce_at;
+  return at > replica->now ? at : RAFT_TIME_MAX;
+}

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: MIT
+**
+** inside.h - the state of versions and upgrades. Each struct is changed by the
+** file that its comment names. */
+
+#ifndef RAFT_REPLICA_UPGRADE_INSIDE_H
+#define RAFT_REPLICA_UPGRADE_INSIDE_H
+
+#include "replica/inside.h"
+#include "replica/members/peer.h"
+#include "wire/machine_version.h"
+
+/* Until a report to the leader is repeated. */
+#define UPGRADE_REPEAT_US (50 * RAFT_MILLISECOND)
+
+/* A decoded VERSION entry. Its views point into bytes that its owner keeps. */
+struct upgrade_version {
+  uint64_t number; /* 0: there is none */
+  struct wire_machine_version value;
+  struct wire_code code;
+};
+
+/* versions.c: the versions at the applied index. Equal on all members. */
+struct upgrade_versions {
+  struct raft_slice stored;        /* the other fields point into it */
+  struct wire_versions value;
+  struct upgrade_version current;
+  struct upgrade_version proposed; /* by the last applied entry */
+};
+
+/* code.c: the code that the machine runs. */
+struct upgrade_code {
+  struct raft_slice bytes;         /* 'running' and 'fresh' point into it */
+  struct upgrade_version running;  /* number 0: the member's own file */
+  struct wire_view fresh;          /* version 1 of a log without commands */
+  bool is_loaded;                  /* the machine was opened with 'running' */
+  bool is_missing;                 /* the member has no file of its own */
+  bool is_reloading;
+  void (*done) (struct replica *replica);
+};
+
+enum upgrade_phase {
+  CONVERT_IDLE,      /* the machine has the old state only */
+  CONVERT_SAVING,    /* a snapshot is written, as the way back */
+  CONVERT_PREPARED,  /* MACHINE_PREPARE was submitted, or could not be */
+  CONVERT_DISCARDED, /* the machine returns to the old state */
+  CONVERT_SWITCHED   /* the machine changes to the new state */
+};
+enum upgrade_outcome { OUTCOME_OPEN, OUTCOME_YES, OUTCOME_NO };
+
+/* convert.c: this member's part in an upgrade. */
+struct upgrade_convert {
+  enum upgrade_phase phase;
+  enum upgrade_outcome outcome; /* by the committed entry after VERSION */
+  bool is_busy;                 /* the machine has 'request' */
+  bool is_closed;               /* the old state is gone */
+  struct machine_request request;
+  struct machine_entry entry;
+  raft_time report_at;
+};
+
+/* The latest report of each member, at the leader. */
+struct upgrade_report {
+  raft_id member;
+  uint64_t start; /* of its process */
+  uint64_t hash;
+  struct wire_code_parts parts;
+};
+struct upgrade_reports {
+  struct upgrade_report list[REPLICA_PEERS_MAX];
+  uint32_t count;
+};
+
+/* first.c: the time before version 1 is applied. */
+struct upgrade_first {
+  struct raft_slice entry;        /* version 1 in the log, committed or not */
+  raft_index index;               /* of that entry; 0: none */
+  struct upgrade_version version;
+  bool may_run_file;              /* a leader had no version */
+  raft_term term;                 /* of the following fields */
+  raft_time since;                /* its leader is known since then */
+  raft_time announce_at;
+  bool is_holding;
+  struct upgrade_reports reports; /* leader: the code that members run */
+  struct raft_detail obstacle;    /* follower: what the leader has answered */
+};
+
+/* What an operator asks for. */
+struct upgrade_request {
+  struct replica_caller caller;
+  struct raft_slice code;
+  uint64_t hash;
+  uint64_t replaces;                 /* 0: the version in force */
+  bool closes_first;
+  raft_time timeout_us;
+  struct wire_session_limits limits; /* 0: as before */
+};
+
+enum upgrade_stage {
+  DECIDE_IDLE,
+  DECIDE_ACCEPTED, /* VERSION has to be appended */
+  DECIDE_POLLING,  /* members convert their states */
+  DECIDE_DECIDED,  /* SWITCH has to be appended */
+  DECIDE_APPENDED
+};
+
+/* decide.c: the leader's part in an upgrade. */
+struct upgrade_decide {
+  enum upgrade_stage stage;
+  struct upgrade_request request;
+  raft_term term;
+  raft_index index;              /* of VERSION */
+  raft_time deadline;
+  bool is_disk_full;             /* SWITCH was refused for that reason */
+  struct upgrade_reports ready;
+  char failure[320];             /* "": the verdict is yes */
+  struct upgrade_report stopped; /* a member that could not follow a yes */
+  struct raft_detail stopped_why;
+};
+
+struct replica_upgrade {
+  struct upgrade_versions versions;
+  struct upgrade_code code;
+  struct upgrade_convert convert;
+  struct upgrade_first first;
+  struct upgrade_decide decide;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* ---- reports.c -------------------------------------------------------- */
+/* Sets the term, and sends. */
+void replica_upgrade_send (struct replica *replica, raft_id to,
+                           struct wire_upgrade_report *report);
+/* The number of the start of a member's process; 0: unknown. */
+uint64_t replica_upgrade_start_of (const struct replica *replica, raft_id id);
+void replica_reports_put (const struct replica *replica,
+                          struct upgrade_reports *reports, raft_id from,
+                          const struct wire_upgrade_report *report);
+/* NULL: the member has not reported, or has restarted since. */
+const struct upgrade_report *replica_reports_find (
+  const struct replica *replica, const struct upgrade_reports *reports,
+  raft_id member);
+
+/* ---- versions.c ------------------------------------------------------- */
+/* Empty bytes give number 0. Errors: RAFT_EMALFORMED. */
+int replica_version_decode (struct wire_view payload,
+                            struct upgrade_version *version);
+/* The same for all versions; 'stored' is borrowed. */
+int replica_versions_decode (struct raft_slice stored,
+                             struct upgrade_versions *versions);
+/* The proposed version is void. False: the member has stopped. */
+bool replica_versions_reject (struct replica *replica);
+/* Appends a VERSION entry. Errors: those of replica_propose_now. */
+int replica_version_propose (struct replica *replica,
+                             struct wire_machine_version version);
+/* The size of the largest code that fits an entry. */
+size_t replica_version_code_max (const struct replica *replica);
+/* The session limits that decide answers now. */
+struct wire_session_limits replica_version_limits (
+  const struct replica *replica);
+
+/* ---- code.c ----------------------------------------------------------- */
+/* Whether the machine runs this version; number 0: its own file. */
+bool replica_code_is (const struct replica *replica,
+                      const struct upgrade_version *version);
+/* Opens the machine anew, and restores the newest snapshot. No command may
+** have been applied since that snapshot. */
+void replica_code_reload (struct replica *replica);
+/* Opens a machine whose own files have the proposed version already. */
+void replica_code_skip_ahead (struct replica *replica);
+/* The machine has switched to the proposed version. */
+void replica_code_switched (struct replica *replica);
+/* The machine has no usable state until it is opened again. */
+void replica_code_unload (struct replica *replica);
+
+/* ---- convert.c -------------------------------------------------------- */
+bool replica_process_convert (struct replica *replica);
+raft_time replica_convert_deadline (const struct replica *replica);
+/* 'next' is the committed entry after VERSION. True: it may be applied. */
+bool replica_convert_admits (struct replica *replica, struct raft_slice next);
+void replica_convert_cancel (struct replica *replica);
+/* The proposed version is in force, void, or replaced by a snapshot. */
+void replica_convert_reset (struct replica *replica);
+
+/* ---- first.c ---------------------------------------------------------- */
+bool replica_process_first (struct replica *replica);
+raft_time replica_first_deadline (const struct replica *replica);
+/* Whether entries before version 1 may be applied with the running code. */
+bool replica_first_admits (const struct replica *replica);
+void replica_first_on_report (struct replica *replica, raft_id from,
+                              const struct wire_upgrade_report *report);
+/* What keeps the leader from writing version 1; 'why' may be NULL. 0: nothing.
+** RAFT_EBUSY: something that should end soon. Else RAFT_EUNSUPPORTED. */
+int replica_first_obstacle (const struct replica *replica,
+                            struct raft_detail *why);
+
+/* ---- decide.c --------------------------------------------------------- */
+/* Takes over the request with its reference to the code. */
+void replica_decide_start (struct replica *replica,
+                           const struct upgrade_request *request);
+bool replica_process_decide (struct replica *replica);
+raft_time replica_decide_deadline (const struct replica *replica);
+void replica_decide_on_report (struct replica *replica, raft_id from,
+                               const struct wire_upgrade_report *report);
+/* Answers 'refusal' if nothing was appended yet, else RAFT_EUNKNOWN. */
+void replica_decide_abandon (struct replica *replica, int refusal);
+
+/* ---- status.c --------------------------------------------------------- */
+/* The highest semantics that all members have announced. */
+uint64_t replica_upgrade_semantics (const struct replica *replica);
+/* Answers an upgrade with the version in force. */
+void replica_upgrade_answer (struct replica *replica,
+                             const struct replica_caller *caller,
+                             bool is_changed);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: MIT
+**
+** reports.c - what members report to the leader about their code and their
+** conversions. A report counts while the process that sent it is running. */
+
+#include "replica/upgrade/inside.h"
+
+void replica_upgrade_send (struct replica *replica, raft_id to,
+                           struct wire_upgrade_report *report) {
+  int status;
+  report->term = replica->term;
+  if (to == replica->identity.member) {
+    replica_decide_on_report (replica, to, report);
+  } else if (replica_peer_can_read (replica, to, WIRE_MESSAGE_UPGRADE)) {
+    status = wire_upgrade_encode (replica_message_begin (replica),
+                                  replica->options.group,
+                                  replica->identity.member, to, report);
+    replica_message_send (replica, to, NET_NORMAL, status);
+  }
+}
+
+uint64_t replica_upgrade_start_of (const struct replica *replica, raft_id id) {
+  const struct replica_peer *peer = replica_peer_of (replica, id);
+  return peer != NULL ? peer->start : 0;
+}
+
+void replica_reports_put (const struct replica *replica,
+                          struct upgrade_reports *reports, raft_id from,
+                          const struct wire_upgrade_report *report) {
+  uint32_t kept = 0;
+  for (uint32_t i = 0; i < reports->count; i++) {
+    raft_id member = reports->list[i].member;
+    if (member != from && replica_is_member (replica, member)) {
+      reports->list[kept++] = reports->list[i];
+    }
+  }
+  if (kept < REPLICA_PEERS_MAX) {
+    reports->list[kept++] = (struct upgrade_report){
+      from, replica_upgrade_start_of (replica, from), report->hash,
+      report->parts
+    };
+  }
+  reports->count = kept;
+}
+
+const struct upgrade_report *replica_reports_find (
+  const struct replica *replica, const struct upgrade_reports *reports,
+  raft_id member) {
+  for (uint32_t i = 0; i < reports->count; i++) {
+    const struct upgrade_report *report = &reports->list[i];
+    if (report->member == member
+        && report->start == replica_upgrade_start_of (replica, member)) {
+      return report;
+    }
+  }
+  return NULL;
+}

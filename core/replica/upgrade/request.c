@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: MIT
+**
+** request.c - reads and checks the admin request 'upgrade'.
+**
+**   upgrade  [{ code = bytes, replaces = n, close_first = false,
+**               timeout_us = n, limits = { sessions = n, … } }]
+**            -> { number, hash, index, changed }
+**
+** Only 'code' is required. Limits that are not named stay as they are. */
+
+#include <string.h>
+
+#include "replica/upgrade/inside.h"
+
+#define TIMEOUT_US (60 * RAFT_SECOND)
+
+static bool is_key (struct wire_view key, const char *name) {
+  return key.size == strlen (name) && memcmp (key.data, name, key.size) == 0;
+}
+
+static bool read_positive (struct wire_cursor *cursor, uint64_t *number) {
+  return wire_cursor_unsigned (cursor, RAFT_INDEX_MAX, number) == RAFT_OK
+         && *number > 0;
+}
+
+static bool read_limit (struct wire_cursor *cursor,
+                        struct wire_session_limits *limits) {
+  struct wire_view key;
+  if (wire_cursor_string (cursor, &key) != RAFT_OK) {
+    return false;
+  }
+#define X(name)                                   \
+  if (is_key (key, #name)) {                      \
+    return read_positive (cursor, &limits->name); \
+  }
+  WIRE_SESSION_LIMITS (X)
+#undef X
+  return false;
+}
+
+/* An empty table of Lua is an array. */
+static bool read_limits (struct wire_cursor *cursor,
+                         struct wire_session_limits *limits) {
+  struct wire_value head;
+  bool is_valid = wire_cursor_next (cursor, &head) == RAFT_OK
+                  && (head.type == WIRE_MAP
+                      || (head.type == WIRE_ARRAY && head.count == 0));
+  for (uint32_t i = 0; is_valid && i < head.count; i++) {
+    is_valid = read_limit (cursor, limits);
+  }
+  return is_valid;
+}
+
+/* Returns what was expected; NULL: the field is valid. */
+static const char *read_field (struct wire_cursor *cursor, struct wire_view key,
+                               struct upgrade_request *request,
+                               struct wire_view *code) {
+  if (is_key (key, "code")) {
+    return wire_cursor_string (cursor, code) == RAFT_OK ? NULL : "a string";
+  }
+  if (is_key (key, "replaces")) {
+    return wire_cursor_unsigned (cursor, RAFT_INDEX_MAX, &request->replaces)
+               == RAFT_OK ? NULL : "the number of a version";
+  }
+  if (is_key (key, "close_first")) {
+    return wire_cursor_boolean (cursor, &request->closes_first) == RAFT_OK
+             ? NULL : "a boolean";
+  }
+  if (is_key (key, "timeout_us")) {
+    return read_positive (cursor, &request->timeout_us) ? NULL
+                                                        : "a number from 1";
+  }
+  if (is_key (key, "limits")) {
+#define X(name) " " #name
+    return read_limits (cursor, &request->limits)
+             ? NULL : "numbers from 1 for any of:" WIRE_SESSION_LIMITS (X);
+#undef X
+  }
+  return "one of the keys code, replaces, close_first, timeout_us, limits";
+}
+
+static int read_request (struct wire_view params,
+                         struct upgrade_request *request,
+                         struct wire_view *code, struct raft_detail *why) {
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 1
+      || wire_cursor_map (&cursor, &count) != RAFT_OK) {
+    return raft_fail (why, RAFT_EINVALID, "upgrade: expected one map");
+  }
+  for (uint32_t i = 0; i < count; i++) {
+    struct wire_view key;
+    const char *expected;
+    if (wire_cursor_string (&cursor, &key) != RAFT_OK) {
+      return raft_fail (why, RAFT_EINVALID, "upgrade: expected string keys");
+    }
+    expected = read_field (&cursor, key, request, code);
+    if (expected != NULL) {
+      return raft_fail (why, RAFT_EINVALID, "upgrade: %.*s: expected %s",
+                        key.size < 32 ? (int)key.size : 32,
+                        (const char *)key.data, expected);
+    }
+  }
+  return RAFT_OK;
+}
+
+static int check_code (const struct replica *replica, struct wire_view bytes,
+                       uint64_t *hash, struct raft_detail *why) {
+  struct wire_code code;
+  if (bytes.size > replica_version_code_max (replica)) {
+    return raft_fail (why, RAFT_ETOO_LARGE, "expected code of at most %zu "
+                      "bytes (the limit entry_bytes), got %zu",
+                      replica_version_code_max (replica), bytes.size);
+  }
+  if (wire_code_decode (bytes, &code) != RAFT_OK
+      || wire_value_check_canonical (bytes.data, bytes.size, NULL) != RAFT_OK) {
+    return raft_fail (why, RAFT_EINVALID, "upgrade: code: expected an encoded "
+                      "map with a name, in canonical form");
+  }
+  if (code.semantics > replica_upgrade_semantics (replica)) {
+    return raft_fail (why, RAFT_EUNSUPPORTED, "expected semantics up to %llu, "
+                      "which all members have, got %llu",
+                      (unsigned long long)replica_upgrade_semantics (replica),
+                      (unsigned long long)code.semantics);
+  }
+  *hash = code.hash;
+  return RAFT_OK;
+}
+
+static int check_leader (const struct replica *replica,
+                         struct raft_detail *why) {
+  if (replica->role != RAFT_LEADER) {
+    return RAFT_ENOT_LEADER;
+  }
+  if (replica_is_upgrading (replica)) {
+    return raft_fail (why, RAFT_EBUSY, "another upgrade is under way");
+  }
+  return replica_is_changing (replica)
+           ? raft_fail (why, RAFT_EBUSY, "a change of members is under way")
+           : RAFT_OK;
+}
+
+void replica_admin_upgrade (struct replica *replica,
+                            const struct replica_caller *caller,
+                            struct wire_view params) {
+  struct upgrade_request request = { .caller = *caller,
+                                     .timeout_us = TIMEOUT_US };
+  struct wire_view code = { NULL, 0 };
+  struct raft_detail why = { "" };
+  int status = read_request (params, &request, &code, &why);
+  if (status == RAFT_OK) {
+    status = check_code (replica, code, &request.hash, &why);
+  }
+  if (status == RAFT_OK) {
+    status = check_leader (replica, &why);
+  }
+  if (status == RAFT_OK) {
+    status = raft_slice_copy (replica->memory, code.data, code.size,
+                              &request.code);
+  }
+  if (status == RAFT_OK) {
+    replica_decide_start (replica, &request);
+  } else {
+    replica_answer_error (replica, caller, status,
+                          why.text[0] != '\0' ? why.text : NULL);
+  }
+}

@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: MIT
+**
+** status.c - what operators see of versions: keys of the status page, and the
+** admin request 'version'.
+**
+**   version  [] -> { number, hash, index, code, vm, limits, semantics,
+**                    earlier = [{ number, index, hash }, …] } */
+
+#include <string.h>
+
+#include "replica/status_map.h"
+#include "replica/upgrade/inside.h"
+
+/* A member that has not greeted is expected to have the semantics in use. */
+uint64_t replica_upgrade_semantics (const struct replica *replica) {
+  const struct wire_configuration *all = replica_configuration (replica);
+  uint64_t used = replica->upgrade->versions.current.code.semantics;
+  uint64_t least = used > 1 ? used : 1;
+  uint64_t common = WIRE_SEMANTICS;
+  for (uint32_t i = 0; i < all->member_count; i++) {
+    raft_id id = all->members[i].id;
+    const struct replica_peer *peer = replica_peer_of (replica, id);
+    uint64_t announced = peer != NULL ? peer->semantics : 0;
+    if (id != replica->identity.member && announced < common) {
+      common = announced;
+    }
+  }
+  return common > least ? common : least;
+}
+
+/* ---- answers ----------------------------------------------------------- */
+
+static void begin_version (const struct replica *replica,
+                           struct status_map *map,
+                           struct wire_earlier_version version) {
+  map_init (map, replica->memory);
+  map_number (map, "number", version.number);
+  map_number (map, "index", version.index);
+  map_hash (map, "hash", version.hash);
+}
+
+static struct wire_earlier_version in_force (const struct replica *replica) {
+  const struct upgrade_versions *versions = &replica->upgrade->versions;
+  return (struct wire_earlier_version){ versions->current.number,
+                                        versions->value.index,
+                                        versions->current.code.hash };
+}
+
+void replica_upgrade_answer (struct replica *replica,
+                             const struct replica_caller *caller,
+                             bool is_changed) {
+  struct status_map map;
+  begin_version (replica, &map, in_force (replica));
+  map_boolean (&map, "changed", is_changed);
+  replica_answer_end (replica, caller,
+                      map_end (&map, replica_answer_begin (replica)));
+}
+
+static int put_earlier (const struct replica *replica,
+                        struct raft_buffer *out) {
+  const struct wire_versions *versions = &replica->upgrade->versions.value;
+  uint32_t count = wire_versions_earlier_count (versions);
+  int status = wire_value_array (out, count);
+  for (uint32_t i = 0; i < count && status == RAFT_OK; i++) {
+    struct status_map map;
+    begin_version (replica, &map, wire_versions_earlier (versions, i));
+    status = map_end (&map, out);
+  }
+  return status;
+}
+
+static int put_limits (const struct replica *replica, struct raft_buffer *out) {
+  struct wire_session_limits limits = replica_version_limits (replica);
+  struct status_map map;
+  map_init (&map, replica->memory);
+#define X(name) map_number (&map, #name, limits.name);
+  WIRE_SESSION_LIMITS (X)
+#undef X
+  return map_end (&map, out);
+}
+
+void replica_admin_version (struct replica *replica,
+                            const struct replica_caller *caller,
+                            struct wire_view params) {
+  const struct upgrade_version *current = &replica->upgrade->versions.current;
+  struct status_map map;
+  if (params.size != 1) {
+    replica_answer_error (replica, caller, RAFT_EMALFORMED,
+                          "version: expected []");
+    return;
+  }
+  begin_version (replica, &map, in_force (replica));
+  if (current->number != 0) {
+    map_add (&map, "code",
+             wire_value_string (&map.values, current->value.code.data,
+                                current->value.code.size));
+    map_text (&map, "vm", current->value.vm);
+  }
+  map_number (&map, "semantics", replica_upgrade_semantics (replica));
+  map_add (&map, "limits", put_limits (replica, &map.values));
+  map_add (&map, "earlier", put_earlier (replica, &map.values));
+  replica_answer_end (replica, caller,
+                      map_end (&map, replica_answer_begin (replica)));
+}
+
+/* ---- the status page --------------------------------------------------- */
+
+void replica_upgrade_get_status (const struct replica *replica,
+                                 struct replica_status *status) {
+  status->machine_version = replica->upgrade->versions.current.number;
+  status->ordered = status->ordered || replica_is_upgrading (replica);
+}
+
+static void map_trouble (const struct replica *replica,
+                         struct status_map *map) {
+  const struct upgrade_decide *decide = &replica->upgrade->decide;
+  const struct upgrade_version *current = &replica->upgrade->versions.current;
+  raft_id stopped = decide->stopped.member;
+  struct raft_detail why;
+  if (stopped != RAFT_ID_NONE && replica_is_member (replica, stopped)
+      && decide->stopped.start == replica_upgrade_start_of (replica, stopped)) {
+    map_text (map, "upgrade_trouble", decide->stopped_why.text);
+  } else if (!replica->options.mixed_vm
+             && strcmp (current->value.vm, replica_machine_vm (replica)) != 0) {
+    (void)raft_fail (&why, RAFT_OK, "version %llu began under %s, and runs "
+                     "under %s here: luaraft upgrade records the change",
+                     (unsigned long long)current->number, current->value.vm,
+                     replica_machine_vm (replica));
+    map_text (map, "upgrade_trouble", why.text);
+  }
+}
+
+void replica_upgrade_map (const struct replica *replica,
+                          struct status_map *map) {
+  const struct upgrade_versions *versions = &replica->upgrade->versions;
+  const struct upgrade_version *current = &versions->current;
+  struct raft_detail why = { "it is being written" };
+  map_number (map, "machine_version", current->number);
+  if (current->number == 0) {
+    (void)replica_first_obstacle (replica, &why);
+    map_text (map, "machine_version_pending", why.text);
+    return;
+  }
+  map_hash (map, "machine_version_hash", current->code.hash);
+  map_number (map, "machine_version_index", versions->value.index);
+  map_text (map, "machine_version_vm", current->value.vm);
+  map_add (map, "machine_name",
+           wire_value_string (&map->values, current->code.name.data,
+                              current->code.name.size));
+  if (versions->proposed.number != 0) {
+    (void)raft_fail (&why, RAFT_OK, "version %llu is proposed in entry %llu",
+                     (unsigned long long)versions->proposed.number,
+                     (unsigned long long)versions->value.proposed_index);
+    map_text (map, "upgrade", why.text);
+  }
+  map_trouble (replica, map);
+}

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT
+**
+** upgrade.c - versions as a whole: pending work, deadlines, and when the
+** machine may be used. */
+
+#include "replica/upgrade/inside.h"
+
+struct replica_upgrade *replica_upgrade_new (const struct replica *replica) {
+  struct replica_upgrade *upgrade
+    = raft_allocate_zeroed (replica->memory, sizeof *upgrade);
+  if (upgrade != NULL) {
+    raft_buffer_init (&upgrade->convert.request.bytes, &raft_memory_plain);
+  }
+  return upgrade;
+}
+
+void replica_upgrade_free (struct replica *replica) {
+  struct replica_upgrade *upgrade = replica->upgrade;
+  raft_slice_release (&upgrade->versions.stored);
+  raft_slice_release (&upgrade->code.bytes);
+  raft_slice_release (&upgrade->first.entry);
+  raft_slice_release (&upgrade->decide.request.code);
+  raft_buffer_free (&upgrade->convert.request.bytes);
+  raft_release (replica->memory, upgrade, sizeof *upgrade);
+}
+
+void replica_upgrade_fail (struct replica *replica) {
+  replica_convert_cancel (replica);
+  replica_decide_abandon (replica, RAFT_ECLOSED);
+}
+
+/* ---- pending work ------------------------------------------------------ */
+
+bool replica_process_upgrade (struct replica *replica) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  bool moved = false;
+  if (upgrade->versions.current.number == 0) {
+    moved = replica_process_first (replica);
+  } else if (upgrade->versions.proposed.number != 0) {
+    moved = replica_process_convert (replica);
+  }
+  return (upgrade->decide.stage != DECIDE_IDLE
+          && replica_process_decide (replica))
+         || moved;
+}
+
+raft_time replica_upgrade_deadline (const struct replica *replica) {
+  raft_time leader = replica_decide_deadline (replica);
+  raft_time member = replica->upgrade->versions.current.number == 0
+                       ? replica_first_deadline (replica)
+                       : replica_convert_deadline (replica);
+  return leader < member ? leader : member;
+}
+
+void replica_on_upgrade_report (struct replica *replica, raft_id from,
+                                const struct wire_upgrade_report *report) {
+  if (report->term != replica->term) {
+    return; /* it is repeated in this term */
+  }
+  if (report->subject == WIRE_UPGRADE_RUNS
+      || report->subject == WIRE_UPGRADE_NO_VERSION) {
+    replica_first_on_report (replica, from, report);
+  } else if (replica_is_member (replica, from)) {
+    replica_decide_on_report (replica, from, report);
+  }
+}
+
+/* ---- who may use the machine ------------------------------------------- */
+
+static bool has_state (const struct replica_upgrade *upgrade) {
+  return upgrade->code.is_loaded && !upgrade->code.is_missing
+         && !upgrade->code.is_reloading;
+}
+
+/* Whether the next entry needs no change of code. */
+static bool is_settled (const struct replica *replica) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  return has_state (upgrade) && upgrade->versions.proposed.number == 0
+         && (upgrade->versions.current.number != 0
+             || replica_first_admits (replica));
+}
+
+bool replica_upgrade_admits (struct replica *replica, struct raft_slice next) {
+  return replica->upgrade->versions.proposed.number != 0
+           ? replica_convert_admits (replica, next) : is_settled (replica);
+}
+
+/* Queries wait here during a conversion, which has the machine's thread. */
+bool replica_upgrade_allows_queries (const struct replica *replica) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  return has_state (upgrade) && !upgrade->convert.is_closed
+         && !upgrade->convert.is_busy && !replica_machine_is_ahead (replica);
+}
+
+bool replica_upgrade_allows_snapshot (const struct replica *replica) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  return has_state (upgrade) && upgrade->convert.phase <= CONVERT_SAVING
+         && !replica_machine_is_ahead (replica);
+}
+
+bool replica_upgrade_yield (struct replica *replica) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  if (is_settled (replica)) {
+    return true;
+  }
+  replica_convert_cancel (replica);
+  if (upgrade->convert.is_busy || upgrade->code.is_reloading
+      || !replica_apply_skip (replica)) {
+    return false;
+  }
+  if (upgrade->convert.phase > CONVERT_SAVING) {
+    replica_code_unload (replica);
+  }
+  return true;
+}

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: MIT
+**
+** versions.c - the version in force, the one that is proposed, and the earlier
+** ones. They depend on the applied entries alone.
+**
+** They are kept in the encoding that snapshots store, so a member that has
+** restored a snapshot has the same bytes as one that has applied the log. */
+
+#include <stdio.h>
+#include <string.h>
+
+#include "replica/upgrade/inside.h"
+
+int replica_version_decode (struct wire_view payload,
+                            struct upgrade_version *version) {
+  memset (version, 0, sizeof *version);
+  if (payload.size == 0) {
+    return RAFT_OK;
+  }
+  if (wire_machine_version_decode (payload, &version->value) != RAFT_OK
+      || wire_code_decode (version->value.code, &version->code) != RAFT_OK) {
+    return RAFT_EMALFORMED;
+  }
+  version->number = version->value.replaces + 1;
+  return RAFT_OK;
+}
+
+int replica_versions_decode (struct raft_slice stored,
+                             struct upgrade_versions *versions) {
+  struct wire_view bytes = { stored.data, stored.size };
+  int status = wire_versions_decode (bytes, &versions->value);
+  versions->stored = stored;
+  if (status == RAFT_OK) {
+    status = replica_version_decode (versions->value.current,
+                                     &versions->current);
+  }
+  return status != RAFT_OK ? status
+                           : replica_version_decode (versions->value.proposed,
+                                                     &versions->proposed);
+}
+
+struct wire_session_limits replica_version_limits (
+  const struct replica *replica) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  struct wire_session_limits own;
+  if (upgrade->versions.current.number != 0) {
+    return upgrade->versions.current.value.limits;
+  }
+  if (upgrade->first.index != 0) {
+    return upgrade->first.version.value.limits;
+  }
+#define X(name) own.name = replica->options.limits.name;
+  WIRE_SESSION_LIMITS (X)
+#undef X
+  return own;
+}
+
+/* ---- snapshots --------------------------------------------------------- */
+
+struct raft_slice replica_versions_stored (const struct replica *replica) {
+  return replica->upgrade->versions.stored;
+}
+
+void replica_versions_adopt (struct replica *replica,
+                             struct raft_slice stored) {
+  struct upgrade_versions *versions = &replica->upgrade->versions;
+  struct raft_slice old = versions->stored;
+  int status = replica_versions_decode (raft_slice_retain (stored), versions);
+  raft_assert (status == RAFT_OK);
+  raft_slice_release (&old);
+  if (versions->current.number != 0) {
+    replica_first_version_cut (replica, 0);
+  }
+  replica_machine_set_limits (replica, replica_version_limits (replica));
+  replica_convert_reset (replica);
+}
+
+/* ---- entries ----------------------------------------------------------- */
+
+/* 'replaced' joins the earlier versions; NULL: none. */
+static bool store (struct replica *replica, const struct wire_versions *value,
+                   const struct wire_earlier_version *replaced) {
+  struct raft_buffer bytes;
+  struct raft_slice stored;
+  int status;
+  raft_buffer_init (&bytes, replica->memory);
+  status = wire_versions_encode (&bytes, value, replaced);
+  if (status == RAFT_OK) {
+    status = raft_slice_copy (replica->memory, bytes.data, bytes.size, &stored);
+  }
+  raft_buffer_free (&bytes);
+  if (status != RAFT_OK) {
+    replica_stop (replica, status, "out of memory for the machine's version");
+    return false;
+  }
+  replica_versions_adopt (replica, stored);
+  raft_slice_release (&stored);
+  return true;
+}
+
+/* The snapshot spares later starts the earlier code, and shows whether all
+** members begin the version with the same state. */
+static bool activate (struct replica *replica, struct wire_view payload,
+                      raft_index index) {
+  const struct upgrade_versions *versions = &replica->upgrade->versions;
+  struct wire_versions next = versions->value;
+  struct wire_earlier_version replaced
+    = { versions->current.number, next.index, versions->current.code.hash };
+  next.index = index;
+  next.current = payload;
+  next.proposed.size = 0;
+  if (!store (replica, &next, replaced.number != 0 ? &replaced : NULL)) {
+    return false;
+  }
+  replica_machine_expire_excess (replica);
+  replica_trace (replica, RAFT_TRACE_VERSION, versions->current.number, index,
+                 versions->current.code.hash);
+  if (replaced.number != 0 || replica_last_command (replica) != 0) {
+    (void)replica_snapshot (replica);
+  }
+  return true;
+}
+
+bool replica_versions_apply (struct replica *replica,
+                             const struct wire_entry *entry) {
+  const struct upgrade_versions *versions = &replica->upgrade->versions;
+  struct wire_view payload = { entry->payload, entry->payload_size };
+  struct wire_versions next = versions->value;
+  struct upgrade_version version;
+  if (entry->kind == RAFT_ENTRY_SWITCH) {
+    /* A void version was rejected before this entry was admitted. */
+    return versions->proposed.number == 0
+           || activate (replica, next.proposed, entry->index);
+  }
+  if (replica_version_decode (payload, &version) != RAFT_OK
+      || version.number != versions->current.number + 1) {
+    replica_stop (replica, RAFT_EUNSUPPORTED, "an entry of kind version that "
+                  "cannot be read, or does not follow the version in force");
+    return false;
+  }
+  if (version.number == 1) {
+    return activate (replica, payload, entry->index);
+  }
+  next.proposed = payload;
+  next.proposed_index = entry->index;
+  next.proposed_time = entry->time;
+  next.proposed_random = entry->random;
+  return store (replica, &next, NULL);
+}
+
+bool replica_versions_reject (struct replica *replica) {
+  struct wire_versions next = replica->upgrade->versions.value;
+  next.proposed.size = 0;
+  return store (replica, &next, NULL);
+}
+
+/* ---- proposing --------------------------------------------------------- */
+
+size_t replica_version_code_max (const struct replica *replica) {
+  uint64_t most = replica->options.limits.entry_bytes;
+  uint64_t around = WIRE_ENTRY_HEAD + WIRE_VERSION_ENVELOPE;
+  return most > around ? (size_t)(most - around) : 0;
+}
+
+int replica_version_propose (struct replica *replica,
+                             struct wire_machine_version version) {
+  struct raft_buffer payload;
+  int status;
+  (void)snprintf (version.vm, sizeof version.vm, "%s",
+                  replica_machine_vm (replica));
+  raft_buffer_init (&payload, replica->memory);
+  status = wire_machine_version_encode (&payload, &version);
+  if (status == RAFT_OK) {
+    status = replica_propose_now (replica, RAFT_ENTRY_VERSION, payload.data,
+                                  payload.size);
+  }
+  raft_buffer_free (&payload);
+  return status;
+}

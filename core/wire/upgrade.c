@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+**
+** upgrade.c - decodes the reports about versions of the machine. */
+
+#include "wire/upgrade.h"
+
+#include "wire/message.h"
+
+int wire_upgrade_read (struct wire_cursor *cursor, struct wire_message *message,
+                       struct raft_detail *detail) {
+  struct wire_upgrade_report *report = &message->upgrade;
+  uint64_t *const numbers[]
+    = { &report->index, &report->hash, &report->parts.name,
+        &report->parts.options, &report->parts.limits };
+  uint64_t subject;
+  int status = wire_cursor_unsigned (cursor, WIRE_UPGRADE_STOPPED, &subject);
+  for (size_t i = 0; i < 5 && status == RAFT_OK; i++) {
+    status = wire_cursor_unsigned (cursor, UINT64_MAX, numbers[i]);
+  }
+  if (status != RAFT_OK || wire_cursor_string (cursor, &report->text) != RAFT_OK
+      || report->text.size > WIRE_UPGRADE_TEXT_MAX) {
+    return raft_fail (detail, RAFT_EMALFORMED, "message: a report of an "
+                      "upgrade must have a subject, five numbers and a text");
+  }
+  report->term = message->message.term;
+  report->subject = (enum wire_upgrade_subject)subject;
+  message->is_upgrade = true;
+  return RAFT_OK;
+}

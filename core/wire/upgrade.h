@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT
+**
+** upgrade.h - what members tell each other about versions of the machine:
+**
+**   [69, term, subject, index, hash, name, options, limits, text] */
+
+#ifndef RAFT_WIRE_UPGRADE_H
+#define RAFT_WIRE_UPGRADE_H
+
+#include "wire/value.h"
+
+#define WIRE_UPGRADE_TEXT_MAX 255 /* bytes */
+
+enum wire_upgrade_subject {
+  WIRE_UPGRADE_RUNS,       /* to the leader: 'hash' and 'parts' of the code */
+  WIRE_UPGRADE_NO_VERSION, /* the answer of a leader without a version */
+  WIRE_UPGRADE_READY,      /* the state is converted, and has this 'hash' */
+  WIRE_UPGRADE_FAILED,     /* it cannot be converted */
+  WIRE_UPGRADE_STOPPED     /* the same after the version was activated */
+};
+
+/* Hashes that let the leader say what differs between two members. */
+struct wire_code_parts {
+  uint64_t name;
+  uint64_t options;
+  uint64_t limits;
+};
+
+struct wire_upgrade_report {
+  raft_term term;
+  enum wire_upgrade_subject subject;
+  raft_index index;      /* of the VERSION entry; 0 before version 1 */
+  uint64_t hash;
+  struct wire_code_parts parts;
+  struct wire_view text; /* the reason, for operators */
+};
+
+struct wire_message;
+
+RAFT_HIDDEN_BEGIN
+
+/* Appends the complete notification (message_encode.c). Errors: RAFT_ENOMEM. */
+int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
+                         raft_id to, const struct wire_upgrade_report *report);
+/* For wire_message_decode: reads the fields after the term. */
+int wire_upgrade_read (struct wire_cursor *cursor, struct wire_message *message,
+                       struct raft_detail *detail);
+
+RAFT_HIDDEN_END
+
+#endif
