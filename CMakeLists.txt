@@ -256,6 +256,20 @@ set (uv_sources
   core/uv/disk.c
   core/uv/engine.c
   core/uv/faults.c
+  core/uv/http/bridge.c
+  core/uv/http/events.c
+  core/uv/http/http.c
+  core/uv/http/queue.c
+  core/uv/http/server/access.c
+  core/uv/http/server/calls.c
+  core/uv/http/server/connection.c
+  core/uv/http/server/daemon.c
+  core/uv/http/server/field.c
+  core/uv/http/server/health.c
+  core/uv/http/server/json.c
+  core/uv/http/server/parameters.c
+  core/uv/http/server/request.c
+  core/uv/http/server/response.c
   core/uv/incoming/accept.c
   core/uv/incoming/admission.c
   core/uv/incoming/connection.c
@@ -329,6 +343,7 @@ set (binding_sources
   bindings/machine/versions.c
   bindings/node/node.c
   bindings/node/options.c
+  bindings/node/pages.c
   bindings/node/signal.c
   bindings/parts.c
   bindings/recover.c
@@ -379,6 +394,7 @@ endif ()
 find_package (PkgConfig REQUIRED)
 find_package (Threads REQUIRED)
 pkg_check_modules (UV REQUIRED IMPORTED_TARGET libuv)
+pkg_check_modules (MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.75)
 pkg_check_modules (OPENSSL REQUIRED IMPORTED_TARGET openssl>=3)
 # The header of msgpack-c, not its library. The package is named msgpack-c
 # since 6.0, and msgpack before.
@@ -457,7 +473,7 @@ raft_library (check base)
 raft_library (history wire raft base)
 raft_library (sim check fault client replica session wal wire raft base)
 raft_library (uv fault client recover replica session wal wire raft base
-  PkgConfig::UV PkgConfig::OPENSSL Threads::Threads)
+  history PkgConfig::UV PkgConfig::MICROHTTPD PkgConfig::OPENSSL Threads::Threads)
 
 # ---- modules --------------------------------------------------------------
 
@@ -524,6 +540,8 @@ if (RAFT_FUZZ)
   add_library (fuzzed OBJECT bindings/value/value.c bindings/value/encode.c
     core/sim/disk/disk.c core/sim/disk/file.c core/sim/disk/inspect.c
     core/sim/disk/names.c)
+  target_sources (fuzzed PRIVATE core/uv/http/server/field.c
+    core/uv/http/server/json.c)
   target_include_directories (fuzzed PRIVATE core .)
   target_link_libraries (fuzzed PRIVATE PkgConfig::LUA)
   file (GLOB files CONFIGURE_DEPENDS spec/fuzz/*.c)

@@ -25,6 +25,7 @@
 
 struct node_box {
   struct real_server *server; /* NULL: closed */
+  struct real_pages *pages;   /* used by the server */
   bool has_signals;
   int signals; /* descriptor that becomes readable with a signal */
 };
@@ -46,6 +47,7 @@ static struct real_server *check_node (lua_State *L) {
 static struct node_box *push_box (lua_State *L) {
   struct node_box *box = lua_newuserdata (L, sizeof *box);
   box->server = NULL;
+  box->pages = NULL;
   box->has_signals = false;
   box->signals = -1;
   luaL_getmetatable (L, NODE);
@@ -64,6 +66,10 @@ static int node_close (lua_State *L) {
   if (server != NULL) {
     real_server_free (server);
   }
+  if (box->pages != NULL) {
+    box->pages->free (box->pages);
+    box->pages = NULL;
+  }
   return 0;
 }
 
@@ -78,6 +84,7 @@ static int node_start (lua_State *L) {
   lua_settop (L, 1);
   box = push_box (L);
   binding_node_read_options (L, 1, &options);
+  binding_node_read_http (L, 1, &options.http, &box->pages);
   lua_getfield (L, 1, "machine");
   luaL_checktype (L, -1, LUA_TTABLE);
   status = binding_machine_from_lua (L, -1, &options.machine);

@@ -53,6 +53,14 @@ void binding_signals_restore (void);
 /* The signal that has come; 0: none. */
 int binding_signals_seen (void);
 
+/* Reads the field 'http' of the table at 'index'. The caller frees *pages, also
+** after this has raised an error. */
+void binding_node_read_http (lua_State *L, int index,
+                             struct real_http_options *http,
+                             struct real_pages **pages);
+/* pages.c: makes the pages from the settings at 'index', likewise. */
+void binding_node_pages (lua_State *L, int index, struct real_pages **pages);
+
 RAFT_HIDDEN_END
 
 #endif

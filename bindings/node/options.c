@@ -35,7 +35,7 @@ void binding_node_read_limits (lua_State *L, int index,
 #define NODE_KEYS                                                          \
   "dir listen addresses insecure hold_unsynced is_controlled mixed_vm "    \
   "heartbeat election_timeout election_spread check_quorum limits levels " \
-  "format machine "
+  "format http machine "
 
 static void copy_text (lua_State *L, const char *what, const char *text,
                        char *to, size_t size) {
@@ -72,6 +72,25 @@ static void read_moved (struct field_table *table,
     lua_pop (L, 3);
   }
   options->moved_count = count;
+}
+
+void binding_node_read_http (lua_State *L, int index,
+                             struct real_http_options *http,
+                             struct real_pages **pages) {
+  int top = lua_gettop (L);
+  struct field_table table;
+  lua_getfield (L, index, "http");
+  table = field_open (L, top + 1, "http", "listen hosts token pages ");
+  copy_text (L, "http", field_string (&table, "listen"), http->listen,
+             sizeof http->listen);
+  copy_text (L, "http_hosts", field_string (&table, "hosts"), http->hosts,
+             sizeof http->hosts);
+  copy_text (L, "http_token_file", field_string (&table, "token"), http->token,
+             sizeof http->token);
+  lua_getfield (L, table.index, "pages");
+  binding_node_pages (L, lua_gettop (L), pages);
+  http->pages = *pages;
+  lua_settop (L, top);
 }
 
 void binding_node_read_options (lua_State *L, int index,

@@ -56,6 +56,12 @@
     "unanswered requests of one connection")                                  \
   X(connection_bytes, 8 * RAFT_MIB, "bytes",                                  \
     "unanswered requests of one connection")                                  \
+  X(http_bytes, 64 * RAFT_MIB, "bytes",                                       \
+    "bodies of all HTTP requests under way")                                  \
+  X(http_request_us, 10 * RAFT_SECOND, "microseconds",                        \
+    "time for headers and body of an HTTP request to arrive")                 \
+  X(http_idle_us, 120 * RAFT_SECOND, "microseconds",                          \
+    "time to read an HTTP response, and to begin the next request")           \
   X(sessions, 10000, "sessions", "open client sessions")                      \
   X(session_bytes, 64 * RAFT_MIB, "bytes", "stored results of all sessions")  \
   X(session_expire_us, 3600 * RAFT_SECOND, "microseconds",                    \

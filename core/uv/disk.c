@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 #ifdef __linux__
@@ -437,8 +438,28 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   real_worker_submit (&disk->worker, request);
 }
 
+/* Some network file systems report more than Lua 5.1 can hold exactly. */
+static uint64_t bytes_of (uint64_t blocks, uint64_t block_bytes) {
+  uint64_t bytes = blocks * block_bytes;
+  return bytes < RAFT_INDEX_MAX ? bytes : RAFT_INDEX_MAX;
+}
+
 static void perform (void *owner, void *job) {
-  real_disk_perform (owner, job);
+  struct real_disk *disk = owner;
+  struct statvfs about;
+  if (job != &disk->measuring) {
+    real_disk_perform (disk, job);
+  } else if (fstatvfs (disk->directory, &about) == 0) {
+    disk->measured.bytes = bytes_of (about.f_blocks, about.f_frsize);
+    disk->measured.free_bytes = bytes_of (about.f_bavail, about.f_frsize);
+  }
+}
+
+void real_disk_measure (struct real_disk *disk) {
+  if (!disk->is_measuring) {
+    disk->is_measuring = true;
+    real_worker_submit (&disk->worker, &disk->measuring);
+  }
 }
 
 /* A completed write is not reported before the sync that follows it, since
@@ -452,7 +473,12 @@ static bool can_wait (const void *job, const void *next) {
 
 static void complete (void *owner, void *job) {
   struct real_disk *disk = owner;
-  disk->complete (disk->owner, job);
+  if (job != &disk->measuring) {
+    disk->complete (disk->owner, job);
+  } else {
+    disk->space = disk->measured;
+    disk->is_measuring = false;
+  }
 }
 
 int real_disk_init (struct real_disk *disk, const char *path) {

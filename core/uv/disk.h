@@ -17,6 +17,12 @@
 #include "uv/prefill.h"
 #include "uv/thread/worker.h"
 
+/* The file system of the directory. 0 bytes: unknown. */
+struct real_space {
+  uint64_t bytes;
+  uint64_t free_bytes; /* for users other than root */
+};
+
 struct real_disk {
   struct port_fs port; /* must be first */
   struct real_worker worker;
@@ -29,6 +35,10 @@ struct real_disk {
   struct real_file *files; /* those that are open */
   size_t file_count;
   size_t file_capacity;
+  struct real_space space;     /* as of the last real_disk_measure */
+  struct real_space measured;  /* written by the thread */
+  struct fs_request measuring; /* its job; no operation of the port */
+  bool is_measuring;
   void *owner;
   /* Set by the caller: calls request->done under the owner's guard. */
   void (*complete) (void *owner, struct fs_request *request);
@@ -56,6 +66,8 @@ uint64_t real_disk_holder (struct real_disk *disk);
 /* Starts the thread. The caller has set 'owner' and 'complete'.
 ** Errors: RAFT_ENOMEM. */
 int real_disk_start (struct real_disk *disk, uv_loop_t *loop);
+/* Lets the thread update 'space'. */
+void real_disk_measure (struct real_disk *disk);
 /* See real_worker_end. */
 bool real_disk_end (struct real_disk *disk, raft_time bound_us);
 

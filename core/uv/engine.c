@@ -112,8 +112,11 @@ static void on_trace (struct raft_tracer *tracer,
     = (struct real_server *)(void *)((char *)tracer
                                      - offsetof (struct real_server,
                                                  tracer));
-  real_mailbox_put (&server->mailbox, server->clock.wall (&server->clock),
-                    trace);
+  raft_time wall = server->clock.wall (&server->clock);
+  real_http_record (server, wall, trace);
+  if ((raft_trace_level_of (trace->kind) & server->options.trace_levels) != 0) {
+    real_mailbox_put (&server->mailbox, wall, trace);
+  }
 }
 
 /* ---- closing ------------------------------------------------------------ */
@@ -181,6 +184,7 @@ static void begin_shutdown (struct real_server *server) {
     set_bound (server);
   }
   server->state = REAL_STATE_ENDING;
+  real_http_close (server);
   real_connections_close (server, true);
   real_links_close (server);
   end_threads (server);
@@ -264,10 +268,12 @@ static bool choose_address (struct real_server *server) {
 void real_server_on_listening (struct real_server *server) {
   struct raft_detail why;
   int status = real_admin_start (server, &why);
+  status = status == RAFT_OK ? real_http_listen (server, &why) : status;
   if (status != RAFT_OK) {
     real_server_fail (server, status, &why);
     return;
   }
+  real_disk_measure (&server->disk);
   server->state = REAL_STATE_SERVING;
   real_mailbox_set_phase (&server->mailbox, REAL_OPEN, RAFT_OK, NULL);
 }
@@ -337,6 +343,7 @@ static void on_iteration_end (uv_prepare_t *prepare) {
   }
   real_links_flush (server);
   real_connections_flush (server);
+  real_http_flush (server);
   if (server->is_broken) {
     begin_shutdown (server);
     return;
@@ -348,6 +355,7 @@ static void on_iteration_end (uv_prepare_t *prepare) {
 
 static void on_sweep (uv_timer_t *timer) {
   real_security_refresh (timer->data);
+  real_disk_measure (&((struct real_server *)timer->data)->disk);
   real_connections_sweep (timer->data);
 }
 
@@ -419,6 +427,11 @@ static void fill_options (struct real_server *server,
   add_extra (server, "turn_total_us", &server->loop_time.work.total, 0);
   add_extra (server, "turn_longest_us", &server->loop_time.work.longest, 0);
   add_extra (server, "turn_longest_cpu_us", &server->loop_time.longest_cpu, 0);
+  add_extra (server, "apply_us", server->apply.took.buckets,
+             RAFT_DURATION_BUCKETS);
+  add_extra (server, "apply_total_us", &server->apply.took.total, 0);
+  add_extra (server, "disk_bytes", &server->disk.space.bytes, 0);
+  add_extra (server, "disk_free_bytes", &server->disk.space.free_bytes, 0);
   add_extra (server, "sockets", &server->connection_count, 0);
   add_extra (server, "sockets_refused", &server->connections_refused, 0);
   add_extra (server, "writes", &server->writes, 0);
@@ -436,7 +449,7 @@ static void fill_options (struct real_server *server,
   options->machine = &server->apply.port;
   options->clock = real_faults_clock (server);
   options->place = server->disk.path;
-  options->tracer = given->trace_levels != 0 ? &server->tracer : NULL;
+  options->tracer = &server->tracer;
   options->heartbeat_us = given->heartbeat_us;
   options->election_us = given->election_us;
   options->election_spread_us = given->election_spread_us;
@@ -488,7 +501,12 @@ static void start (struct real_server *server) {
   (void)uv_prepare_start (&server->iteration_end, on_iteration_end);
   (void)uv_timer_start (&server->sweep, on_sweep, REAL_SWEEP_MS,
                         REAL_SWEEP_MS);
-  status = start_threads (server);
+  status = real_http_init (server, &detail);
+  if (status == RAFT_OK) {
+    status = start_threads (server);
+  } else {
+    set_end_status (server, status, &detail);
+  }
   come_first ();
   if (status == RAFT_OK) {
     status = start_replica (server);
@@ -553,7 +571,7 @@ int real_engine_init (struct real_server *server) {
   fault_clock_init (&server->faults.clock, &server->clock);
   real_link_init_port (&server->net);
   real_connection_init_port (&server->net);
-  server->tracer.levels = server->options.trace_levels;
+  server->tracer.levels = server->options.trace_levels | REAL_HTTP_LEVELS;
   server->tracer.emit = on_trace;
   raft_arena_init (&server->arena);
   return RAFT_OK;
@@ -568,6 +586,7 @@ void real_engine_run (void *argument) {
   (void)uv_run (&server->loop, UV_RUN_DEFAULT);
   (void)uv_loop_close (&server->loop);
   clean_up (server);
+  real_http_free (server);
   real_mailbox_set_phase (&server->mailbox, REAL_ENDED, server->end_status,
                           &server->end_detail);
 }

@@ -123,6 +123,7 @@ struct real_server {
   uint64_t handshakes_failed;
   struct real_admission admission;
   struct real_security security;
+  struct real_http *http;
   const struct real_handler *http_handler; /* NULL: HTTP is not served */
   bool has_unaccepted; /* connections could not be accepted, out of memory */
   uint64_t writes;                /* number of writes to sockets */

@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/limit.h"
 #include "port/machine.h"
+#include "uv/http/http.h"
 #include "uv/thread/mailbox.h"
 #include "wire/configuration.h"
 
@@ -43,6 +44,7 @@ struct real_server_options {
   raft_time election_spread_us;
   raft_time check_quorum_us;
   struct raft_limits limits;
+  struct real_http_options http;
   unsigned trace_levels;   /* a bit set of enum raft_trace_level */
   struct machine *machine; /* owned by the server, even if starting fails */
 };

@@ -115,6 +115,8 @@ function commands.serve(raft, console, given)
     addresses = given.addresses and members_by_id(given.addresses),
     format = tonumber(given.format),
     insecure = given.insecure or nil, memory = given.memory,
+    http = given.http, http_hosts = given.http_hosts,
+    http_token_file = given.http_token_file,
     sandbox = not given.no_sandbox, upgrade = given.upgrade,
     machine_options = given.machine_options and given.machine_options.value,
     limits = given.limits, heartbeat = timings.heartbeat,

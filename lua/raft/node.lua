@@ -9,6 +9,7 @@
 local bounds = require "raft.node.limits"
 local bug = require "raft.support.bug"
 local core = require "raft.core"
+local http = require "raft.node.http"
 local options = require "raft.support.options"
 
 local node = {}
@@ -50,6 +51,9 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field upgrade boolean? proposes the file if it is new, for development
 ---@field machine_options any? passed to the machine's new()
 ---@field listen string? "host:port"; default: the member's own address
+---@field http string? "host:port" of a further port, for HTTP only
+---@field http_hosts string? further names for the header Host: "a.example,b"
+---@field http_token_file string? with a token for /metrics and the live page
 ---@field insecure boolean? allows an address that other computers can reach,
 --- although connections are not authenticated
 ---@field sandbox boolean? default true; false: the machine gets the plain
@@ -86,6 +90,9 @@ local NODE = {
   format = { "whole", min = 1, max = 2 },
   heartbeat = bounds.TIMINGS.heartbeat,
   hold_unsynced = { "boolean", inner = true },
+  http = { "address" },
+  http_hosts = { "string" },
+  http_token_file = { "path" },
   insecure = { "boolean" },
   is_controlled = { "boolean", inner = true },
   instructions = { "whole", min = 1 },
@@ -133,6 +140,10 @@ function node.start(given)
   local limits = bounds.limits("raft.node", o.limits, 2)
   bounds.check_timings(o, 1)
   local level = o.level or o.on_log and "info" or "none"
+  local http_options, why = http.options(o)
+  if not http_options then
+    return nil, why, "invalid"
+  end
   bug.set(o.bug, 1)
   local handle, message, code = core.node_start {
     addresses = o.addresses,
@@ -140,7 +151,7 @@ function node.start(given)
     election_spread = o.election_spread, format = o.format,
     election_timeout = o.election_timeout, heartbeat = o.heartbeat,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
-    is_controlled = o.is_controlled,
+    is_controlled = o.is_controlled, http = http_options,
     levels = LEVELS[level], limits = limits,
     listen = o.listen, mixed_vm = o.mixed_vm,
     machine = {

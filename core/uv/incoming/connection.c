@@ -275,6 +275,7 @@ static void accept_pending (struct real_server *server) {
                           REAL_ENTRANCE_PORT);
   real_connection_accept (server, (uv_stream_t *)&server->admin.pipe,
                           REAL_ENTRANCE_ADMIN);
+  real_http_accept (server);
 }
 
 void real_connections_sweep (struct real_server *server) {

@@ -34,7 +34,11 @@ static void set_apart (const struct raft_buffer *bytes,
 static void perform (void *owner, void *job) {
   struct real_apply *apply = owner;
   struct machine_request *request = job;
+  uint64_t started = uv_hrtime ();
   apply->machine->perform (apply->machine, request);
+  if (request->operation == MACHINE_APPLY) {
+    apply->batch_us = (uv_hrtime () - started) / 1000;
+  }
   if (request->operation != MACHINE_APPLY || request->status != RAFT_OK) {
     return;
   }
@@ -47,6 +51,10 @@ static void perform (void *owner, void *job) {
 
 static void complete (void *owner, void *job) {
   struct real_apply *apply = owner;
+  const struct machine_request *request = job;
+  if (request->operation == MACHINE_APPLY) {
+    raft_durations_add (&apply->took, apply->batch_us);
+  }
   apply->complete (apply->owner, job);
 }
 

@@ -8,6 +8,7 @@
 #ifndef RAFT_UV_THREAD_MACHINE_H
 #define RAFT_UV_THREAD_MACHINE_H
 
+#include "base/duration.h"
 #include "base/error.h"
 #include "port/machine.h"
 #include "uv/thread/worker.h"
@@ -16,6 +17,8 @@ struct real_apply {
   struct port_machine port; /* must be first */
   struct real_worker worker;
   struct machine *machine;  /* owned after a successful start */
+  struct raft_durations took; /* of batches; used by the loop's thread */
+  raft_time batch_us;       /* of the one batch that is under way */
   void *owner;
   /* Set by the caller: calls request->done under the owner's guard. */
   void (*complete) (void *owner, struct machine_request *request);

@@ -54,6 +54,13 @@ local function add_serve(parser)
   command:option("--format", "1 keeps the cluster at stored format 1, which"
     .. " older builds can read. Default: 2.")
     :args(1):argname("N"):convert(named("--format", one_of { "1", "2" }))
+  command:option("--http", "A further address to listen at, for HTTP only.")
+    :args(1):argname("HOST:PORT"):convert(named("--http", one_address))
+  command:option("--http-hosts", "Further names that HTTP clients use for this"
+    .. " member: a.example,b.example"):args(1):argname("NAMES")
+  command:option("--http-token-file", "With --tls: a token that opens /metrics"
+    .. " and the live page."):args(1):argname("FILE")
+    :convert(named("--http-token-file", directory))
   command:option("--memory", "Memory limit for the machine: 64MiB.")
     :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
   command:option("--log", "Format of the log on stderr: text or json.")

@@ -1,0 +1,357 @@
+/* SPDX-License-Identifier: MIT
+**
+** bridge.c - HTTP connections on the member's thread.
+**
+** The HTTP thread gets a descriptor with plain bytes: the socket itself, or
+** with TLS one end of a socket pair, whose other end is served here. The
+** connection stays one of the member's, so its limits and revocations apply.
+**
+** Rule: one loop iteration passes about TURN_BYTES of requests to the member,
+**       or one larger request. */
+
+#include "uv/http/bridge.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "uv/incoming/connection.h"
+#include "uv/inside.h"
+#include "wire/greeting.h"
+
+#define TURN_BYTES (128 * RAFT_KIB)
+#define CALL_BYTES RAFT_KIB /* what a request counts beside its size */
+/* The pair is not read while the client has not taken this much. */
+#define UNSENT_BYTES (64 * RAFT_KIB)
+
+struct bridge_link {
+  struct http_link link; /* must be first */
+  struct http_bridge *bridge;
+  struct bridge_link *next, **place;
+  struct real_connection *connection; /* NULL: closed */
+  bool has_greeted;
+  bool is_done;
+  /* With TLS: */
+  int pair;
+  uv_poll_t poll;
+  int watched;                  /* the events of 'poll' */
+  bool is_drained;              /* the pair is at its end of file */
+  struct raft_buffer unwritten; /* what the pair has not accepted yet */
+};
+
+struct http_bridge {
+  struct real_handler handler; /* must be first */
+  struct real_server *server;
+  struct http_context context;
+  struct http_queue queue;
+  struct http_daemon *daemon; /* NULL: not running */
+  struct bridge_link *links;
+  bool has_slow_reader;
+  bool is_closed;
+};
+
+static void tell_daemon (struct bridge_link *link, struct http_message *message,
+                         enum http_message_kind kind) {
+  if (link->bridge->daemon != NULL) {
+    http_queue_put (http_daemon_queue (link->bridge->daemon), message, kind,
+                    &link->link);
+  }
+}
+
+static void maybe_hang_up (struct bridge_link *link) {
+  if (link->connection != NULL && link->is_done
+      && (!link->link.has_tls || link->is_drained)) {
+    real_connection_hang_up (link->connection);
+  }
+}
+
+/* ---- the socket pair ---------------------------------------------------- */
+
+static void on_pair (uv_poll_t *poll, int status, int events);
+
+static void watch_pair (struct bridge_link *link) {
+  bool is_slow = real_connection_unsent (link->connection) > UNSENT_BYTES;
+  int events = (is_slow || link->is_drained ? 0 : UV_READABLE)
+               | (link->unwritten.size > 0 ? UV_WRITABLE : 0);
+  link->bridge->has_slow_reader |= is_slow;
+  if (((events ^ link->watched) & UV_WRITABLE) != 0) {
+    real_connection_pause (link->connection, link->unwritten.size > 0);
+  }
+  if (events != link->watched) {
+    link->watched = events;
+    (void)uv_poll_start (&link->poll, events, on_pair);
+  }
+}
+
+/* Returns whether there were bytes. */
+static bool read_pair (struct bridge_link *link) {
+  uint8_t bytes[32 * RAFT_KIB];
+  ssize_t count = read (link->pair, bytes, sizeof bytes);
+  if (count > 0) {
+    real_connection_send (link->connection, bytes, (size_t)count);
+  } else if (count == 0 || errno != EAGAIN) {
+    link->is_drained = true;
+    maybe_hang_up (link);
+  }
+  return count > 0;
+}
+
+/* Returns how many bytes need not be written again: all if the other end is
+** closed. */
+static size_t write_pair (struct bridge_link *link, const uint8_t *data,
+                          size_t size) {
+  ssize_t count = send (link->pair, data, size, MSG_NOSIGNAL);
+  return count >= 0 ? (size_t)count : errno == EAGAIN ? 0 : size;
+}
+
+static void on_pair (uv_poll_t *poll, int status, int events) {
+  struct bridge_link *link = poll->data;
+  struct raft_buffer *unwritten = &link->unwritten;
+  if (unwritten->size > 0) {
+    raft_buffer_consume (unwritten,
+                         write_pair (link, unwritten->data, unwritten->size));
+  }
+  if (status != 0) { /* the other end is closed, and libuv stops polling */
+    while (read_pair (link)) {
+    }
+  } else if ((events & UV_READABLE) != 0) {
+    (void)read_pair (link);
+  }
+  watch_pair (link);
+}
+
+static void on_plain_bytes (void *state, const uint8_t *data, size_t size) {
+  struct bridge_link *link = state;
+  size_t done = link->unwritten.size == 0 ? write_pair (link, data, size) : 0;
+  if (raft_buffer_append (&link->unwritten, data + done, size - done)
+      != RAFT_OK) {
+    (void)shutdown (link->pair, SHUT_WR); /* no bytes after a gap */
+  }
+  watch_pair (link);
+}
+
+/* Returns the end for the HTTP thread, or -1. */
+static int open_pair (struct bridge_link *link) {
+  int ends[2];
+  if (uv_socketpair (SOCK_STREAM, 0, ends, UV_NONBLOCK_PIPE, UV_NONBLOCK_PIPE)
+      != 0) {
+    return -1;
+  }
+  if (uv_poll_init (&link->bridge->server->loop, &link->poll, ends[0]) != 0) {
+    (void)close (ends[0]);
+    (void)close (ends[1]);
+    return -1;
+  }
+  link->pair = ends[0];
+  link->poll.data = link;
+  raft_buffer_init (&link->unwritten, &raft_memory_plain);
+  watch_pair (link);
+  return ends[1];
+}
+
+/* ---- connections -------------------------------------------------------- */
+
+static bool start_daemon (struct http_bridge *bridge) {
+  struct real_server *server = bridge->server;
+  struct replica_status status;
+  const char *address;
+  if (bridge->daemon == NULL && !bridge->is_closed && !server->is_broken) {
+    replica_get_status (server->replica, &status);
+    address = real_server_moved (
+      server, status.identity.member,
+      replica_address_of (server->replica, status.identity.member));
+    (void)snprintf (bridge->context.address, sizeof bridge->context.address,
+                    "%s", address != NULL ? address : server->address);
+    bridge->daemon = http_daemon_start (&bridge->context);
+  }
+  return bridge->daemon != NULL;
+}
+
+static void *open_link (struct real_server *server,
+                        struct real_connection *connection) {
+  struct http_bridge *bridge = (struct http_bridge *)server->http_handler;
+  bool has_tls = real_connection_has_tls (connection);
+  struct bridge_link *link;
+  if (!start_daemon (bridge)
+      || !real_connection_reserve (connection, has_tls ? 2 : 1)
+      || (link = calloc (1, sizeof *link)) == NULL) {
+    return NULL;
+  }
+  link->bridge = bridge;
+  link->connection = connection;
+  link->link.client = *real_connection_client (connection);
+  link->link.has_tls = has_tls;
+  link->link.is_at_http_port
+    = real_connection_entrance (connection) == REAL_ENTRANCE_HTTP;
+  link->link.descriptor
+    = has_tls ? open_pair (link)
+              : fcntl (real_connection_descriptor (connection),
+                       F_DUPFD_CLOEXEC, 0);
+  if (link->link.descriptor < 0) {
+    free (link);
+    return NULL;
+  }
+  link->place = &bridge->links;
+  link->next = bridge->links;
+  if (link->next != NULL) {
+    link->next->place = &link->next;
+  }
+  bridge->links = link;
+  tell_daemon (link, &link->link.open, HTTP_OPEN);
+  return link;
+}
+
+static void on_pair_closed (uv_handle_t *poll) {
+  struct bridge_link *link = poll->data;
+  tell_daemon (link, &link->link.gone, HTTP_GONE);
+}
+
+static void on_link_closed (void *state) {
+  struct bridge_link *link = state;
+  link->connection = NULL;
+  if (link->link.has_tls) {
+    uv_close ((uv_handle_t *)&link->poll, on_pair_closed);
+    (void)close (link->pair);
+    raft_buffer_free (&link->unwritten);
+  } else {
+    tell_daemon (link, &link->link.gone, HTTP_GONE);
+  }
+}
+
+static void free_link (struct bridge_link *link) {
+  *link->place = link->next;
+  if (link->next != NULL) {
+    link->next->place = link->place;
+  }
+  free (link);
+}
+
+/* ---- calls -------------------------------------------------------------- */
+
+static void on_rpc_response (void *state, const uint8_t *data, size_t size) {
+  struct bridge_link *link = state;
+  struct http_message *message
+    = link->bridge->daemon != NULL ? http_message_new (data, size) : NULL;
+  if (message != NULL) {
+    tell_daemon (link, message, HTTP_ANSWER);
+  } else {
+    real_connection_hang_up (link->connection);
+  }
+}
+
+/* After a greeting, errors name the leader. */
+static int greet_member (struct bridge_link *link,
+                         const struct raft_client *client) {
+  struct wire_greeting greeting = { .role = WIRE_ROLE_CLIENT,
+                                    .protocol = WIRE_PROTOCOL };
+  struct raft_buffer bytes;
+  int status;
+  raft_buffer_init (&bytes, &raft_memory_plain);
+  status = wire_greeting_encode (&bytes, &greeting);
+  if (status == RAFT_OK) {
+    status = real_connection_request (link->connection, client, bytes.data,
+                                      bytes.size);
+  }
+  raft_buffer_free (&bytes);
+  link->has_greeted = status == RAFT_OK;
+  return status;
+}
+
+static void pass_call (struct bridge_link *link,
+                       const struct http_message *call) {
+  struct raft_client client = link->link.client;
+  client.access = call->access;
+  if (link->connection != NULL
+      && ((!link->has_greeted && greet_member (link, &client) != RAFT_OK)
+          || real_connection_request (link->connection, &client, call->data,
+                                      call->size) != RAFT_OK)) {
+    real_connection_hang_up (link->connection);
+  }
+}
+
+static void on_daemon_messages (struct real_wakeup *wakeup) {
+  struct http_bridge *bridge = wakeup->owner;
+  size_t bytes = 0;
+  while (bytes < TURN_BYTES) {
+    struct http_message *message = http_queue_take (&bridge->queue);
+    struct bridge_link *link;
+    if (message == NULL) {
+      return;
+    }
+    link = (struct bridge_link *)message->link;
+    bytes += CALL_BYTES + message->size;
+    if (message->kind == HTTP_CALL) {
+      pass_call (link, message);
+      free (message);
+    } else if (message->kind == HTTP_DONE) {
+      link->is_done = true;
+      maybe_hang_up (link);
+    } else {
+      free_link (link);
+    }
+  }
+  real_wakeup_send (wakeup);
+}
+
+/* ---- the bridge --------------------------------------------------------- */
+
+struct http_bridge *http_bridge_new (struct real_server *server,
+                                     struct http_events *events) {
+  struct http_bridge *bridge = calloc (1, sizeof *bridge);
+  if (bridge == NULL) {
+    return NULL;
+  }
+  bridge->queue.wakeup.owner = bridge;
+  bridge->queue.wakeup.received = on_daemon_messages;
+  if (http_queue_start (&bridge->queue, &server->loop) != RAFT_OK) {
+    free (bridge);
+    return NULL;
+  }
+  bridge->handler.open = open_link;
+  bridge->handler.on_bytes = on_plain_bytes;
+  bridge->handler.on_response = on_rpc_response;
+  bridge->handler.closed = on_link_closed;
+  bridge->server = server;
+  bridge->context.options = &server->options;
+  bridge->context.events = events;
+  bridge->context.to_member = &bridge->queue;
+  server->http_handler = &bridge->handler;
+  return bridge;
+}
+
+void http_bridge_flush (struct http_bridge *bridge) {
+  struct bridge_link *link = bridge->has_slow_reader ? bridge->links : NULL;
+  bridge->has_slow_reader = false;
+  for (; link != NULL; link = link->next) {
+    if (link->link.has_tls && link->connection != NULL) {
+      watch_pair (link);
+    }
+  }
+  if (bridge->daemon != NULL) {
+    http_queue_publish (http_daemon_queue (bridge->daemon));
+  }
+}
+
+void http_bridge_close (struct http_bridge *bridge) {
+  struct bridge_link *link;
+  bridge->is_closed = true;
+  if (bridge->daemon != NULL) {
+    http_daemon_stop (bridge->daemon);
+    bridge->daemon = NULL;
+  }
+  http_queue_end (&bridge->queue);
+  for (link = bridge->links; link != NULL; link = link->next) {
+    while (link->link.has_tls && link->connection != NULL && read_pair (link)) {
+    }
+  }
+}
+
+void http_bridge_free (struct http_bridge *bridge) {
+  while (bridge->links != NULL) {
+    struct bridge_link *link = bridge->links;
+    bridge->links = link->next;
+    free (link);
+  }
+  free (bridge);
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT
+**
+** bridge.h - what the member's thread and the HTTP thread know of each
+** other. */
+
+#ifndef RAFT_UV_HTTP_BRIDGE_H
+#define RAFT_UV_HTTP_BRIDGE_H
+
+#include "uv/http/events.h"
+#include "uv/http/queue.h"
+#include "uv/server.h"
+
+struct http_bridge;
+struct http_daemon;
+
+/* One connection. Valid from HTTP_OPEN to HTTP_RELEASE. */
+struct http_link {
+  /* Set before HTTP_OPEN: */
+  int descriptor; /* has plain bytes; the HTTP thread closes it */
+  struct raft_client client;
+  bool has_tls;
+  bool is_at_http_port;
+  /* Used by the member's thread: */
+  struct http_message open, gone;
+  /* Used by the HTTP thread: */
+  struct http_message done, release;
+  struct http_connection *connection; /* NULL: closed */
+  bool is_gone;
+};
+
+/* These fields do not change while the HTTP thread runs. */
+struct http_context {
+  const struct real_server_options *options;
+  struct http_events *events;
+  struct http_queue *to_member;
+  char address[WIRE_ADDRESS_MAX]; /* the member's, as others know it */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* ---- bridge.c ----------------------------------------------------------- */
+/* Sets server->http_handler. NULL: out of memory. */
+struct http_bridge *http_bridge_new (struct real_server *server,
+                                     struct http_events *events);
+/* As the functions of http.h with the same verbs. */
+void http_bridge_flush (struct http_bridge *bridge);
+void http_bridge_close (struct http_bridge *bridge);
+void http_bridge_free (struct http_bridge *bridge);
+
+/* ---- daemon.c ----------------------------------------------------------- */
+/* Starts the HTTP thread. NULL: out of memory or descriptors. */
+struct http_daemon *http_daemon_start (const struct http_context *context);
+struct http_queue *http_daemon_queue (struct http_daemon *daemon);
+/* Waits until the thread has handled all messages, then frees the daemon. */
+void http_daemon_stop (struct http_daemon *daemon);
+
+RAFT_HIDDEN_END
+
+#endif

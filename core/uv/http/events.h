@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT
+**
+** events.h - the latest trace records of a member, for the live page. The
+** member's thread adds them while the HTTP thread reads. */
+
+#ifndef RAFT_UV_HTTP_EVENTS_H
+#define RAFT_UV_HTTP_EVENTS_H
+
+#include "base/buffer.h"
+#include "base/trace.h"
+
+struct http_events;
+
+RAFT_HIDDEN_BEGIN
+
+struct http_events *http_events_new (void); /* NULL: out of memory */
+void http_events_free (struct http_events *events);
+void http_events_add (struct http_events *events, raft_time wall,
+                      const struct raft_trace *trace);
+/* Appends an array of [wall time, level, term, text], the newest first.
+** Errors: RAFT_ENOMEM. */
+int http_events_encode (struct http_events *events, struct raft_buffer *out);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT
+**
+** http.h - HTTP for a member.
+**
+**   member's thread          HTTP thread                 thread of pages
+**   accepts, ends TLS ─────► libmicrohttpd, access,
+**   (bridge.c)               JSON (daemon.c)
+**   the member ◄── RPC ────► calls.c ─── the status ───► metrics, live page
+**
+** The member receives the same requests as from any other client, and never
+** parses HTTP or JSON. The two other threads start when they are first needed.
+** The functions of this header run on the member's thread. */
+
+#ifndef RAFT_UV_HTTP_HTTP_H
+#define RAFT_UV_HTTP_HTTP_H
+
+#include "base/buffer.h"
+#include "base/trace.h"
+#include "wire/configuration.h"
+
+#define REAL_HTTP_HOSTS_MAX 2048 /* bytes, including the final zero */
+#define REAL_HTTP_TOKEN_MAX 257  /* likewise */
+/* The levels of trace records that the live page shows. */
+#define REAL_HTTP_LEVELS (RAFT_TRACE_ERROR | RAFT_TRACE_WARN | RAFT_TRACE_INFO)
+
+struct real_server;
+struct real_http;
+
+/* Makes the responses that need not be fast. One thread uses it at a time. */
+struct real_pages {
+  /* Replaces [status, events] in 'bytes' with the page called 'name'. It may
+  ** block for a short time. Errors: any, with an explanation in *why. */
+  int (*render) (struct real_pages *pages, const char *name,
+                 struct raft_buffer *bytes, struct raft_detail *why);
+  void (*free) (struct real_pages *pages);
+};
+
+/* An empty text stands for none. */
+struct real_http_options {
+  char listen[WIRE_ADDRESS_MAX];   /* a further port, for HTTP only */
+  char hosts[REAL_HTTP_HOSTS_MAX]; /* further names for Host, with commas */
+  char token[REAL_HTTP_TOKEN_MAX];
+  struct real_pages *pages; /* the host frees it after real_server_free */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Sets server->http. Blocks while the name of the HTTP port is resolved, so
+** call it before the member opens. The other functions do nothing without it.
+** Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EUNREACHABLE, RAFT_EDENIED. */
+int real_http_init (struct real_server *server, struct raft_detail *why);
+/* Opens the port for HTTP only, if there is one.
+** Errors: RAFT_EADDRESS_IN_USE, RAFT_EDENIED, RAFT_EINVALID. */
+int real_http_listen (struct real_server *server, struct raft_detail *why);
+/* Accepts a connection at that port that had to wait for memory. */
+void real_http_accept (struct real_server *server);
+/* Keeps a trace record for the live page. */
+void real_http_record (struct real_server *server, raft_time wall,
+                       const struct raft_trace *trace);
+/* Ends a loop iteration, after the connections have sent their data. */
+void real_http_flush (struct real_server *server);
+/* Sends the last responses and ends the threads. Call it before the
+** connections are closed. */
+void real_http_close (struct real_server *server);
+/* Call it after the loop has ended. */
+void real_http_free (struct real_server *server);
+
+RAFT_HIDDEN_END
+
+#endif

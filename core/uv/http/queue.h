@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: MIT
+**
+** queue.h - messages between the member's thread and the HTTP thread.
+**
+** A sender collects the messages of one loop iteration and publishes them
+** together: one lock and at most one wakeup, however many there are. */
+
+#ifndef RAFT_UV_HTTP_QUEUE_H
+#define RAFT_UV_HTTP_QUEUE_H
+
+#include "base/access.h"
+#include "uv/thread/wakeup.h"
+
+enum http_message_kind {
+  /* To the HTTP thread: */
+  HTTP_OPEN,    /* the first message of a connection */
+  HTTP_ANSWER,  /* a MessagePack-RPC response */
+  HTTP_GONE,    /* the member has closed the connection: its last message */
+  HTTP_STOP,
+  /* To the member's thread: */
+  HTTP_CALL,    /* a MessagePack-RPC request */
+  HTTP_DONE,    /* the HTTP thread has closed its descriptor */
+  HTTP_RELEASE  /* after HTTP_GONE and HTTP_DONE: the link may be freed */
+};
+
+/* Only calls and answers are allocated. The other messages are parts of larger
+** structs, so that closing needs no memory. */
+struct http_message {
+  struct http_message *next;
+  enum http_message_kind kind;
+  struct http_link *link;
+  enum raft_access access; /* HTTP_CALL: the role that it is made with */
+  const uint8_t *data;
+  size_t size;
+};
+
+struct http_messages {
+  struct http_message *first;
+  struct http_message *last;
+};
+
+struct http_queue {
+  struct real_wakeup wakeup;
+  uv_mutex_t mutex;
+  struct http_messages collected; /* used by the sender */
+  struct http_messages published; /* protected by the mutex */
+  struct http_messages received;  /* used by the receiver */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* 'loop' is the receiver's. The caller has set 'received' and 'owner' of the
+** wakeup, and the lists to zero. Errors: RAFT_ENOMEM. */
+int http_queue_start (struct http_queue *queue, uv_loop_t *loop);
+/* Drops all messages. The other thread no longer uses the queue. */
+void http_queue_end (struct http_queue *queue);
+
+/* Returns a message with a copy of 'data', or NULL. */
+struct http_message *http_message_new (const uint8_t *data, size_t size);
+void http_queue_put (struct http_queue *queue, struct http_message *message,
+                     enum http_message_kind kind, struct http_link *link);
+void http_queue_publish (struct http_queue *queue);
+/* Returns the oldest message, or NULL. The caller frees calls and answers. */
+struct http_message *http_queue_take (struct http_queue *queue);
+
+RAFT_HIDDEN_END
+
+#endif

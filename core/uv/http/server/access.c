@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT
+**
+** access.c - who may make a request.
+**
+** A browser sends its user's certificate, and reaches loopback addresses, also
+** for the scripts of other sites. Origin shows such a script. If the site lets
+** its own name resolve to the member (DNS rebinding), Host shows it; that is
+** not possible with a numeric address.
+**
+** The member itself checks the role of each call, as for any other client. */
+
+#include <strings.h>
+
+#include "uv/http/server/field.h"
+#include "uv/http/server/inside.h"
+
+static bool is_numeric_host (const char *host, size_t size) {
+  bool is_v6 = size > 2 && host[0] == '[' && host[size - 1] == ']';
+  char text[INET6_ADDRSTRLEN] = "";
+  struct in6_addr address;
+  size -= is_v6 ? 2 : 0;
+  if (size >= sizeof text) {
+    return false;
+  }
+  memcpy (text, host + is_v6, size);
+  return uv_inet_pton (is_v6 ? AF_INET6 : AF_INET, text, &address) == 0;
+}
+
+static bool is_host_of (const char *address, const char *host, size_t size) {
+  return address != NULL && size > 0 && http_host_size (address) == size
+         && strncasecmp (address, host, size) == 0;
+}
+
+static bool is_known_host (const struct http_context *context,
+                           const char *host) {
+  const struct real_server_options *options = context->options;
+  size_t size = http_host_size (host);
+  return is_numeric_host (host, size) || is_host_of ("localhost", host, size)
+         || is_host_of (context->address, host, size)
+         || is_host_of (options->listen, host, size)
+         || is_host_of (options->http.listen, host, size)
+         || http_list_has (options->http.hosts, host, size);
+}
+
+/* Without TLS here, a proxy may have ended it. */
+static bool is_own_origin (const char *origin, const char *host, bool has_tls) {
+  size_t scheme = strncmp (origin, "https://", 8) == 0              ? 8
+                  : !has_tls && strncmp (origin, "http://", 7) == 0 ? 7 : 0;
+  return host != NULL && scheme > 0 && strcasecmp (origin + scheme, host) == 0;
+}
+
+bool http_check_site (struct http_connection *connection) {
+  const char *host = http_header (connection, "Host"); /* none in HTTP/1.0 */
+  const char *origin = http_header (connection, "Origin");
+  if (host != NULL && !is_known_host (connection->daemon->context, host)) {
+    return http_refuse (connection, MHD_HTTP_MISDIRECTED_REQUEST, RAFT_EDENIED,
+                        "Host: expected a name of this member, or one from "
+                        "serve --http-hosts, got %s", host);
+  }
+  return origin == NULL
+         || is_own_origin (origin, host, connection->link->has_tls)
+         || http_refuse (connection, 0, RAFT_EDENIED, "Origin: expected none "
+                         "or this member, got %s", origin);
+}
+
+/* The time that this takes does not show how much of the token is right. */
+static bool is_token (const char token[REAL_HTTP_TOKEN_MAX], const char *text) {
+  size_t size = strlen (text);
+  volatile int difference = token[0] == '\0';
+  for (size_t i = 0; i < REAL_HTTP_TOKEN_MAX; i++) {
+    difference |= token[i] ^ (i < size ? text[i] : 0);
+  }
+  return difference == 0;
+}
+
+/* Programs send the token as a bearer token, browsers as a password. */
+static bool has_token (const struct http_connection *connection) {
+  const char *token = connection->daemon->context->options->http.token;
+  const char *value = http_header (connection, "Authorization");
+  char *user, *password = NULL;
+  bool is_right;
+  if (value != NULL && strncasecmp (value, "Bearer ", 7) == 0) {
+    return is_token (token, value + 7);
+  }
+  user = MHD_basic_auth_get_username_password (connection->library, &password);
+  is_right = password != NULL && is_token (token, password);
+  MHD_free (user);
+  MHD_free (password);
+  return is_right;
+}
+
+bool http_check_client (struct http_connection *connection) {
+  struct http_request *request = &connection->request;
+  const struct http_link *link = connection->link;
+  bool takes_token
+    = request->route->guests == HTTP_TOKEN_GUESTS && link->has_tls;
+  request->access = link->client.access;
+  if (request->route->guests == HTTP_ALL_GUESTS
+      || (takes_token && has_token (connection))) {
+    request->access = RAFT_ACCESS_READ;
+  }
+  if (request->access != RAFT_ACCESS_NONE) {
+    return true;
+  }
+  if (!takes_token) {
+    return http_refuse (connection, 0, RAFT_EDENIED, "%s", link->has_tls
+                          ? "expected a client certificate, got none"
+                          : "expected https://, got http://");
+  }
+  (void)http_refuse (connection, MHD_HTTP_UNAUTHORIZED, RAFT_EDENIED,
+                     "expected a client certificate, or the token of serve "
+                     "--http-token-file");
+  http_add_header (connection, "WWW-Authenticate", "Basic realm=\"luaraft\"");
+  return false;
+}

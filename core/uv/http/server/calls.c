@@ -1,0 +1,190 @@
+/* SPDX-License-Identifier: MIT
+**
+** calls.c - the routes, and the calls of the member that they stand for. */
+
+#include "uv/http/server/field.h"
+#include "uv/http/server/inside.h"
+#include "uv/http/server/json.h"
+#include "wire/entry.h"
+
+#define KEY_BYTES_MOST 255
+
+static const struct wire_view no_params = { NULL, 0 };
+
+static struct wire_view view_of (const struct raft_buffer *buffer) {
+  return (struct wire_view){ buffer->data, buffer->size };
+}
+
+static void fail_memory (struct http_connection *connection) {
+  (void)http_refuse (connection, 0, RAFT_ENOMEM, "out of memory");
+}
+
+/* ---- calls -------------------------------------------------------------- */
+
+void http_call (struct http_connection *connection, const char *method,
+                struct wire_view params) {
+  struct http_request *request = &connection->request;
+  struct http_message *message = NULL;
+  if (connection->daemon->is_stopping) {
+    (void)http_refuse (connection, 0, RAFT_ECLOSED, "the member is stopping");
+    return;
+  }
+  request->bytes.size = 0;
+  if (wire_rpc_request (&request->bytes, ++connection->call, method, params)
+      == RAFT_OK) {
+    message = http_message_new (request->bytes.data, request->bytes.size);
+  }
+  request->bytes.size = 0;
+  if (message == NULL) {
+    fail_memory (connection);
+    return;
+  }
+  request->step++;
+  message->access = request->access;
+  http_queue_put (connection->daemon->context->to_member, message, HTTP_CALL,
+                  connection->link);
+  http_connection_become (connection, HTTP_CALLING);
+}
+
+/* 'status' is that of encoding the params, which are freed. */
+static void call_encoded (struct http_connection *connection,
+                          const char *method, struct raft_buffer *params,
+                          int status) {
+  if (status == RAFT_OK) {
+    http_call (connection, method, view_of (params));
+  } else {
+    fail_memory (connection);
+  }
+  raft_buffer_free (params);
+}
+
+void http_call_query (struct http_connection *connection, const char *method,
+                      const struct wire_query *query) {
+  struct raft_buffer params;
+  raft_buffer_init (&params, &raft_memory_plain);
+  call_encoded (connection, method, &params,
+                wire_query_encode (&params, query));
+}
+
+void http_call_on_answer (struct http_connection *connection,
+                          const struct http_message *answer) {
+  struct wire_rpc rpc;
+  /* The answer to a call that has timed out is not that of the next one. */
+  if (connection->phase != HTTP_CALLING
+      || wire_rpc_decode (answer->data, answer->size, &rpc) != RAFT_OK
+      || rpc.type != WIRE_RESPONSE || rpc.id != connection->call) {
+    return;
+  }
+  if (rpc.error != RAFT_OK) {
+    http_respond_failure (connection, &rpc);
+  } else {
+    connection->request.route->on_result (connection, rpc.result);
+  }
+}
+
+/* ---- the routes --------------------------------------------------------- */
+
+/* Replaces the JSON in request.bytes with its value, or responds. */
+static bool read_body (struct http_connection *connection) {
+  struct http_request *request = &connection->request;
+  size_t most = connection->daemon->context->options->limits.entry_bytes
+                - WIRE_ENTRY_HEAD;
+  struct raft_buffer value;
+  int status;
+  raft_buffer_init (&value, &raft_memory_plain);
+  status = http_json_read (view_of (&request->bytes), &value, &request->why);
+  raft_buffer_free (&request->bytes);
+  request->bytes = value;
+  if (status != RAFT_OK) {
+    return http_refuse (connection, 0, status, "%s", request->why.text);
+  }
+  return value.size <= most
+         || http_refuse (connection, 0, RAFT_ETOO_LARGE, "expected a value of "
+                         "at most %zu bytes, got one of %zu", most, value.size);
+}
+
+static void start_propose (struct http_connection *connection) {
+  const char *key = http_header (connection, "Idempotency-Key");
+  struct wire_propose propose = { .session = 0 };
+  struct raft_buffer params;
+  if (key != NULL) {
+    propose.key = http_key_of (key);
+    if (propose.key.size == 0 || propose.key.size > KEY_BYTES_MOST) {
+      (void)http_refuse (connection, 0, RAFT_EMALFORMED, "Idempotency-Key: "
+                         "expected 1 to %d bytes, got %zu", KEY_BYTES_MOST,
+                         propose.key.size);
+      return;
+    }
+  }
+  if (read_body (connection)) {
+    propose.command = view_of (&connection->request.bytes);
+    raft_buffer_init (&params, &raft_memory_plain);
+    call_encoded (connection, "propose", &params,
+                  wire_propose_encode (&params, &propose));
+  }
+}
+
+static void start_query (struct http_connection *connection) {
+  struct wire_query query = connection->request.parameters.query;
+  if (query.read != WIRE_READ_STALE
+      && (query.max_age_us > 0 || query.index > 0)) {
+    (void)http_refuse (connection, 0, RAFT_EMALFORMED, "expected read=stale "
+                       "beside %s", query.index > 0 ? "index" : "max_age");
+  } else if (read_body (connection)) {
+    query.question = view_of (&connection->request.bytes);
+    http_call_query (connection, "query", &query);
+  }
+}
+
+static void start_status (struct http_connection *connection) {
+  http_call (connection, "status", no_params);
+}
+
+/* This call of operators changes nothing, and the status lists members, too. */
+static void start_members (struct http_connection *connection) {
+  if (raft_access_allows (connection->request.access, RAFT_RIGHT_STATUS)) {
+    connection->request.access = RAFT_ACCESS_ADMIN;
+  }
+  http_call (connection, "members", no_params);
+}
+
+static void send_json (struct http_connection *connection,
+                       struct wire_view result) {
+  struct raft_buffer *out = &connection->request.bytes;
+  bool is_wrapped = connection->request.route->is_post;
+  if (http_put (out, is_wrapped ? "{\"result\":" : "")
+      && http_json_write (out, result)
+      && http_put (out, is_wrapped ? "}\n" : "\n")) {
+    http_respond (connection);
+  } else {
+    fail_memory (connection);
+  }
+}
+
+static const struct http_route routes[] = {
+  { "/propose", true, HTTP_NO_GUESTS, "timeout", start_propose, send_json,
+    NULL, NULL },
+  { "/query", true, HTTP_NO_GUESTS, "read,max_age,index,timeout", start_query,
+    send_json, NULL, NULL },
+  { "/status", false, HTTP_NO_GUESTS, "timeout", start_status, send_json,
+    NULL, NULL },
+  { "/members", false, HTTP_NO_GUESTS, "timeout", start_members, send_json,
+    NULL, NULL },
+  { "/health", false, HTTP_ALL_GUESTS, "leader,linear,max_lag,live,timeout",
+    start_status, http_health_on_result, NULL, NULL },
+  { "/metrics", false, HTTP_TOKEN_GUESTS, "timeout", start_status, http_render,
+    "metrics", "text/plain; version=0.0.4; charset=utf-8" },
+  { "/cluster", false, HTTP_TOKEN_GUESTS, "timeout", start_status, http_render,
+    "cluster", NULL },
+  { "/", false, HTTP_TOKEN_GUESTS, "timeout", start_status, http_render,
+    "live", "text/html; charset=utf-8" },
+};
+
+const struct http_route *http_route_find (const char *path) {
+  for (size_t i = 0; i < sizeof routes / sizeof routes[0]; i++) {
+    if (strcmp (routes[i].path, path) == 0) {
+      return &routes[i];
+    }
+  }
+  return NULL;
+}

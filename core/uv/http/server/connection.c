@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: MIT
+**
+** connection.c - connections of the HTTP thread: phases, deadlines, closing.
+**
+** The library's own timeout begins again with every byte, so a slow request
+** would never end. Here each phase has a deadline.
+**
+** A socket that is closed with unread bytes sends a reset, and the client loses
+** the refusal that it has not read yet. So the rest of a refused request is
+** read and dropped for a moment (RFC 9112, 9.6). */
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "uv/http/server/inside.h"
+
+#define LINGER_US (2 * RAFT_SECOND)
+
+static bool is_waiting_phase (enum http_phase phase) {
+  return phase == HTTP_CALLING || phase == HTTP_RENDERING;
+}
+
+static raft_time phase_time (const struct http_connection *connection) {
+  const struct raft_limits *limits
+    = &connection->daemon->context->options->limits;
+  switch (connection->phase) {
+    case HTTP_IDLE:
+      return connection->is_read ? limits->http_idle_us
+                                 : limits->http_request_us;
+    case HTTP_HEADERS: return limits->http_request_us;
+    case HTTP_CALLING: return connection->request.parameters.timeout_us;
+    case HTTP_SENDING: return limits->http_idle_us;
+    case HTTP_LINGERING: return LINGER_US;
+    default: return RAFT_TIME_MAX;
+  }
+}
+
+void http_connection_become (struct http_connection *connection,
+                             enum http_phase phase) {
+  enum http_phase before = connection->phase;
+  if (is_waiting_phase (phase) && !is_waiting_phase (before)) {
+    MHD_suspend_connection (connection->library);
+  } else if (!is_waiting_phase (phase) && is_waiting_phase (before)) {
+    MHD_resume_connection (connection->library);
+  }
+  connection->phase = phase;
+  /* Headers and body share one deadline, and so do all calls of a request. */
+  if (phase != HTTP_BODY && !(phase == HTTP_CALLING && before == phase)) {
+    connection->deadline_ms = uv_now (&connection->daemon->loop)
+                              + phase_time (connection) / RAFT_MILLISECOND;
+  }
+}
+
+/* ---- closing ------------------------------------------------------------ */
+
+static void finish_link (struct http_daemon *daemon, struct http_link *link) {
+  link->connection = NULL;
+  http_queue_put (daemon->context->to_member,
+                  link->is_gone ? &link->release : &link->done,
+                  link->is_gone ? HTTP_RELEASE : HTTP_DONE, link);
+}
+
+static void detach_connection (struct http_connection *connection) {
+  *connection->place = connection->next;
+  if (connection->next != NULL) {
+    connection->next->place = connection->place;
+  }
+  finish_link (connection->daemon, connection->link);
+}
+
+static void on_lingered (uv_handle_t *handle) {
+  free (handle->data);
+}
+
+static void end_lingering (struct http_connection *connection) {
+  uv_close ((uv_handle_t *)&connection->lingering, on_lingered);
+  (void)close (connection->descriptor);
+  detach_connection (connection);
+}
+
+static void drop_bytes (uv_poll_t *poll, int status, int events) {
+  struct http_connection *connection = poll->data;
+  char bytes[64 * RAFT_KIB];
+  ssize_t count = read (connection->descriptor, bytes, sizeof bytes);
+  (void)events;
+  if (status != 0 || count == 0 || (count < 0 && errno != EAGAIN)) {
+    end_lingering (connection);
+  }
+}
+
+/* The library closes its descriptor next. */
+static bool start_lingering (struct http_connection *connection) {
+  int copy = fcntl (connection->descriptor, F_DUPFD_CLOEXEC, 0);
+  if (copy < 0) {
+    return false;
+  }
+  if (uv_poll_init (&connection->daemon->loop, &connection->lingering, copy)
+      != 0) {
+    (void)close (copy);
+    return false;
+  }
+  connection->descriptor = copy;
+  connection->lingering.data = connection;
+  (void)uv_poll_start (&connection->lingering, UV_READABLE, drop_bytes);
+  http_connection_become (connection, HTTP_LINGERING);
+  return true;
+}
+
+/* The library reads an end of file next. */
+static void cut_connection (struct http_connection *connection) {
+  (void)shutdown (connection->descriptor, SHUT_RDWR);
+  http_connection_become (connection, HTTP_CUT);
+}
+
+void http_connection_on_gone (struct http_daemon *daemon,
+                              struct http_link *link) {
+  struct http_connection *connection = link->connection;
+  link->is_gone = true;
+  if (connection == NULL) {
+    finish_link (daemon, link);
+  } else if (connection->phase == HTTP_LINGERING) {
+    end_lingering (connection);
+  } else if (connection->phase == HTTP_RENDERING) {
+    (void)shutdown (connection->descriptor, SHUT_RDWR);
+  } else {
+    cut_connection (connection);
+  }
+}
+
+/* ---- opening ------------------------------------------------------------ */
+
+void http_connection_notify (void *owner, struct MHD_Connection *library,
+                             void **state,
+                             enum MHD_ConnectionNotificationCode code) {
+  struct http_daemon *daemon = owner;
+  struct http_connection *connection = *state;
+  if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+    /* Without threads of its own, the library calls this from inside
+    ** MHD_add_connection. */
+    daemon->connections->library = library;
+    *state = daemon->connections;
+    return;
+  }
+  http_request_free (connection);
+  if (connection->is_read || daemon->is_stopping
+      || !start_lingering (connection)) {
+    detach_connection (connection);
+    free (connection);
+  }
+}
+
+void http_connection_open (struct http_daemon *daemon, struct http_link *link) {
+  struct http_connection *connection = calloc (1, sizeof *connection);
+  struct sockaddr address = { .sa_family = link->has_tls ? AF_UNIX : AF_INET };
+  if (connection == NULL) {
+    (void)close (link->descriptor);
+    finish_link (daemon, link);
+    return;
+  }
+  link->connection = connection;
+  connection->daemon = daemon;
+  connection->link = link;
+  connection->descriptor = link->descriptor;
+  raft_buffer_init (&connection->request.bytes, &raft_memory_plain);
+  connection->place = &daemon->connections;
+  connection->next = daemon->connections;
+  if (connection->next != NULL) {
+    connection->next->place = &connection->next;
+  }
+  daemon->connections = connection;
+  http_connection_become (connection, HTTP_IDLE);
+  /* After a failure the library may or may not have reported the end. */
+  if (MHD_add_connection (daemon->library, link->descriptor, &address,
+                          sizeof address) == MHD_NO
+      && link->connection != NULL && connection->phase == HTTP_IDLE) {
+    detach_connection (connection);
+    free (connection);
+  }
+}
+
+/* ---- deadlines ---------------------------------------------------------- */
+
+static void expire_phase (struct http_connection *connection) {
+  enum http_phase phase = connection->phase;
+  struct raft_detail why;
+  if (phase == HTTP_LINGERING) {
+    end_lingering (connection);
+    return;
+  }
+  if (phase == HTTP_CALLING) {
+    (void)http_refuse (connection, 0, RAFT_ETIMEOUT, "%s",
+                       raft_error_text (RAFT_ETIMEOUT));
+    return;
+  }
+  if (phase != HTTP_SENDING && !connection->is_read) {
+    raft_time us = connection->daemon->context->options->limits.http_request_us;
+    (void)raft_fail (&why, RAFT_OK, "expected a complete request within %llu "
+                     "ms", (unsigned long long)(us / RAFT_MILLISECOND));
+    http_interrupt (connection, MHD_HTTP_REQUEST_TIMEOUT, RAFT_EMALFORMED,
+                    why.text);
+  }
+  cut_connection (connection);
+}
+
+void http_connections_sweep (struct http_daemon *daemon) {
+  struct http_connection *connection, *next = daemon->connections;
+  while ((connection = next) != NULL) {
+    next = connection->next;
+    if (connection->deadline_ms < uv_now (&daemon->loop)) {
+      expire_phase (connection);
+    }
+  }
+}
+
+void http_connections_stop (struct http_daemon *daemon) {
+  struct http_connection *connection, *next = daemon->connections;
+  while ((connection = next) != NULL) {
+    next = connection->next;
+    if (connection->phase == HTTP_LINGERING) {
+      end_lingering (connection);
+    } else if (is_waiting_phase (connection->phase)) {
+      (void)http_refuse (connection, 0, connection->request.route->is_post
+                                          ? RAFT_EUNKNOWN : RAFT_ECLOSED,
+                         "the member stopped before it had an answer");
+    }
+  }
+}

@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: MIT
+**
+** daemon.c - the HTTP thread: its loop around libmicrohttpd, and the thread of
+** pages. */
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "uv/http/server/inside.h"
+#include "wire/value.h"
+
+/* The library's memory for one connection, which limits the headers. */
+#define CONNECTION_MEMORY ((size_t)32 * 1024)
+#define DEADLINES_MS 50 /* how often deadlines are checked */
+#define LAST_RUNS 4     /* of the library, for the responses at the end */
+#define PAGES_END_US (24 * 3600 * RAFT_SECOND) /* pages limit their own time */
+
+/* ---- the thread of pages ------------------------------------------------ */
+
+static void render_page (void *owner, void *job) {
+  struct http_daemon *daemon = owner;
+  struct http_request *request = &((struct http_connection *)job)->request;
+  struct real_pages *pages = daemon->context->options->http.pages;
+  if (!daemon->is_stopping) {
+    request->error = pages->render (pages, request->route->page,
+                                    &request->bytes, &request->why);
+  }
+}
+
+static void on_rendered (void *owner, void *job) {
+  struct http_connection *connection = job;
+  struct http_request *request = &connection->request;
+  (void)owner;
+  if (request->error == RAFT_OK) {
+    http_respond (connection);
+  } else {
+    (void)http_refuse (connection, MHD_HTTP_INTERNAL_SERVER_ERROR,
+                       request->error, "%s", request->why.text);
+  }
+}
+
+void http_render (struct http_connection *connection, struct wire_view status) {
+  struct http_daemon *daemon = connection->daemon;
+  struct raft_buffer *bytes = &connection->request.bytes;
+  if (!daemon->has_pages) {
+    daemon->pages.link = offsetof (struct http_connection, runtime_data);
+    daemon->pages.owner = daemon;
+    daemon->pages.perform = render_page;
+    daemon->pages.complete = on_rendered;
+    daemon->has_pages
+      = real_worker_start (&daemon->pages, &daemon->loop) == RAFT_OK;
+  }
+  if (!daemon->has_pages || wire_value_array (bytes, 2) != RAFT_OK
+      || raft_buffer_append (bytes, status.data, status.size) != RAFT_OK
+      || http_events_encode (daemon->context->events, bytes) != RAFT_OK) {
+    (void)http_refuse (connection, 0, RAFT_ENOMEM, "out of memory");
+    return;
+  }
+  http_connection_become (connection, HTTP_RENDERING);
+  real_worker_submit (&daemon->pages, connection);
+}
+
+/* ---- the loop ----------------------------------------------------------- */
+
+static void on_member_messages (struct real_wakeup *wakeup) {
+  struct http_daemon *daemon = wakeup->owner;
+  struct http_message *message;
+  while ((message = http_queue_take (&daemon->queue)) != NULL) {
+    if (message->kind == HTTP_ANSWER) {
+      if (message->link->connection != NULL) {
+        http_call_on_answer (message->link->connection, message);
+      }
+      free (message);
+    } else if (message->kind == HTTP_OPEN) {
+      http_connection_open (daemon, message->link);
+    } else if (message->kind == HTTP_GONE) {
+      http_connection_on_gone (daemon, message->link);
+    } else {
+      uv_stop (&daemon->loop);
+    }
+  }
+}
+
+/* This and the next only end the wait; run_library does the work. */
+static void on_sockets (uv_poll_t *poll, int status, int events) {
+  (void)poll;
+  (void)status;
+  (void)events;
+}
+
+static void on_wait_over (uv_timer_t *timer) {
+  (void)timer;
+}
+
+static void run_library (uv_prepare_t *prepare) {
+  struct http_daemon *daemon = prepare->data;
+  MHD_UNSIGNED_LONG_LONG wait_ms;
+  (void)MHD_run (daemon->library);
+  if (uv_now (&daemon->loop) - daemon->swept_ms >= DEADLINES_MS) {
+    daemon->swept_ms = uv_now (&daemon->loop);
+    http_connections_sweep (daemon);
+  }
+  http_queue_publish (daemon->context->to_member);
+  if (MHD_get_timeout (daemon->library, &wait_ms) == MHD_NO
+      || wait_ms > DEADLINES_MS) {
+    wait_ms = DEADLINES_MS;
+  }
+  if (daemon->connections != NULL) {
+    (void)uv_timer_start (&daemon->timer, on_wait_over, wait_ms, 0);
+  }
+}
+
+/* This thread has inherited the raised priority of the member's thread. */
+static void take_usual_priority (void) {
+  int nice = 0;
+  if (uv_os_getpriority (getpid (), &nice) == 0) {
+    (void)uv_os_setpriority (0, nice);
+  }
+}
+
+static void run_daemon (void *argument) {
+  struct http_daemon *daemon = argument;
+  take_usual_priority ();
+  (void)uv_run (&daemon->loop, UV_RUN_DEFAULT);
+  daemon->is_stopping = true;
+  if (daemon->has_pages) {
+    (void)real_worker_end (&daemon->pages, PAGES_END_US);
+  }
+  http_connections_stop (daemon);
+  for (int i = 0; i < LAST_RUNS; i++) {
+    (void)MHD_run (daemon->library);
+  }
+}
+
+/* ---- start and end ------------------------------------------------------ */
+
+/* The library determines these parameters. */
+#define HANDLER_PARAMETERS                                                    \
+  void *daemon, struct MHD_Connection *library, const char *path,             \
+  const char *method, const char *version, const char *data, size_t *size,    \
+  void **state
+
+static enum MHD_Result on_http_request (HANDLER_PARAMETERS) {
+  (void)daemon;
+  (void)library;
+  (void)version;
+  return http_request_continue (*state, path, method, data, size);
+}
+
+static bool start_library (struct http_daemon *daemon) {
+  const union MHD_DaemonInfo *info;
+  daemon->library = MHD_start_daemon (
+    MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0,
+    NULL, NULL, on_http_request, daemon,
+    MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX, /* the member has one */
+    MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_MEMORY,
+    MHD_OPTION_STRICT_FOR_CLIENT, 1,
+    MHD_OPTION_NOTIFY_CONNECTION, http_connection_notify, daemon,
+    MHD_OPTION_URI_LOG_CALLBACK, http_request_begin, daemon,
+    MHD_OPTION_NOTIFY_COMPLETED, http_request_end, daemon, MHD_OPTION_END);
+  if (daemon->library == NULL) {
+    return false;
+  }
+  info = MHD_get_daemon_info (daemon->library, MHD_DAEMON_INFO_EPOLL_FD);
+  if (info == NULL
+      || uv_poll_init (&daemon->loop, &daemon->poll, info->epoll_fd) != 0) {
+    return false;
+  }
+  (void)uv_poll_start (&daemon->poll, UV_READABLE, on_sockets);
+  (void)uv_timer_init (&daemon->loop, &daemon->timer);
+  (void)uv_prepare_init (&daemon->loop, &daemon->iteration_end);
+  daemon->iteration_end.data = daemon;
+  (void)uv_prepare_start (&daemon->iteration_end, run_library);
+  return true;
+}
+
+static void close_any_handle (uv_handle_t *handle, void *argument) {
+  (void)argument;
+  if (!uv_is_closing (handle)) {
+    uv_close (handle, NULL);
+  }
+}
+
+static void free_daemon (struct http_daemon *daemon) {
+  uv_walk (&daemon->loop, close_any_handle, NULL);
+  if (daemon->library != NULL) {
+    MHD_stop_daemon (daemon->library);
+  }
+  (void)uv_run (&daemon->loop, UV_RUN_DEFAULT);
+  (void)uv_loop_close (&daemon->loop);
+  free (daemon);
+}
+
+struct http_daemon *http_daemon_start (const struct http_context *context) {
+  struct http_daemon *daemon = calloc (1, sizeof *daemon);
+  if (daemon == NULL || uv_loop_init (&daemon->loop) != 0) {
+    free (daemon);
+    return NULL;
+  }
+  daemon->context = context;
+  daemon->queue.wakeup.owner = daemon;
+  daemon->queue.wakeup.received = on_member_messages;
+  if (start_library (daemon)
+      && http_queue_start (&daemon->queue, &daemon->loop) == RAFT_OK) {
+    if (real_thread_start (&daemon->thread, run_daemon, daemon) == RAFT_OK) {
+      return daemon;
+    }
+    http_queue_end (&daemon->queue);
+  }
+  free_daemon (daemon);
+  return NULL;
+}
+
+struct http_queue *http_daemon_queue (struct http_daemon *daemon) {
+  return &daemon->queue;
+}
+
+void http_daemon_stop (struct http_daemon *daemon) {
+  struct http_message stop;
+  http_queue_put (&daemon->queue, &stop, HTTP_STOP, NULL);
+  http_queue_publish (&daemon->queue);
+  (void)uv_thread_join (&daemon->thread);
+  http_queue_end (&daemon->queue);
+  free_daemon (daemon);
+}

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT
+**
+** field.h - the values of headers and of parameters in URLs. */
+
+#ifndef RAFT_UV_HTTP_SERVER_FIELD_H
+#define RAFT_UV_HTTP_SERVER_FIELD_H
+
+#include "wire/rpc.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Whether all bytes are ASCII characters other than controls and the space. */
+bool http_is_printable (const char *text, size_t size);
+/* Whether a list such as "a,b" has the word, in upper or lower case. */
+bool http_list_has (const char *list, const char *word, size_t size);
+/* Whether a Content-Type, which may be NULL, is that of JSON. */
+bool http_is_json_type (const char *type);
+/* Returns the length of the host in "host", "host:port" or "[::1]:port". */
+size_t http_host_size (const char *authority);
+/* Returns an Idempotency-Key without the quotation marks that it may have. */
+struct wire_view http_key_of (const char *value);
+
+/* Reads a whole number of at most 15 digits. */
+bool http_read_number (const char *text, uint64_t *number);
+/* Reads a duration such as "200ms" or "1.5s", from 1 us to 1 h. */
+bool http_read_duration (const char *text, raft_time *us);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: MIT
+**
+** inside.h - the HTTP thread: its connections and their requests.
+**
+** Invariant: libmicrohttpd has suspended a connection exactly while its phase
+**            is HTTP_CALLING or HTTP_RENDERING. It does not close such a
+**            connection. */
+
+#ifndef RAFT_UV_HTTP_SERVER_INSIDE_H
+#define RAFT_UV_HTTP_SERVER_INSIDE_H
+
+#include <microhttpd.h>
+#include <stdatomic.h>
+
+#include "uv/http/bridge.h"
+#include "uv/thread/worker.h"
+#include "wire/rpc.h"
+
+#define HTTP_TARGET_MAX 256 /* bytes of path and query, with the final zero */
+
+enum http_phase {
+  HTTP_IDLE,
+  HTTP_HEADERS,   /* the request line has arrived */
+  HTTP_BODY,
+  HTTP_CALLING,   /* waits for the member */
+  HTTP_RENDERING, /* waits for the thread of pages */
+  HTTP_SENDING,
+  HTTP_CUT,       /* waits until the library closes it */
+  HTTP_LINGERING  /* drops the rest of a refused request */
+};
+
+/* Who may use a route, beside clients whose role allows its call. */
+enum http_guests { HTTP_NO_GUESTS, HTTP_TOKEN_GUESTS, HTTP_ALL_GUESTS };
+
+struct http_connection;
+
+struct http_route {
+  const char *path;
+  bool is_post;
+  enum http_guests guests;
+  const char *parameters; /* their names, with commas */
+  /* Each of the two ends with a response, a call or http_render. */
+  void (*start) (struct http_connection *connection);
+  void (*on_result) (struct http_connection *connection,
+                     struct wire_view result);
+  const char *page; /* for real_pages.render */
+  const char *type; /* of a successful response; NULL: JSON */
+};
+
+struct http_parameters {
+  raft_time timeout_us;
+  struct wire_query query;
+  bool leader, linear, live;
+};
+
+struct http_request {
+  const struct http_route *route;
+  char target[HTTP_TARGET_MAX]; /* as it was sent; empty: not acceptable */
+  enum raft_access access;      /* the role that its calls are made with */
+  struct http_parameters parameters;
+  unsigned step;                /* calls that it has made */
+  struct raft_buffer bytes;     /* its body, later that of the response */
+  size_t counted;               /* its share of daemon->body_bytes */
+  int error;                    /* of rendering */
+  struct raft_detail why;
+  unsigned status;
+  struct MHD_Response *response;
+};
+
+struct http_connection {
+  struct http_daemon *daemon;
+  struct http_link *link;
+  struct http_connection *next, **place;
+  struct MHD_Connection *library;
+  int descriptor;
+  enum http_phase phase;
+  uint64_t deadline_ms; /* of the phase, in the loop's time */
+  bool is_read;         /* the last request was read to its end */
+  uint32_t call;        /* the id of its latest call */
+  struct http_request request;
+  uv_poll_t lingering;
+  void *runtime_data;   /* for the thread of pages */
+};
+
+struct http_daemon {
+  const struct http_context *context;
+  uv_thread_t thread;
+  uv_loop_t loop;
+  uv_poll_t poll;
+  uv_prepare_t iteration_end;
+  uv_timer_t timer;
+  struct http_queue queue;
+  struct MHD_Daemon *library;
+  struct http_connection *connections;
+  uint64_t swept_ms;
+  size_t body_bytes; /* of all requests under way */
+  struct real_worker pages;
+  bool has_pages;
+  atomic_bool is_stopping;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* ---- connection.c ------------------------------------------------------- */
+void http_connection_open (struct http_daemon *daemon, struct http_link *link);
+/* The member has closed its side of the link. */
+void http_connection_on_gone (struct http_daemon *daemon,
+                              struct http_link *link);
+void http_connection_notify (void *daemon, struct MHD_Connection *library,
+                             void **state,
+                             enum MHD_ConnectionNotificationCode code);
+/* Sets the phase and its deadline; suspends or resumes the connection. */
+void http_connection_become (struct http_connection *connection,
+                             enum http_phase phase);
+/* Ends the phases whose deadline has passed. */
+void http_connections_sweep (struct http_daemon *daemon);
+/* Responds to all requests that wait, and ends lingering. */
+void http_connections_stop (struct http_daemon *daemon);
+
+/* ---- request.c: callbacks of the library -------------------------------- */
+void *http_request_begin (void *daemon, const char *target,
+                          struct MHD_Connection *library);
+/* Called after the headers, for each part of the body, and at its end. */
+enum MHD_Result http_request_continue (struct http_connection *connection,
+                                       const char *path, const char *method,
+                                       const char *data, size_t *size);
+void http_request_end (void *daemon, struct MHD_Connection *library,
+                       void **state, enum MHD_RequestTerminationCode code);
+void http_request_free (struct http_connection *connection);
+/* Returns the value of a header, or NULL. */
+const char *http_header (const struct http_connection *connection,
+                         const char *name);
+
+/* ---- access.c, parameters.c: false means that they have responded ------- */
+bool http_check_site (struct http_connection *connection);
+/* Sets request.access. */
+bool http_check_client (struct http_connection *connection);
+/* Sets request.parameters. */
+bool http_read_parameters (struct http_connection *connection);
+
+/* ---- calls.c, health.c, daemon.c ---------------------------------------- */
+const struct http_route *http_route_find (const char *path);
+/* Sends a request to the member; route->on_result gets the result. */
+void http_call (struct http_connection *connection, const char *method,
+                struct wire_view params);
+void http_call_query (struct http_connection *connection, const char *method,
+                      const struct wire_query *query);
+void http_call_on_answer (struct http_connection *connection,
+                          const struct http_message *answer);
+void http_health_on_result (struct http_connection *connection,
+                            struct wire_view result);
+/* Responds with the page of the route. */
+void http_render (struct http_connection *connection, struct wire_view status);
+
+/* ---- response.c --------------------------------------------------------- */
+/* Responds with status 200 and request.bytes. */
+void http_respond (struct http_connection *connection);
+/* Responds with an error. A 'status' of 0 selects the usual one of 'error'.
+** Returns false. */
+bool http_refuse (struct http_connection *connection, unsigned status,
+                  int error, const char *format, ...)
+  __attribute__ ((format (printf, 4, 5)));
+/* Responds with an error of the member, or with a redirect to the leader. */
+void http_respond_failure (struct http_connection *connection,
+                           const struct wire_rpc *rpc);
+/* Adds a header after one of these three. */
+void http_add_header (struct http_connection *connection, const char *name,
+                      const char *value);
+/* Writes an error to the socket while a request is arriving, when the library
+** accepts no response. The connection cannot be used afterwards. */
+void http_interrupt (struct http_connection *connection, unsigned status,
+                     int error, const char *text);
+
+RAFT_HIDDEN_END
+
+#endif

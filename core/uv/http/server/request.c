@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: MIT
+**
+** request.c - receives a request: its line, its headers and its body.
+**
+** Rule: everything that the headers decide is checked before a byte of the
+**       body is stored. */
+
+#include <strings.h>
+
+#include "uv/http/server/field.h"
+#include "uv/http/server/inside.h"
+
+#define BODY_TOO_LARGE "expected a body of at most %zu bytes, got more"
+
+const char *http_header (const struct http_connection *connection,
+                         const char *name) {
+  return MHD_lookup_connection_value (connection->library, MHD_HEADER_KIND,
+                                      name);
+}
+
+/* The largest command fits also as {"$bytes":"…"}, two digits per byte. */
+static size_t body_limit (const struct http_connection *connection) {
+  return connection->request.route->is_post
+           ? 2 * connection->daemon->context->options->limits.entry_bytes : 0;
+}
+
+/* ---- the headers -------------------------------------------------------- */
+
+struct header_count {
+  unsigned seen; /* a bit for each row of 'single' */
+  const char *repeated;
+};
+
+/* A proxy and the library might choose different ones of two such headers. */
+static enum MHD_Result count_header (void *argument, enum MHD_ValueKind kind,
+                                     const char *name, const char *value) {
+  static const char single[][36] = { "Content-Length,Transfer-Encoding", "Host",
+                                     "Origin", "Idempotency-Key" };
+  struct header_count *count = argument;
+  size_t size = strlen (name);
+  (void)kind;
+  (void)value;
+  for (unsigned i = 0; i < sizeof single / sizeof single[0]; i++) {
+    if (http_list_has (single[i], name, size)) {
+      count->repeated = count->seen & 1u << i ? single[i] : count->repeated;
+      count->seen |= 1u << i;
+    }
+  }
+  return MHD_YES;
+}
+
+static bool check_form (struct http_connection *connection) {
+  const char *coding = http_header (connection, "Transfer-Encoding");
+  struct header_count count = { 0, NULL };
+  (void)MHD_get_connection_values (connection->library, MHD_HEADER_KIND,
+                                   count_header, &count);
+  if (connection->request.target[0] == '\0') {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected a URL of at "
+                        "most %d printable ASCII characters",
+                        HTTP_TARGET_MAX - 1);
+  }
+  if (count.repeated != NULL) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected at most one "
+                        "header %s, got more", count.repeated);
+  }
+  return coding == NULL || strcasecmp (coding, "chunked") == 0
+         || http_refuse (connection, 0, RAFT_EMALFORMED, "expected "
+                         "Transfer-Encoding: chunked, got %s", coding);
+}
+
+static bool check_route (struct http_connection *connection, const char *path,
+                         const char *method) {
+  const struct http_route *route = http_route_find (path);
+  if (route == NULL) {
+    return http_refuse (connection, 0, RAFT_ENOT_FOUND, "expected /propose, "
+                        "/query, /status, /members, /cluster, /metrics, "
+                        "/health or /, got %s", path);
+  }
+  if (route->is_post ? strcmp (method, "POST") != 0
+      : strcmp (method, "GET") != 0 && strcmp (method, "HEAD") != 0) {
+    (void)http_refuse (connection, MHD_HTTP_METHOD_NOT_ALLOWED, RAFT_ENO_METHOD,
+                       "expected %s %s, got %s",
+                       route->is_post ? "POST" : "GET", path, method);
+    http_add_header (connection, "Allow",
+                     route->is_post ? "POST" : "GET, HEAD");
+    return false;
+  }
+  connection->request.route = route;
+  return true;
+}
+
+static bool check_content (struct http_connection *connection) {
+  const char *type = http_header (connection, "Content-Type");
+  const char *coding = http_header (connection, "Content-Encoding");
+  const char *length = http_header (connection, "Content-Length");
+  uint64_t size = 0;
+  /* A form or script of another site cannot send this type unasked. */
+  if (connection->request.route->is_post && !http_is_json_type (type)) {
+    return http_refuse (connection, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE,
+                        RAFT_EMALFORMED, "expected Content-Type: "
+                        "application/json, got %s", type ? type : "none");
+  }
+  if (coding != NULL && strcasecmp (coding, "identity") != 0) {
+    return http_refuse (connection, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE,
+                        RAFT_EMALFORMED, "expected no Content-Encoding, got %s",
+                        coding);
+  }
+  return length == NULL
+         || (http_read_number (length, &size)
+             && size <= body_limit (connection))
+         || http_refuse (connection, 0, RAFT_ETOO_LARGE, BODY_TOO_LARGE,
+                         body_limit (connection));
+}
+
+/* ---- the body ----------------------------------------------------------- */
+
+static bool store_body (struct http_connection *connection, const char *data,
+                        size_t size) {
+  struct http_daemon *daemon = connection->daemon;
+  struct http_request *request = &connection->request;
+  if (request->bytes.size + size > body_limit (connection)) {
+    (void)raft_fail (&request->why, RAFT_OK, BODY_TOO_LARGE,
+                     body_limit (connection));
+    http_interrupt (connection, 0, RAFT_ETOO_LARGE, request->why.text);
+    return false;
+  }
+  if ((daemon->body_bytes > request->counted
+       && daemon->body_bytes + size
+            > daemon->context->options->limits.http_bytes)
+      || raft_buffer_append (&request->bytes, data, size) != RAFT_OK) {
+    http_interrupt (connection, 0, RAFT_EOVERLOADED, "the requests under way "
+                    "have reached the limit http_bytes, try again later");
+    return false;
+  }
+  request->counted += size;
+  daemon->body_bytes += size;
+  return true;
+}
+
+/* ---- callbacks of the library ------------------------------------------- */
+
+void *http_request_begin (void *daemon, const char *target,
+                          struct MHD_Connection *library) {
+  struct http_connection *connection = MHD_get_connection_info (
+    library, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+  (void)daemon;
+  /* The target is repeated in the header of a redirect. */
+  if (target != NULL && strlen (target) < HTTP_TARGET_MAX
+      && http_is_printable (target, strlen (target))
+      && strstr (target, "%00") == NULL) {
+    memcpy (connection->request.target, target, strlen (target) + 1);
+  }
+  connection->is_read = false;
+  if (connection->phase != HTTP_CUT) {
+    http_connection_become (connection, HTTP_HEADERS);
+  }
+  return connection;
+}
+
+enum MHD_Result http_request_continue (struct http_connection *connection,
+                                       const char *path, const char *method,
+                                       const char *data, size_t *size) {
+  struct http_request *request = &connection->request;
+  if (connection->phase == HTTP_CUT || connection->link->is_gone) {
+    return MHD_NO;
+  }
+  if (connection->phase == HTTP_HEADERS) {
+    if (check_form (connection) && http_check_site (connection)
+        && check_route (connection, path, method)
+        && http_check_client (connection) && check_content (connection)
+        && http_read_parameters (connection)) {
+      http_connection_become (connection, HTTP_BODY);
+    }
+  } else if (connection->phase == HTTP_BODY && *size > 0) {
+    if (!store_body (connection, data, *size)) {
+      return MHD_NO;
+    }
+    *size = 0;
+  } else if (connection->phase == HTTP_BODY) {
+    connection->is_read = true;
+    request->route->start (connection);
+  }
+  if (connection->phase != HTTP_SENDING) {
+    return MHD_YES;
+  }
+  return request->response == NULL
+           ? MHD_NO
+           : MHD_queue_response (connection->library, request->status,
+                                 request->response);
+}
+
+void http_request_free (struct http_connection *connection) {
+  struct http_request *request = &connection->request;
+  if (request->response != NULL) {
+    MHD_destroy_response (request->response);
+  }
+  connection->daemon->body_bytes -= request->counted;
+  raft_buffer_free (&request->bytes);
+  memset (request, 0, sizeof *request);
+  raft_buffer_init (&request->bytes, &raft_memory_plain);
+}
+
+void http_request_end (void *daemon, struct MHD_Connection *library,
+                       void **state, enum MHD_RequestTerminationCode code) {
+  struct http_connection *connection = *state;
+  (void)daemon;
+  (void)library;
+  (void)code;
+  if (connection != NULL && connection->phase != HTTP_CUT) {
+    http_request_free (connection);
+    http_connection_become (connection, HTTP_IDLE);
+  }
+}

@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: MIT
+**
+** response.c - responses: their statuses, headers, and the JSON of errors. */
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "uv/http/server/field.h"
+#include "uv/http/server/inside.h"
+#include "uv/http/server/json.h"
+
+#define JSON_TYPE "application/json"
+#define ADDRESS_CHARACTERS                                                    \
+  "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]"
+/* The live page loads nothing, and its script cannot turn text into markup. */
+#define PAGE_POLICY                                                           \
+  "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline';"\
+  " connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none';"  \
+  " frame-ancestors 'none'; require-trusted-types-for 'script'"
+
+/* Rule: 503 means that nothing was done, so clients may repeat any request. */
+static unsigned status_of_error (int error) {
+  switch (error) {
+    case RAFT_EINVALID:
+    case RAFT_EMALFORMED: return 400;
+    case RAFT_EDENIED: return 403;
+    case RAFT_ENOT_FOUND: return 404;
+    case RAFT_ECONFLICT: return 409;
+    case RAFT_ERESULT_LOST: return 410;
+    case RAFT_ETOO_LARGE: return 413;
+    case RAFT_EAPPLY_FAILED:
+    case RAFT_ENOT_REPRESENTABLE: return 422;
+    case RAFT_ENO_METHOD:
+    case RAFT_EUNSUPPORTED: return 501;
+    case RAFT_ETOO_STALE: return 503;
+    case RAFT_ETIMEOUT:
+    case RAFT_EUNKNOWN: return 504;
+    case RAFT_EDISK_FULL: return 507;
+    default: return raft_error_is_refusal (error) ? 503 : 500;
+  }
+}
+
+void http_add_header (struct http_connection *connection, const char *name,
+                      const char *value) {
+  struct http_request *request = &connection->request;
+  if (request->response != NULL
+      && MHD_add_response_header (request->response, name, value) == MHD_NO) {
+    MHD_destroy_response (request->response);
+    request->response = NULL;
+  }
+}
+
+/* Without memory for the response the connection is closed. */
+static void send_bytes (struct http_connection *connection, unsigned status,
+                        const char *type) {
+  struct http_request *request = &connection->request;
+  request->status = status;
+  request->response = MHD_create_response_from_buffer (
+    request->bytes.size, request->bytes.data, MHD_RESPMEM_MUST_COPY);
+  raft_buffer_free (&request->bytes);
+  http_add_header (connection, "Content-Type", type);
+  if (request->route == NULL || !request->route->is_post) {
+    http_add_header (connection, "Cache-Control", "no-store");
+    http_add_header (connection, "X-Content-Type-Options", "nosniff");
+  }
+  if (status == MHD_HTTP_SERVICE_UNAVAILABLE) {
+    http_add_header (connection, "Retry-After", "1");
+  }
+  http_connection_become (connection, HTTP_SENDING);
+}
+
+void http_respond (struct http_connection *connection) {
+  const char *type = connection->request.route->type;
+  send_bytes (connection, MHD_HTTP_OK, type != NULL ? type : JSON_TYPE);
+  if (type != NULL) {
+    http_add_header (connection, "Content-Security-Policy", PAGE_POLICY);
+  }
+}
+
+/* ---- errors ------------------------------------------------------------- */
+
+/* Replaces the contents of 'out'; it is empty if memory has run out. */
+static void write_error (struct raft_buffer *out, const struct wire_rpc *rpc) {
+  out->size = 0;
+  if (!(http_put (out, "{\"error\":\"")
+        && http_put (out, raft_error_name (rpc->error))
+        && http_put (out, "\",\"message\":")
+        && http_json_write_text (out, rpc->message)
+        && (rpc->detail.size <= 1
+            || (http_put (out, ",\"detail\":")
+                && http_json_write (out, rpc->detail)))
+        && http_put (out, "}\n"))) {
+    out->size = 0;
+  }
+}
+
+static bool is_health (const struct http_request *request) {
+  return request->step > 0 && request->route->guests == HTTP_ALL_GUESTS;
+}
+
+static void send_error (struct http_connection *connection, unsigned status,
+                        struct wire_rpc rpc) {
+  if (is_health (&connection->request)) {
+    status = MHD_HTTP_SERVICE_UNAVAILABLE;
+    rpc.detail.size = 0; /* addresses are not for everybody */
+  }
+  write_error (&connection->request.bytes, &rpc);
+  send_bytes (connection, status != 0 ? status : status_of_error (rpc.error),
+              JSON_TYPE);
+}
+
+bool http_refuse (struct http_connection *connection, unsigned status,
+                  int error, const char *format, ...) {
+  char text[512];
+  struct wire_rpc rpc = { .error = error };
+  va_list arguments;
+  va_start (arguments, format);
+  (void)vsnprintf (text, sizeof text, format, arguments);
+  va_end (arguments);
+  rpc.message = (struct wire_view){ (const uint8_t *)text, strlen (text) };
+  send_error (connection, status, rpc);
+  return false;
+}
+
+/* Writes the URL of this request at the leader. A client of the port for HTTP
+** only is sent to the same port there, unless the leader is on this host. */
+static bool find_location (const struct http_connection *connection,
+                           struct wire_view detail, char *url, size_t size) {
+  const struct http_context *context = connection->daemon->context;
+  const char *own = context->options->http.listen;
+  const char *query = strchr (connection->request.target, '?');
+  char address[WIRE_ADDRESS_MAX] = "";
+  struct wire_view found;
+  raft_id leader;
+  size_t host;
+  bool keeps_port;
+  if (wire_leader_detail_decode (detail, &leader, &found) != RAFT_OK
+      || found.size == 0 || found.size >= sizeof address) {
+    return false;
+  }
+  memcpy (address, found.data, found.size);
+  host = http_host_size (address);
+  keeps_port = connection->link->is_at_http_port
+               && strncmp (address, context->address, host + 1) != 0;
+  return strspn (address, ADDRESS_CHARACTERS) == found.size
+         && snprintf (url, size, "%s://%.*s%s%s%s",
+                      connection->link->has_tls ? "https" : "http", (int)host,
+                      address,
+                      keeps_port ? own + http_host_size (own) : address + host,
+                      connection->request.route->path,
+                      query != NULL ? query : "") < (int)size;
+}
+
+void http_respond_failure (struct http_connection *connection,
+                           const struct wire_rpc *rpc) {
+  char url[2 * WIRE_ADDRESS_MAX + HTTP_TARGET_MAX];
+  if (rpc->error == RAFT_ENOT_LEADER && connection->request.route->is_post
+      && find_location (connection, rpc->detail, url, sizeof url)) {
+    send_error (connection, MHD_HTTP_TEMPORARY_REDIRECT, *rpc);
+    http_add_header (connection, "Location", url);
+  } else {
+    send_error (connection, 0, *rpc);
+  }
+}
+
+void http_interrupt (struct http_connection *connection, unsigned status,
+                     int error, const char *text) {
+  struct raft_buffer *body = &connection->request.bytes;
+  struct wire_rpc rpc = { .error = error,
+                          .message = { (const uint8_t *)text, strlen (text) } };
+  char response[1024];
+  write_error (body, &rpc);
+  status = status != 0 ? status : status_of_error (error);
+  if (body->size > 0) {
+    (void)snprintf (response, sizeof response, "HTTP/1.1 %u %s\r\nConnection: "
+                    "close\r\nContent-Type: " JSON_TYPE "\r\nContent-Length: "
+                    "%zu\r\n\r\n%.*s", status,
+                    MHD_get_reason_phrase_for (status), body->size,
+                    (int)body->size, (const char *)body->data);
+    (void)send (connection->descriptor, response, strlen (response),
+                MSG_NOSIGNAL);
+  }
+  (void)shutdown (connection->descriptor, SHUT_WR);
+}

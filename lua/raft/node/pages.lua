@@ -1,0 +1,126 @@
+-- SPDX-License-Identifier: MIT
+--
+-- pages.lua - the bodies of /metrics, /cluster and / of a member.
+--
+-- This module runs in a Lua state and on a thread of its own
+-- (bindings/node/pages.c), so it may wait for other members.
+
+local core = require "raft.core"
+local json = require "raft.support.json"
+local metrics = require "raft.node.metrics"
+
+local pages = {}
+
+local PEER_TIMEOUT = "750ms"
+-- However many browsers ask, the other members are asked at most this often.
+local CACHE_US = 250 * 1000
+local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
+
+---@class raft.node.pages.Input
+---@field [1] table the member's status
+---@field [2] table[] its latest trace records: { wall, level, term, text }
+
+---@class raft.node.pages.Settings
+---@field tls string? the folder of the member's certificates
+---@field addresses { id: integer, address: string }[]? members that have moved
+
+local peers = {} -- { client = raft.Client, list = "a:1,b:2" }
+local cached = { expires = 0 }
+
+---@param status table
+---@param settings raft.node.pages.Settings
+---@return string[] addresses in the order of status.members
+local function addresses_of(status, settings)
+  local moved, list = {}, {}
+  for _, member in ipairs(settings.addresses or {}) do
+    moved[member.id] = member.address
+  end
+  for i, member in ipairs(status.members) do
+    list[i] = moved[member.id] or member.address
+  end
+  return list
+end
+
+-- A client of the members, which keeps its connections between pages.
+---@param status table
+---@param settings raft.node.pages.Settings
+---@return raft.Client
+local function client_of(status, settings)
+  ---@type table
+  local given = addresses_of(status, settings)
+  local list = table.concat(given, ",")
+  if peers.list ~= list then
+    if peers.client then
+      peers.client:close()
+    end
+    given.session, given.timeout = false, PEER_TIMEOUT
+    given.tls = settings.tls
+      and require("raft.support.tls").of_member(settings.tls, status.id)
+    peers = { client = assert(require("raft.client").new(given)), list = list }
+  end
+  return peers.client
+end
+
+-- Asks all other members at once.
+---@param status table
+---@param settings raft.node.pages.Settings
+---@return table[] rows each with a status or an error
+local function member_rows(status, settings)
+  local rows, calls = {}, {}
+  for i, address in ipairs(addresses_of(status, settings)) do
+    local member = status.members[i]
+    rows[i] = { id = member.id, address = address, learner = member.learner }
+    if member.id == status.id then
+      rows[i].status = status
+    else
+      calls[i] = client_of(status, settings):send_status(i)
+    end
+  end
+  for i, call in pairs(calls) do
+    local ok, other = call:wait()
+    if not ok then
+      rows[i].error = status.members[i].unreachable or "no answer in time"
+      peers.list = nil -- a new client reads renewed certificates
+    elseif other.id ~= rows[i].id or other.cluster ~= status.cluster then
+      rows[i].error = "another member answers at this address"
+    else
+      rows[i].status = other
+    end
+  end
+  return rows
+end
+
+--- The status of all members and the events of this one, as JSON.
+---@param input raft.node.pages.Input
+---@param settings raft.node.pages.Settings
+---@return string
+function pages.cluster(input, settings)
+  local now = core.now()
+  if now >= cached.expires then
+    local status, events = input[1], {}
+    for i, event in ipairs(input[2]) do
+      events[i] = { time_us = event[1], level = LEVELS[event[2]],
+        term = event[3], text = event[4] }
+    end
+    cached.text = json.encode { id = status.id, cluster_name = status.name,
+      clock_us = now, members = member_rows(status, settings),
+      events = events } .. "\n"
+    cached.expires = core.now() + CACHE_US
+  end
+  return cached.text
+end
+
+--- The metrics of this member.
+---@param input raft.node.pages.Input
+---@return string
+function pages.metrics(input)
+  return metrics.text { input[1] }
+end
+
+--- The live page. It is the same for all members: its script asks /cluster.
+---@return string
+function pages.live()
+  return (require "raft.node.live.html")
+end
+
+return pages

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT
+**
+** http.c - libFuzzer target: bodies, headers and parameters of HTTP requests.
+**
+** JSON that is accepted must become a valid value, and whatever is written as
+** JSON text must be readable again. */
+
+#include <stdlib.h>
+
+#include "base/panic.h"
+#include "uv/http/server/field.h"
+#include "uv/http/server/json.h"
+#include "wire/value.h"
+
+int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
+
+static void read_fields (const char *text) {
+  uint64_t number;
+  raft_assert (http_host_size (text) <= strlen (text));
+  raft_assert (http_key_of (text).size <= strlen (text));
+  raft_assert (!http_read_duration (text, &number) || number > 0);
+  raft_assert (!http_read_number (text, &number) || number <= RAFT_INDEX_MAX);
+  (void)http_is_json_type (text);
+  (void)http_list_has (text, "a", 1);
+}
+
+int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
+  struct wire_view input = { data, size };
+  struct raft_buffer value, text;
+  struct raft_detail why;
+  char *field = strndup ((const char *)data, size);
+  read_fields (field);
+  free (field);
+  raft_buffer_init (&value, &raft_memory_plain);
+  raft_buffer_init (&text, &raft_memory_plain);
+  if (http_json_read (input, &value, &why) == RAFT_OK) {
+    struct wire_view read = { value.data, value.size };
+    raft_assert (wire_value_check_valid (read.data, read.size, &why) == 0);
+    raft_assert (http_json_write (&text, read));
+  }
+  (void)http_json_write (&text, input);
+  text.size = 0;
+  raft_assert (http_json_write_text (&text, input));
+  input = (struct wire_view){ text.data, text.size };
+  raft_assert (http_json_read (input, &value, &why) == RAFT_OK);
+  raft_buffer_free (&value);
+  raft_buffer_free (&text);
+  return 0;
+}
