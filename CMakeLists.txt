@@ -189,6 +189,7 @@ set (client_sources
   core/client/answer.c
   core/client/call.c
   core/client/client.c
+  core/client/denied.c
   core/client/failure.c
   core/client/send.c
   core/client/target.c
@@ -291,6 +292,7 @@ set (uv_sources
   core/uv/thread/mailbox.c
   core/uv/thread/wakeup.c
   core/uv/thread/worker.c
+  core/uv/tls/authority.c
   core/uv/tls/certificate.c
   core/uv/tls/files.c
   core/uv/tls/folder.c
@@ -341,6 +343,7 @@ set (binding_sources
   bindings/machine/options.c
   bindings/machine/snapshot.c
   bindings/machine/versions.c
+  bindings/node/cert.c
   bindings/node/node.c
   bindings/node/options.c
   bindings/node/pages.c

@@ -311,6 +311,7 @@ static int client_make (lua_State *L) {
   options.retry_us = check_time (L, 3);
   options.no_session = !lua_toboolean (L, 4);
   options.starts_at_first = lua_toboolean (L, 5);
+  options.tls = luaL_optstring (L, 6, NULL);
   box = push_box (L);
   luaL_checkstack (L, (int)count + 4, "raft.client");
   for (size_t i = 0; i < count; i++) {

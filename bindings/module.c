@@ -22,6 +22,7 @@
 #include "bindings/engine/engine.h"
 #include "bindings/inspect.h"
 #include "bindings/machine/machine.h"
+#include "bindings/node/cert.h"
 #include "bindings/node/node.h"
 #include "bindings/parts.h"
 #include "bindings/recover.h"
@@ -138,6 +139,7 @@ LUALIB_API int luaopen_raft_core (lua_State *L) {
   binding_file_open (L);
   binding_machine_handle_open (L);
   binding_network_open (L);
+  binding_cert_open (L);
   binding_node_open (L);
   binding_time_limit_open (L);
   binding_process_open (L);

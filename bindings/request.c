@@ -2,7 +2,7 @@
 **
 ** request.c - a single request to a single member, for operators.
 **
-**   core.ask ("data/1" | "host:port", method, params, microseconds)
+**   core.ask ("data/1" | "host:port", method, params, microseconds, tls)
 **     -> value; or nil, message, code, detail
 **
 ** A name with a slash or without a colon is a directory; its member is reached
@@ -25,6 +25,7 @@
 #include "uv/clock.h"
 #include "uv/disk.h"
 #include "uv/net/address.h"
+#include "uv/tls/session.h"
 #include "wal/record.h"
 #include "wire/greeting.h"
 #include "wire/rpc.h"
@@ -36,6 +37,10 @@ struct exchange {
   raft_time patience;
   raft_time deadline;
   int socket;
+  struct tls_folder *folder;
+  struct tls_session *tls; /* NULL: plain text */
+  uint8_t chunk[16384];
+  size_t size;             /* of the bytes in 'chunk' */
   struct raft_detail why;
 };
 
@@ -157,12 +162,11 @@ static int connect_address (struct exchange *exchange, const char *name) {
 
 /* ---- sending and receiving --------------------------------------------- */
 
-static int put_all (struct exchange *exchange,
-                    const struct raft_buffer *bytes) {
+static int put_all (struct exchange *exchange, struct raft_slice bytes) {
   size_t done = 0;
-  while (done < bytes->size) {
-    ssize_t count = send (exchange->socket, bytes->data + done,
-                          bytes->size - done, MSG_NOSIGNAL);
+  while (done < bytes.size) {
+    ssize_t count = send (exchange->socket, bytes.data + done,
+                          bytes.size - done, MSG_NOSIGNAL);
     if (count > 0) {
       done += (size_t)count;
     } else if (errno != EAGAIN && errno != EINTR) {
@@ -175,26 +179,104 @@ static int put_all (struct exchange *exchange,
   return RAFT_OK;
 }
 
+static int put_records (struct exchange *exchange) {
+  struct raft_slice bytes;
+  int status = tls_session_output (exchange->tls, &bytes);
+  if (status == RAFT_OK) {
+    status = put_all (exchange, bytes);
+    raft_slice_release (&bytes);
+  }
+  return status;
+}
+
+static int put_plain (struct exchange *exchange, struct raft_slice bytes) {
+  if (exchange->tls == NULL) {
+    return put_all (exchange, bytes);
+  }
+  return tls_session_write (exchange->tls, &bytes, 1) ? put_records (exchange)
+                                                      : RAFT_ENOMEM;
+}
+
+/* Fills the chunk from the socket, and passes it to the session if there is
+** one. Errors: RAFT_ECLOSED, RAFT_ETIMEOUT. */
+static int get_chunk (struct exchange *exchange) {
+  ssize_t count;
+  while ((count = recv (exchange->socket, exchange->chunk,
+                        sizeof exchange->chunk, 0)) <= 0) {
+    if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
+      return RAFT_ECLOSED;
+    } else if (await (exchange, POLLIN) != RAFT_OK) {
+      return RAFT_ETIMEOUT;
+    }
+  }
+  exchange->size = (size_t)count;
+  if (exchange->tls != NULL) {
+    tls_session_receive (exchange->tls, exchange->chunk, exchange->size);
+  }
+  return RAFT_OK;
+}
+
+/* Fills the chunk with plain bytes. */
+static int get_plain (struct exchange *exchange) {
+  int status = exchange->tls == NULL ? get_chunk (exchange) : RAFT_OK;
+  while (exchange->tls != NULL && status == RAFT_OK) {
+    exchange->size = tls_session_read (exchange->tls, exchange->chunk,
+                                       sizeof exchange->chunk);
+    if (exchange->size > 0) {
+      break;
+    }
+    status = tls_session_state (exchange->tls) == TLS_STATE_OPEN
+               ? get_chunk (exchange)
+               : RAFT_ECLOSED;
+  }
+  return status;
+}
+
+static bool is_denied (const struct exchange *exchange) {
+  return exchange->tls != NULL
+         && tls_session_state (exchange->tls) == TLS_STATE_DENIED;
+}
+
+/* The last message of the handshake is left for the request's write. */
+static int secure (struct exchange *exchange, const char *name) {
+  int status = RAFT_OK;
+  exchange->tls = tls_session_connect (exchange->folder, RAFT_ID_NONE);
+  if (exchange->tls == NULL) {
+    return RAFT_ENOMEM;
+  }
+  while (status == RAFT_OK
+         && tls_session_state (exchange->tls) < TLS_STATE_OPEN) {
+    status = put_records (exchange);
+    if (status == RAFT_OK) {
+      status = get_chunk (exchange);
+    }
+  }
+  if (tls_session_state (exchange->tls) == TLS_STATE_OPEN) {
+    return RAFT_OK;
+  }
+  (void)put_records (exchange); /* an alert */
+  return raft_fail (&exchange->why,
+                    is_denied (exchange) ? RAFT_EDENIED : RAFT_EUNREACHABLE,
+                    "%s: %s", name, status == RAFT_ETIMEOUT
+                      ? "no response" : tls_session_problem (exchange->tls));
+}
+
 static int get_object (struct exchange *exchange, struct raft_buffer *in) {
   struct wire_scan_limits limits = { 16 * RAFT_MIB, 1024 * 1024, 64 };
   struct wire_scan scan;
-  uint8_t chunk[4096];
   uint64_t object = 0;
   wire_scan_init (&scan, &limits);
   while (object == 0) {
-    ssize_t count = recv (exchange->socket, chunk, sizeof chunk, 0);
-    if (count > 0) {
-      if (wire_scan_feed (&scan, chunk, (size_t)count, &object) != RAFT_OK) {
-        return RAFT_EMALFORMED;
-      }
-      if (raft_buffer_append (in, chunk, (size_t)count) != RAFT_OK) {
-        return RAFT_ENOMEM;
-      }
-    } else if (count == 0 || (errno != EAGAIN && errno != EINTR)) {
-      return raft_fail (&exchange->why, RAFT_ECLOSED, "the member ended before "
-                        "it answered: the outcome is unknown");
-    } else if (await (exchange, POLLIN) != RAFT_OK) {
-      return RAFT_ETIMEOUT;
+    int status = get_plain (exchange);
+    if (status != RAFT_OK) {
+      return status;
+    }
+    if (wire_scan_feed (&scan, exchange->chunk, exchange->size, &object)
+        != RAFT_OK) {
+      return RAFT_EMALFORMED;
+    }
+    if (raft_buffer_append (in, exchange->chunk, exchange->size) != RAFT_OK) {
+      return RAFT_ENOMEM;
     }
   }
   in->size = (size_t)object;
@@ -202,10 +284,30 @@ static int get_object (struct exchange *exchange, struct raft_buffer *in) {
 }
 
 /* The whole request was sent, so without a readable answer its outcome is
-** unknown. */
+** unknown, unless the member has refused our certificate. */
 static int get_answer (struct exchange *exchange, struct raft_buffer *in) {
   int status = get_object (exchange, in);
+  if (is_denied (exchange)) {
+    return raft_fail (&exchange->why, RAFT_EDENIED, "%s",
+                      tls_session_problem (exchange->tls));
+  }
+  if (status == RAFT_ECLOSED) {
+    return raft_fail (&exchange->why, RAFT_EUNKNOWN, "the member ended before "
+                      "it answered: the outcome is unknown");
+  }
   return status == RAFT_OK || status == RAFT_ETIMEOUT ? status : RAFT_EUNKNOWN;
+}
+
+/* 'tls' is a folder of certificates, or NULL. */
+static int connect_remote (struct exchange *exchange, const char *name,
+                           const char *tls) {
+  int status = tls == NULL ? RAFT_OK
+                           : tls_folder_open (&exchange->folder, tls, NULL,
+                                              RAFT_ID_NONE, &exchange->why);
+  if (status == RAFT_OK) {
+    status = connect_address (exchange, name);
+  }
+  return status == RAFT_OK && tls != NULL ? secure (exchange, name) : status;
 }
 
 static int send_request (struct exchange *exchange, const char *method,
@@ -220,7 +322,8 @@ static int send_request (struct exchange *exchange, const char *method,
     status = wire_rpc_request (&request, 1, method, params);
   }
   if (status == RAFT_OK) {
-    status = put_all (exchange, &request);
+    status = put_plain (exchange,
+                        raft_slice_borrowed (request.data, request.size));
   }
   raft_buffer_free (&request);
   return status == RAFT_OK ? get_answer (exchange, answer) : status;
@@ -256,6 +359,7 @@ static int push_answer (lua_State *L, const struct raft_buffer *answer) {
 static int ask (lua_State *L) {
   const char *target = luaL_checkstring (L, 1);
   const char *method = luaL_checkstring (L, 2);
+  const char *tls = luaL_optstring (L, 5, NULL);
   struct exchange exchange = { .socket = -1 };
   struct wire_view params;
   struct raft_buffer *answer;
@@ -266,10 +370,12 @@ static int ask (lua_State *L) {
   answer = binding_buffer_push (L);
   status = strchr (target, '/') != NULL || strchr (target, ':') == NULL
              ? connect_directory (&exchange, target)
-             : connect_address (&exchange, target);
+             : connect_remote (&exchange, target, tls);
   if (status == RAFT_OK) {
     status = send_request (&exchange, method, params, answer);
   }
+  tls_session_free (exchange.tls);
+  tls_folder_free (exchange.folder);
   if (exchange.socket >= 0) {
     (void)close (exchange.socket);
   }

@@ -4,6 +4,8 @@
 **
 **   file_create (path) -> true when an empty file was created; or nil, message,
 **                         code: exists or io
+**   file_store (path, text, is_secret) -> the same, for a file with a text that
+**                         is synced; a secret one has the mode 0600
 **   file_look (path)   -> "file" | "directory" | "other", and a string that is
 **                         equal for two paths of the same file; nil: not found
 **   file_list (path)   -> the names in a directory; nil: it cannot be read
@@ -37,6 +39,33 @@ static int file_create (lua_State *L) {
   (void)close (fd);
   lua_pushboolean (L, 1);
   return 1;
+}
+
+static int file_store (lua_State *L) {
+  struct raft_detail detail = { "" };
+  const char *path = luaL_checkstring (L, 1);
+  size_t left;
+  const char *text = luaL_checklstring (L, 2, &left);
+  int fd = open (path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                 lua_toboolean (L, 3) ? 0600 : 0644);
+  int status = RAFT_OK;
+  ssize_t count;
+  while (fd >= 0 && left > 0 && (count = write (fd, text, left)) > 0) {
+    text += count;
+    left -= (size_t)count;
+  }
+  if (fd < 0 || left > 0 || fsync (fd) != 0) {
+    status = errno == EEXIST ? RAFT_EEXISTS : RAFT_EIO;
+    (void)raft_fail (&detail, status, "%s: %s", path, strerror (errno));
+  }
+  if (fd >= 0) {
+    (void)close (fd);
+    if (status != RAFT_OK) {
+      (void)unlink (path);
+    }
+  }
+  lua_pushboolean (L, 1);
+  return status == RAFT_OK ? 1 : binding_push_failure (L, status, &detail);
 }
 
 static int file_look (lua_State *L) {
@@ -89,6 +118,8 @@ void binding_file_open (lua_State *L) {
   lua_setfield (L, -2, "file_list");
   lua_pushcfunction (L, file_create);
   lua_setfield (L, -2, "file_create");
+  lua_pushcfunction (L, file_store);
+  lua_setfield (L, -2, "file_store");
   lua_pushcfunction (L, file_look);
   lua_setfield (L, -2, "file_look");
 }

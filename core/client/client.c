@@ -365,6 +365,15 @@ void client_on_disconnected (struct client *client, unsigned endpoint,
   client_leave (client);
 }
 
+void client_on_denied (struct client *client, unsigned endpoint,
+                       const char *reason) {
+  client_enter (client);
+  if (endpoint < client->endpoint_count) {
+    client_deny (client, endpoint, reason);
+  }
+  client_leave (client);
+}
+
 void client_on_progress (struct client *client, unsigned endpoint) {
   client_enter (client);
   if (endpoint < client->endpoint_count) {

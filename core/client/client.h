@@ -100,6 +100,10 @@ void client_on_connected (struct client *client, unsigned endpoint);
 ** in more detail, or NULL. */
 void client_on_disconnected (struct client *client, unsigned endpoint,
                              enum net_down why, const char *reason);
+/* The connection has ended because one side refused the other's certificate, so
+** the member has read nothing. 'reason' must outlive the client. */
+void client_on_denied (struct client *client, unsigned endpoint,
+                       const char *reason);
 /* The connection makes progress: part of a message arrived, or the member's
 ** host has accepted part of a request. */
 void client_on_progress (struct client *client, unsigned endpoint);

@@ -106,6 +106,7 @@ struct client_endpoint {
   /* A string constant that describes why the last request to this endpoint
   ** failed. NULL: it succeeded, or there was none. */
   const char *reason;
+  const char *denial;     /* equals 'reason' if a certificate was refused */
   bool failed_to_connect; /* 'reason' is why connecting failed */
 };
 
@@ -228,6 +229,11 @@ void client_unreachable (struct client *client, struct client_request *request);
 /* ---- answer.c --------------------------------------------------------- */
 void client_on_answer (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc);
+
+/* ---- denied.c ----------------------------------------------------------- */
+
+/* See client_on_denied. */
+void client_deny (struct client *client, unsigned endpoint, const char *reason);
 
 RAFT_HIDDEN_END
 

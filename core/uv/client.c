@@ -120,6 +120,7 @@ enum event_kind {
   EVENT_CANCEL,
   EVENT_CONNECTED,
   EVENT_DISCONNECTED,
+  EVENT_DENIED,
   EVENT_MESSAGE,
   EVENT_PROGRESS,
   EVENT_TIME,
@@ -155,6 +156,9 @@ static int perform (struct client *client, const struct event *event) {
     case EVENT_DISCONNECTED:
       client_on_disconnected (client, event->endpoint, event->why,
                               event->reason);
+      break;
+    case EVENT_DENIED:
+      client_on_denied (client, event->endpoint, event->reason);
       break;
     case EVENT_MESSAGE:
       client_on_message (client, event->endpoint, event->bytes.data,
@@ -216,6 +220,12 @@ static void on_disconnected (void *owner, unsigned endpoint,
                              enum net_down why, const char *reason) {
   struct event event = { .kind = EVENT_DISCONNECTED, .endpoint = endpoint,
                          .why = why, .reason = reason };
+  (void)guarded (owner, &event);
+}
+
+static void on_denied (void *owner, unsigned endpoint, const char *reason) {
+  struct event event = { .kind = EVENT_DENIED, .endpoint = endpoint,
+                         .reason = reason };
   (void)guarded (owner, &event);
 }
 
@@ -437,10 +447,14 @@ int real_client_init (struct real_client *caller,
   dialer->is_broken = &caller->is_broken;
   dialer->connected = on_connected;
   dialer->disconnected = on_disconnected;
+  dialer->denied = on_denied;
   dialer->received = on_received;
   dialer->progressed = on_progressed;
   if (status == RAFT_OK) {
     status = real_dialer_init (dialer);
+  }
+  if (status == RAFT_OK && options->tls != NULL) {
+    status = real_dialer_use_tls (dialer, options->tls, detail);
   }
   if (status != RAFT_OK) {
     return status;

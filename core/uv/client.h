@@ -35,6 +35,7 @@ struct real_client_options {
   unsigned address_count;
   raft_time deadline_us; /* default deadline of calls; 0: core/client's */
   raft_time retry_us;
+  const char *tls;       /* a folder of certificates (tls/files.h), or NULL */
   bool no_session;
   bool starts_at_first;
 };
@@ -62,7 +63,7 @@ RAFT_HIDDEN_BEGIN
 /* Initialises a client. 'caller' must be all zeros. After an error, call
 ** real_client_free to release what was allocated.
 ** Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EIO with an explanation in *detail
-** if there is no event loop. */
+** if there is no event loop, and those of tls_folder_open. */
 int real_client_init (struct real_client *caller,
                       const struct real_client_options *options,
                       struct raft_detail *detail);

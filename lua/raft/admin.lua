@@ -5,20 +5,20 @@
 --
 -- Admin requests go to a member on this computer, through a socket in its
 -- directory. So the file permissions of the directory decide who may administer
--- the member.
+-- the member. Over the network they need a certificate of the role admin.
 
+local admin_request = require "raft.admin.request"
 local bounds = require "raft.node.limits"
 local change = require "raft.support.change"
 local core = require "raft.core"
 local list = require "raft.support.list"
 local options = require "raft.support.options"
+local tls = require "raft.support.tls"
 
 local admin = {}
 
---- Sends admin requests to one member.
----@class raft.Admin
----@field dir string the member's directory, with a slash in it: that is how
---- core.ask distinguishes a directory from "host:port"
+--- Sends admin requests.
+---@class raft.Admin: raft.admin.Target
 local Admin = {}
 Admin.__index = Admin
 
@@ -61,52 +61,47 @@ local SET = {
 ---@field id integer of the new member; ids of removed members cannot be reused
 ---@field dir string a directory that is empty or does not exist
 ---@field to string[] addresses of members of the cluster
+---@field tls string? a folder with the new member's certificate, or a client's
 ---@field limits table<string, string|integer>? as for raft.node
 
 local JOIN = {
   dir = { "path", required = true },
   id = { "id", required = true },
   limits = { "table" },
+  tls = { "path" },
   to = { "table", required = true },
 }
 
--- A value as MessagePack.
 local ADDRESSES = { noun = "addresses", example = "host:port,host:port" }
 
-local function encode(value)
-  return select(2, assert(core.encode(value)))
-end
+---@class raft.admin.Options
+---@field to string|string[] addresses of members; requests go to the leader
+---@field tls string? a folder with a certificate of the role admin
+---@field member integer? requests go to this member instead
 
--- Sends a request to a member and waits for its answer.
----@param target string a directory with a slash in it, or "host:port"
----@param method string of the protocol, see docs/protocol.md
----@param params table
----@param timeout_us integer
----@return true?
----@return any answer or the error message
----@return string? code
----@return table? detail
-local function ask(target, method, params, timeout_us)
-  local value, message, code, detail = core.ask(target, method,
-    encode(params), timeout_us)
-  if value == nil and message then
-    return nil, message, code, detail
-  end
-  return true, value
-end
+local REMOTE = {
+  member = { "id" },
+  tls = { "path" },
+  to = { "addresses", required = true },
+}
+
+local ask = admin_request.send
 
 --- raft.admin: returns an object that sends admin requests to the member with
--- this directory.
+-- this directory, or to the leader of a cluster.
 --
 --   local members = raft.admin "data/1"
 --   local ok, now = members:members()
 --   assert(members:set { voters = { 1, 2, { 4, "127.0.0.1:7104" } },
 --                        expected = now.index })
 --
----@param dir string the directory that raft.init made
+---@param given string|raft.admin.Options or the directory that raft.init made
 ---@return raft.Admin
-function admin.open(dir)
-  local o = options.check("raft.admin", { dir = dir },
+function admin.open(given)
+  if type(given) == "table" then
+    return setmetatable(options.check("raft.admin", given, REMOTE), Admin)
+  end
+  local o = options.check("raft.admin", { dir = given },
     { dir = { "path", required = true } })
   return setmetatable({ dir = o.dir:find("/", 1, true) and o.dir
     or "./" .. o.dir }, Admin)
@@ -129,7 +124,7 @@ end
 ---@return raft.admin.Members|string members or the error message
 ---@return string? code
 function Admin:members()
-  return ask(self.dir, "members", {}, ANSWER_TIMEOUT_US)
+  return ask(self, "members", {}, ANSWER_TIMEOUT_US)
 end
 
 -- The ids of members that the wanted configuration no longer contains.
@@ -202,7 +197,7 @@ function Admin:set(given)
       return nil, message, code, detail
     end
   end
-  return ask(self.dir, "set_members", { { voters = o.voters,
+  return ask(self, "set_members", { { voters = o.voters,
     learners = o.learners or o.voters and {}, expected = o.expected,
     lease_us = o.lease, drift_ppm = o.drift, priorities = o.priorities } },
     o.timeout or CHANGE_TIMEOUT_US)
@@ -215,7 +210,7 @@ end
 ---@return string? code
 ---@return table? detail
 function Admin:transfer(id)
-  return ask(self.dir, "transfer", { id }, ANSWER_TIMEOUT_US)
+  return ask(self, "transfer", { id }, ANSWER_TIMEOUT_US)
 end
 
 --- Makes the leader step down without a chosen successor.
@@ -224,7 +219,7 @@ end
 ---@return string? code
 ---@return table? detail
 function Admin:step_down()
-  return ask(self.dir, "step_down", {}, ANSWER_TIMEOUT_US)
+  return ask(self, "step_down", {}, ANSWER_TIMEOUT_US)
 end
 
 --- Takes a snapshot of this member's machine and waits until it is durable. The
@@ -236,7 +231,7 @@ end
 --- "busy": a snapshot is being taken; "exists": nothing was applied since the
 --- last snapshot
 function Admin:snapshot()
-  return ask(self.dir, "snapshot", {}, SNAPSHOT_TIMEOUT_US)
+  return ask(self, "snapshot", {}, SNAPSHOT_TIMEOUT_US)
 end
 
 ---@class raft.admin.Upgrade
@@ -277,7 +272,7 @@ function Admin:upgrade(given)
   local o = options.check("admin:upgrade", given, UPGRADE)
   o.limits = bounds.limits("admin:upgrade", o.limits, 2)
   local function request(method, params, timeout_us)
-    return ask(self.dir, method, params, timeout_us)
+    return ask(self, method, params, timeout_us)
   end
   if o.dry_run then
     return require("raft.upgrade.rehearsal").dry_run(request, self, o)
@@ -290,8 +285,9 @@ end
 ---@return true?
 ---@return string? message
 ---@return string? code
-local function check_unused(at, id)
-  local ok, status, code = ask(at, "status", {}, ANSWER_TIMEOUT_US)
+local function check_unused(at, certificate, id)
+  local ok, status, code = admin_request.at(at, certificate, "status", {},
+    ANSWER_TIMEOUT_US)
   if not ok then
     return nil, status, code
   elseif id <= status.used then
@@ -315,10 +311,12 @@ function admin.join(given)
   ---@type string?, string?
   local message, code = problem
     or "expected the address of a member, got none", "invalid"
+  local certificate = tls.of_member(o.tls, o.id)
   for _, at in ipairs(to or {}) do
-    local ok, first_entry, why = ask(at, "first_entry", {}, ANSWER_TIMEOUT_US)
+    local ok, first_entry, why = admin_request.at(at, certificate,
+      "first_entry", {}, ANSWER_TIMEOUT_US)
     if ok then
-      ok, message, code = check_unused(at, o.id)
+      ok, message, code = check_unused(at, certificate, o.id)
       if ok then
         return core.node_join { dir = o.dir, id = o.id, first = first_entry,
           limits = limits }

@@ -47,12 +47,14 @@ Client.__index = Client
 ---@field retry string? pause between two attempts; default "10ms"
 ---@field session boolean? default true; false: a command that is sent again
 --- may be applied twice
+---@field tls string? a folder of certificates, or one certificate in it
 
 local OPTIONS = {
   deadline = { alias = "timeout" },
   retry = { "duration", default = "10ms", min = 1 },
   session = { "boolean", default = true },
   timeout = { "duration", default = "5s", min = 1 },
+  tls = { "path" },
 }
 
 ---@class raft.client.ProposeOptions
@@ -364,7 +366,7 @@ function client.new(given, level)
   local read = options.check("raft.client", named, OPTIONS, level - 1)
   local handle, code
   handle, message, code = core.client(list, read.timeout, read.retry,
-    read.session)
+    read.session, false, read.tls)
   if not handle then
     return nil, message, code
   end

@@ -29,6 +29,7 @@ local recover = {}
 --- writes may be lost
 ---@field accept_second boolean? makes a new cluster although one was already
 --- made from another member
+---@field tls string? a folder of certificates, to ask whether members answer
 ---@field limits table? as for raft.node
 
 local RECOVER = {
@@ -38,6 +39,7 @@ local RECOVER = {
   into = { "path" },
   limits = { "table" },
   lost = { "table" },
+  tls = { "path" },
 }
 
 --- What the directory of one remaining member contains.

@@ -48,7 +48,7 @@ static bool skip_colon (const char **at, const char *end) {
   return true;
 }
 
-static enum raft_access access_of (const char *role) {
+enum raft_access tls_access_of (const char *role) {
   for (enum raft_access access = RAFT_ACCESS_READ;
        access <= RAFT_ACCESS_MEMBER; access++) {
     if (strcmp (role, raft_access_name (access)) == 0) {
@@ -88,7 +88,7 @@ bool tls_identity_parse (const char *uri, size_t size,
       || uri != end || client->name[0] == '\0') {
     return false;
   }
-  client->access = access_of (role);
+  client->access = tls_access_of (role);
   if (client->access == RAFT_ACCESS_MEMBER) {
     identity->member = id_of (client->name);
     return identity->member != RAFT_ID_NONE;

@@ -27,6 +27,9 @@ struct tls_identity {
 
 RAFT_HIDDEN_BEGIN
 
+/* Returns RAFT_ACCESS_NONE unless a certificate may have this role. */
+enum raft_access tls_access_of (const char *role);
+
 /* Returns false if the URI has none of the forms above. */
 bool tls_identity_parse (const char *uri, size_t size,
                          struct tls_identity *identity);

@@ -7,6 +7,7 @@
 -- at its address.
 
 local core = require "raft.core"
+local tls = require "raft.support.tls"
 
 local checks = {}
 
@@ -55,11 +56,28 @@ end
 
 local NO_ARGUMENTS = "\144" -- an empty array in MessagePack
 
+--- Sends a request, with TLS if there is a certificate. A cluster that was
+-- changing to TLS may still have members without it.
+---@param address string
+---@param method string
+---@param certificate string?
+---@return any answer
+---@return string? denial a member is there, but one side refuses the other
+local function ask(address, method, certificate)
+  local answer, message, code = core.ask(address, method, NO_ARGUMENTS,
+    ANSWER_TIMEOUT_US, certificate)
+  if code == "denied" and (certificate or message:find "TLS") then
+    return nil, message
+  elseif certificate and code == "unreachable" then
+    return ask(address, method)
+  end
+  return answer
+end
+
 -- Whether the member at the address belongs to a cluster that raft.recover
 -- made. Log entry 1 records that, but not from which cluster it was made.
-local function is_recovered(address)
-  local first = core.ask(address, "first_entry", NO_ARGUMENTS,
-    ANSWER_TIMEOUT_US)
+local function is_recovered(address, certificate)
+  local first = ask(address, "first_entry", certificate)
   local ok, value = core.decode(type(first) == "string"
     and first:sub(ENTRY_HEADER_BYTES + 1) or "")
   return ok and type(value) == "table" and value.recovered ~= nil
@@ -68,11 +86,14 @@ end
 -- Requests the status at the address of a member. Two answers are refused. A
 -- member that is listed as lost answers, so it is not lost. Or a recovered
 -- cluster with the same name answers: it was probably made from this cluster.
-local function check_address(found, member, lost, accept_second)
-  local best = found.best
-  local status = core.ask(member.address, "status", NO_ARGUMENTS,
-    ANSWER_TIMEOUT_US)
-  if type(status) ~= "table" then
+local function check_address(found, member, lost, given)
+  local best, accept_second = found.best, given.accept_second
+  local certificate = tls.of_member(given.tls, best.member)
+  local status, denial = ask(member.address, "status", certificate)
+  if denial and (lost[member.id] or not accept_second) then
+    return nil, ("cannot tell which member runs at %s: %s"):format(
+      member.address, denial), "denied"
+  elseif type(status) ~= "table" then
     return true
   elseif status.cluster == best.cluster then
     if lost[member.id] then
@@ -80,7 +101,7 @@ local function check_address(found, member, lost, accept_second)
         member.id, member.address), "exists"
     end
   elseif status.name == best.name and not accept_second
-     and is_recovered(member.address) then
+     and is_recovered(member.address, certificate) then
     return nil, ("cluster %s answers at %s, and was already recovered from a"
       .. " cluster named %s: join it, or set accept_second to make a second"
       .. " one"):format(tostring(status.cluster), member.address, best.name),
@@ -89,13 +110,12 @@ local function check_address(found, member, lost, accept_second)
   return true
 end
 
-local function check_addresses(found, lost, accept_second)
+local function check_addresses(found, lost, given)
   for _, member in ipairs(found.best.members) do
     if core.sim_interrupted() then
       return nil, "interrupted", "cancelled"
     end
-    local ok, message, code = check_address(found, member, lost,
-      accept_second)
+    local ok, message, code = check_address(found, member, lost, given)
     if not ok then
       return nil, message, code
     end
@@ -139,7 +159,7 @@ function checks.check(found, into, lost, given)
     ok, message, code = check_lost(found, lost)
   end
   if ok then
-    ok, message, code = check_addresses(found, lost, given.accept_second)
+    ok, message, code = check_addresses(found, lost, given)
   end
   return ok, message, code
 end

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT
+**
+** cert.c - keys and certificates in PEM format, for lua/raft/cert.lua.
+**
+**   cert_key ()                            -> key
+**   cert_authority (cluster, order)        -> certificate, serial, expires
+**   cert_issue (authority, order)          -> certificate, serial, expires
+**   cert_revoke (authority, certificates)  -> lists, count
+**
+** The tables are the structs of uv/tls/authority.h. After a failure all return
+** nil, message, code. */
+
+#include "bindings/node/cert.h"
+
+#include <stdio.h>
+
+#include "bindings/value/field.h"
+#include "bindings/value/value.h"
+#include "uv/tls/authority.h"
+
+static struct tls_authority check_authority (lua_State *L) {
+  struct field_table table
+    = field_open (L, 1, "authority", "certificates key lists ");
+  struct tls_authority authority;
+  authority.certificates = field_string (&table, "certificates");
+  authority.key = field_string (&table, "key");
+  authority.lists = field_string (&table, "lists");
+  return authority;
+}
+
+static struct tls_order check_order (lua_State *L) {
+  struct field_table table
+    = field_open (L, 2, "order", "key role name hosts previous seconds ");
+  const char *role = field_string (&table, "role");
+  const char *name = field_string (&table, "name");
+  struct tls_order order;
+  order.client.access = tls_access_of (role != NULL ? role : "");
+  (void)snprintf (order.client.name, sizeof order.client.name, "%s",
+                  name != NULL ? name : "");
+  order.key = field_string (&table, "key");
+  order.hosts = field_string (&table, "hosts");
+  order.previous = field_string (&table, "previous");
+  order.seconds = field_required (&table, "seconds", UINT32_MAX);
+  return order;
+}
+
+/* 'receipt' may be NULL. */
+static int push_made (lua_State *L, int status, const struct raft_buffer *out,
+                      const struct tls_receipt *receipt,
+                      const struct raft_detail *why) {
+  if (status != RAFT_OK) {
+    return binding_push_failure (L, status, why);
+  }
+  lua_pushlstring (L, (const char *)out->data, out->size);
+  if (receipt == NULL) {
+    return 1;
+  }
+  lua_pushstring (L, receipt->serial);
+  field_push_bits (L, receipt->expires);
+  return 3;
+}
+
+static int cert_key (lua_State *L) {
+  struct raft_buffer *out = binding_buffer_push (L);
+  struct raft_detail why = { "" };
+  return push_made (L, tls_make_key (out, &why), out, NULL, &why);
+}
+
+static int cert_authority (lua_State *L) {
+  const char *cluster = luaL_checkstring (L, 1);
+  struct tls_order order = check_order (L);
+  struct raft_buffer *out = binding_buffer_push (L);
+  struct raft_detail why = { "" };
+  struct tls_receipt receipt;
+  int status = tls_make_authority (cluster, &order, out, &receipt, &why);
+  return push_made (L, status, out, &receipt, &why);
+}
+
+static int cert_issue (lua_State *L) {
+  struct tls_authority authority = check_authority (L);
+  struct tls_order order = check_order (L);
+  struct raft_buffer *out = binding_buffer_push (L);
+  struct raft_detail why = { "" };
+  struct tls_receipt receipt;
+  int status = tls_authority_issue (&authority, &order, out, &receipt, &why);
+  return push_made (L, status, out, &receipt, &why);
+}
+
+static int cert_revoke (lua_State *L) {
+  const char *certificates = luaL_checkstring (L, 2);
+  struct tls_authority authority = check_authority (L);
+  struct raft_buffer *out = binding_buffer_push (L);
+  struct raft_detail why = { "" };
+  unsigned count = 0;
+  int status = tls_authority_revoke (&authority, certificates, out, &count,
+                                     &why);
+  if (status != RAFT_OK) {
+    return binding_push_failure (L, status, &why);
+  }
+  lua_pushlstring (L, (const char *)out->data, out->size);
+  field_push_bits (L, count);
+  return 2;
+}
+
+void binding_cert_open (lua_State *L) {
+  lua_pushcfunction (L, cert_key);
+  lua_setfield (L, -2, "cert_key");
+  lua_pushcfunction (L, cert_authority);
+  lua_setfield (L, -2, "cert_authority");
+  lua_pushcfunction (L, cert_issue);
+  lua_setfield (L, -2, "cert_issue");
+  lua_pushcfunction (L, cert_revoke);
+  lua_setfield (L, -2, "cert_revoke");
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT
+**
+** denied.c - connections on which one side refuses the other's certificate.
+**
+** With TLS 1.3 a client sends requests before it learns that its certificate is
+** refused. The member has read none of them, so their outcome is known. One
+** member may have outdated files; if all are denied, waiting is useless. */
+
+#include "client/inside.h"
+
+static bool is_denied_everywhere (const struct client *client) {
+  for (unsigned i = 0; i < client->endpoint_count; i++) {
+    const struct client_endpoint *at = &client->endpoints[i];
+    if (at->denial == NULL || at->reason != at->denial) {
+      return false;
+    }
+  }
+  return true;
+}
+
+static void take_back_sent (struct client *client, unsigned endpoint) {
+  struct client_request *request = client_first (client, CLIENT_SENT);
+  while (request != NULL) {
+    struct client_request *next = client_next (client, request);
+    if (request->endpoint == endpoint) {
+      client_refused (client, request, RAFT_EDENIED, 0);
+      client_retry (client, request, 0);
+    }
+    request = next;
+  }
+}
+
+static void finish_denied (struct client *client,
+                           struct client_request *request, const char *reason) {
+  struct raft_detail why;
+  if (request->kind == CLIENT_OPEN) {
+    client->is_opening = false;
+  }
+  if (client_outcome_is_unknown (request)) {
+    (void)raft_fail (&why, RAFT_EUNKNOWN, "an earlier attempt may be applied; "
+                     "the last one was refused: %s", reason);
+    client_finish (client, request, RAFT_EUNKNOWN, why.text);
+  } else {
+    client_finish (client, request, RAFT_EDENIED, reason);
+  }
+}
+
+void client_deny (struct client *client, unsigned endpoint,
+                  const char *reason) {
+  struct client_request *request;
+  bool is_final;
+  client_endpoint_failed (client, endpoint, reason);
+  client->endpoints[endpoint].state = ENDPOINT_IDLE;
+  client->endpoints[endpoint].denial = reason;
+  take_back_sent (client, endpoint);
+  is_final = is_denied_everywhere (client);
+  request = client_first (client, CLIENT_WAITING);
+  while (request != NULL) {
+    struct client_request *next = client_next (client, request);
+    if (request->kind == CLIENT_INVOKE ? request->endpoint == endpoint
+                                       : is_final) {
+      finish_denied (client, request, reason);
+    }
+    request = next;
+  }
+  for (unsigned i = 0; is_final && i < client->endpoint_count; i++) {
+    client->endpoints[i].denial = NULL; /* later calls try all of them again */
+  }
+}

@@ -1,0 +1,362 @@
+/* SPDX-License-Identifier: MIT
+**
+** authority.c - issues and revokes certificates (RFC 5280). */
+
+#include "uv/tls/authority.h"
+
+#include <arpa/inet.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
+#include "uv/tls/certificate.h"
+
+#define DAY_SECONDS 86400
+#define BACKDATED_SECONDS 3600 /* for hosts whose clock is behind */
+#define SERIAL_BITS 127
+#define HOST_MAX 256
+
+/* Everything that one operation holds. */
+struct work {
+  STACK_OF (X509) *authorities;
+  X509 *issuer;          /* one of them, or 'made' */
+  EVP_PKEY *issuer_key;
+  STACK_OF (X509_CRL) *lists;
+  STACK_OF (X509) *given; /* to renew or to revoke */
+  EVP_PKEY *key;
+  X509 *made;
+  BIO *text;             /* the last input, or the result */
+  struct raft_detail *why;
+  int status;
+};
+
+static struct work begin_work (struct raft_detail *why) {
+  tls_library_init ();
+  ERR_clear_error ();
+  return (struct work){ .why = why };
+}
+
+/* Returns a BIO that reads 'text', or with NULL one for the result. */
+static BIO *open_text (struct work *work, const char *text) {
+  BIO_free (work->text);
+  work->text = text != NULL ? BIO_new_mem_buf (text, -1)
+                            : BIO_new (BIO_s_mem ());
+  return work->text;
+}
+
+/* Notes the status of reading or checking 'what'. Returns whether it is 0. */
+static bool note (struct work *work, const char *what, int status) {
+  if (status != RAFT_OK) {
+    struct raft_detail inner = *work->why;
+    work->status = raft_fail (work->why, status, "%s: %s", what, inner.text);
+  }
+  return status == RAFT_OK;
+}
+
+static int end_work (struct work *work, bool ok, struct raft_buffer *out) {
+  const char *reason = ERR_reason_error_string (ERR_peek_error ());
+  if (ok) {
+    char *data = NULL;
+    long size = BIO_get_mem_data (work->text, &data);
+    work->status = raft_buffer_append (out, data, (size_t)size);
+  } else if (work->status == RAFT_OK) {
+    work->status = raft_fail (work->why, RAFT_EINVALID, "OpenSSL failed: %s",
+                              reason != NULL ? reason : "no reason given");
+  }
+  sk_X509_pop_free (work->authorities, X509_free);
+  sk_X509_pop_free (work->given, X509_free);
+  sk_X509_CRL_pop_free (work->lists, X509_CRL_free);
+  EVP_PKEY_free (work->issuer_key);
+  EVP_PKEY_free (work->key);
+  X509_free (work->made);
+  BIO_free (work->text);
+  ERR_clear_error ();
+  return work->status;
+}
+
+static bool read_authority (struct work *work,
+                            const struct tls_authority *authority) {
+  struct raft_detail *why = work->why;
+  if (!note (work, "ca.crt",
+             tls_read_certificates (open_text (work, authority->certificates),
+                                    &work->authorities, why))
+      || !note (work, "ca.key", tls_read_key (open_text (work, authority->key),
+                                              &work->issuer_key, why))
+      || (authority->lists != NULL
+          && !note (work, "revoked.crl",
+                    tls_read_lists (open_text (work, authority->lists),
+                                    &work->lists, why)))) {
+    return false;
+  }
+  for (int i = 0; i < sk_X509_num (work->authorities); i++) {
+    work->issuer = sk_X509_value (work->authorities, i);
+    if (X509_check_private_key (work->issuer, work->issuer_key) == 1) {
+      return true;
+    }
+    ERR_clear_error ();
+  }
+  return note (work, "ca.key", raft_fail (why, RAFT_EDENIED, "expected the key "
+                                          "of an authority in ca.crt"));
+}
+
+int tls_make_key (struct raft_buffer *out, struct raft_detail *why) {
+  struct work work = begin_work (why);
+  bool ok;
+  work.key = EVP_PKEY_Q_keygen (NULL, NULL, "EC", "P-256");
+  ok = work.key != NULL
+       && PEM_write_bio_PrivateKey (open_text (&work, NULL), work.key, NULL,
+                                    NULL, 0, NULL, NULL);
+  return end_work (&work, ok, out);
+}
+
+/* ---- certificates ------------------------------------------------------- */
+
+static bool set_serial (X509 *made, struct tls_receipt *receipt) {
+  BIGNUM *number = BN_new ();
+  bool ok = number != NULL
+            && BN_rand (number, SERIAL_BITS, BN_RAND_TOP_ONE,
+                        BN_RAND_BOTTOM_ANY)
+            && BN_to_ASN1_INTEGER (number, X509_get_serialNumber (made));
+  char *digits = ok ? BN_bn2hex (number) : NULL;
+  ok = digits != NULL;
+  (void)snprintf (receipt->serial, sizeof receipt->serial, "%s",
+                  ok ? digits : "");
+  OPENSSL_free (digits);
+  BN_free (number);
+  return ok;
+}
+
+static bool begin_certificate (struct work *work, const struct tls_order *order,
+                               struct tls_receipt *receipt) {
+  X509 *made = work->made = X509_new ();
+  bool ok = made != NULL
+            && note (work, "the key",
+                     tls_read_key (open_text (work, order->key), &work->key,
+                                   work->why))
+            && X509_set_version (made, X509_VERSION_3)
+            && set_serial (made, receipt) && X509_set_pubkey (made, work->key)
+            && X509_gmtime_adj (X509_getm_notBefore (made), -BACKDATED_SECONDS)
+            && X509_time_adj_ex (X509_getm_notAfter (made),
+                                 (int)(order->seconds / DAY_SECONDS),
+                                 (long)(order->seconds % DAY_SECONDS), NULL);
+  receipt->expires = ok ? tls_certificate_expires (made) : 0;
+  return ok;
+}
+
+static bool add_subject (struct work *work, const char *field,
+                         const char *text) {
+  return X509_NAME_add_entry_by_txt (X509_get_subject_name (work->made), field,
+                                     MBSTRING_UTF8, (const uint8_t *)text, -1,
+                                     -1, 0);
+}
+
+/* 'value' is a constant in the syntax of x509v3_config(5). */
+static bool add_extension (struct work *work, int nid, const char *value) {
+  X509_EXTENSION *extension;
+  X509V3_CTX context = { 0 };
+  bool ok;
+  X509V3_set_ctx (&context, work->issuer, work->made, NULL, NULL, 0);
+  extension = X509V3_EXT_nconf_nid (NULL, &context, nid, value);
+  ok = extension != NULL && X509_add_ext (work->made, extension, -1);
+  X509_EXTENSION_free (extension);
+  return ok;
+}
+
+static bool sign_certificate (struct work *work, EVP_PKEY *key) {
+  return X509_set_issuer_name (work->made, X509_get_subject_name (work->issuer))
+         && add_extension (work, NID_subject_key_identifier, "hash")
+         && X509_sign (work->made, key, EVP_sha256 ()) > 0
+         && PEM_write_bio_X509 (open_text (work, NULL), work->made);
+}
+
+/* A part of the serial number tells two authorities of one cluster apart. */
+int tls_make_authority (const char *cluster, const struct tls_order *order,
+                        struct raft_buffer *out, struct tls_receipt *receipt,
+                        struct raft_detail *why) {
+  struct work work = begin_work (why);
+  bool ok = begin_certificate (&work, order, receipt);
+  char name[32];
+  (void)snprintf (name, sizeof name, "authority %.8s",
+                  ok ? receipt->serial : "");
+  work.issuer = work.made;
+  ok = ok && add_subject (&work, "O", cluster)
+       && add_subject (&work, "CN", name)
+       && add_extension (&work, NID_basic_constraints,
+                         "critical,CA:TRUE,pathlen:0")
+       && add_extension (&work, NID_key_usage, "critical,keyCertSign,cRLSign")
+       && sign_certificate (&work, work.key);
+  return end_work (&work, ok, out);
+}
+
+static bool push_name (GENERAL_NAMES *names, int type, const char *text) {
+  GENERAL_NAME *name = a2i_GENERAL_NAME (NULL, NULL, NULL, type, text, 0);
+  if (name != NULL && sk_GENERAL_NAME_push (names, name) > 0) {
+    return true;
+  }
+  GENERAL_NAME_free (name);
+  return false;
+}
+
+static bool add_names (struct work *work, const struct tls_identity *identity,
+                       const char *hosts) {
+  GENERAL_NAMES *names = GENERAL_NAMES_new ();
+  char uri[TLS_URI_MAX];
+  bool ok;
+  tls_identity_format (identity, uri);
+  ok = names != NULL && push_name (names, GEN_URI, uri);
+  while (ok && hosts != NULL && *hosts != '\0') {
+    size_t size = strcspn (hosts, ",");
+    char host[HOST_MAX];
+    struct in_addr four;
+    (void)snprintf (host, sizeof host, "%.*s", (int)size, hosts);
+    ok = push_name (names, strchr (host, ':') != NULL
+                               || inet_pton (AF_INET, host, &four) == 1
+                             ? GEN_IPADD : GEN_DNS, host);
+    hosts += size + (hosts[size] == ',');
+  }
+  ok = ok && X509_add1_ext_i2d (work->made, NID_subject_alt_name, names, 0,
+                                X509V3_ADD_DEFAULT) == 1;
+  GENERAL_NAMES_free (names);
+  return ok;
+}
+
+static bool copy_names (struct work *work) {
+  const X509 *previous = sk_X509_value (work->given, 0);
+  int at = X509_get_ext_by_NID (previous, NID_subject_alt_name, -1);
+  return X509_add_ext (work->made, X509_get_ext (previous, at), -1);
+}
+
+static int read_cluster (const X509 *issuer, struct tls_identity *identity,
+                         struct raft_detail *why) {
+  if (X509_NAME_get_text_by_NID (X509_get_subject_name (issuer),
+                                 NID_organizationName, identity->cluster,
+                                 sizeof identity->cluster) <= 0) {
+    return raft_fail (why, RAFT_EDENIED, "expected the cluster's name as O of "
+                      "the subject");
+  }
+  return RAFT_OK;
+}
+
+/* A new certificate for a revoked key would let its thief in again. */
+static int read_previous (struct work *work, const char *text,
+                          struct tls_identity *identity) {
+  struct raft_detail *why = work->why;
+  struct tls_identity was;
+  X509 *previous;
+  if (tls_read_certificates (open_text (work, text), &work->given, why)
+      != RAFT_OK) {
+    return RAFT_EDENIED;
+  }
+  previous = sk_X509_value (work->given, 0);
+  if (tls_certificate_identity (previous, &was, why) != RAFT_OK
+      || tls_identity_check (&was, identity->cluster, 0, why) != RAFT_OK
+      || tls_chain_check_lists (work->given, work->lists, why) != RAFT_OK) {
+    return RAFT_EDENIED;
+  }
+  if (strcmp (was.client.name, identity->client.name) != 0
+      || X509_check_issued (work->issuer, previous) != X509_V_OK
+      || X509_check_private_key (previous, work->key) != 1) {
+    return raft_fail (why, RAFT_EDENIED, "expected one of this authority for "
+                      "%s and its key", identity->client.name);
+  }
+  *identity = was;
+  return RAFT_OK;
+}
+
+int tls_authority_issue (const struct tls_authority *authority,
+                         const struct tls_order *order, struct raft_buffer *out,
+                         struct tls_receipt *receipt, struct raft_detail *why) {
+  struct work work = begin_work (why);
+  struct tls_identity identity = { .client = order->client };
+  bool ok = read_authority (&work, authority)
+            && note (&work, "ca.crt",
+                     read_cluster (work.issuer, &identity, why))
+            && begin_certificate (&work, order, receipt)
+            && (order->previous == NULL
+                || note (&work, "the previous certificate",
+                         read_previous (&work, order->previous, &identity)));
+  ok = ok && add_subject (&work, "O", identity.cluster)
+       && add_subject (&work, "OU", raft_access_name (identity.client.access))
+       && add_subject (&work, "CN", identity.client.name)
+       && (order->previous != NULL && order->hosts == NULL
+             ? copy_names (&work)
+             : add_names (&work, &identity, order->hosts))
+       && add_extension (&work, NID_basic_constraints, "critical,CA:FALSE")
+       && add_extension (&work, NID_key_usage, "critical,digitalSignature")
+       && add_extension (&work, NID_ext_key_usage,
+                         identity.client.access == RAFT_ACCESS_MEMBER
+                           ? "serverAuth,clientAuth" : "clientAuth")
+       && add_extension (&work, NID_authority_key_identifier, "keyid")
+       && sign_certificate (&work, work.issuer_key);
+  return end_work (&work, ok, out);
+}
+
+/* ---- revocation --------------------------------------------------------- */
+
+static bool add_entry (X509_CRL *list, const ASN1_INTEGER *serial,
+                       const ASN1_TIME *when) {
+  X509_REVOKED *entry = NULL;
+  if (X509_CRL_get0_by_serial (list, &entry, serial) == 1) {
+    return true;
+  }
+  entry = X509_REVOKED_new ();
+  /* Both setters copy their argument. */
+  if (entry != NULL
+      && X509_REVOKED_set_serialNumber (entry, (ASN1_INTEGER *)serial)
+      && X509_REVOKED_set_revocationDate (entry, (ASN1_TIME *)when)
+      && X509_CRL_add0_revoked (list, entry)) {
+    return true;
+  }
+  X509_REVOKED_free (entry);
+  return false;
+}
+
+/* Copies the entries of our earlier list, or writes that of another authority
+** to the result. */
+static bool keep_list (struct work *work, X509_CRL *earlier, X509_CRL *list) {
+  STACK_OF (X509_REVOKED) *entries = X509_CRL_get_REVOKED (earlier);
+  bool ok = true;
+  if (X509_CRL_cmp (earlier, list) != 0) {
+    return PEM_write_bio_X509_CRL (work->text, earlier);
+  }
+  for (int i = 0; ok && i < sk_X509_REVOKED_num (entries); i++) {
+    const X509_REVOKED *entry = sk_X509_REVOKED_value (entries, i);
+    ok = add_entry (list, X509_REVOKED_get0_serialNumber (entry),
+                    X509_REVOKED_get0_revocationDate (entry));
+  }
+  return ok;
+}
+
+int tls_authority_revoke (const struct tls_authority *authority,
+                          const char *certificates, struct raft_buffer *out,
+                          unsigned *count, struct raft_detail *why) {
+  struct work work = begin_work (why);
+  X509_CRL *list = X509_CRL_new ();
+  ASN1_TIME *now = X509_gmtime_adj (NULL, 0);
+  bool ok
+    = list != NULL && now != NULL && read_authority (&work, authority)
+      && note (&work, "issued",
+               tls_read_certificates (open_text (&work, certificates),
+                                      &work.given, why))
+      && X509_CRL_set_version (list, X509_CRL_VERSION_2)
+      && X509_CRL_set_issuer_name (list, X509_get_subject_name (work.issuer))
+      && X509_CRL_set1_lastUpdate (list, now)
+      && X509_CRL_set1_nextUpdate (list, X509_get0_notAfter (work.issuer))
+      && open_text (&work, NULL) != NULL;
+  for (int i = 0; ok && i < sk_X509_CRL_num (work.lists); i++) {
+    ok = keep_list (&work, sk_X509_CRL_value (work.lists, i), list);
+  }
+  *count = 0;
+  for (int i = 0; ok && i < sk_X509_num (work.given); i++) {
+    X509 *one = sk_X509_value (work.given, i);
+    if (X509_check_issued (work.issuer, one) == X509_V_OK) {
+      ok = add_entry (list, X509_get0_serialNumber (one), now);
+      (*count)++;
+    }
+  }
+  ok = ok && X509_CRL_sort (list)
+       && X509_CRL_sign (list, work.issuer_key, EVP_sha256 ()) > 0
+       && PEM_write_bio_X509_CRL (work.text, list);
+  X509_CRL_free (list);
+  ASN1_TIME_free (now);
+  return end_work (&work, ok, out);
+}

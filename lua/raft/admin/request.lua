@@ -1,0 +1,139 @@
+-- SPDX-License-Identifier: MIT
+--
+-- request.lua - sends an admin request: to the member in a directory, or over
+-- the network to the leader.
+--
+-- A request is repeated only after 'not_leader', which says that it had no
+-- effect. Finding the leader uses the request 'members', which changes nothing.
+
+local core = require "raft.core"
+
+local request = {}
+
+local PROBE_US = 2 * 1000 * 1000 -- for one member to say who leads
+local SEARCH_US = 5 * 1000 * 1000 -- for an election to end
+local PAUSE_US = 50 * 1000
+
+--- Where requests go.
+---@class raft.admin.Target
+---@field dir string? the member's directory, with a slash in it: that is how
+--- core.ask distinguishes a directory from "host:port"
+---@field to string[]? or addresses of members
+---@field tls string? with 'to': a folder of certificates
+---@field member integer? with 'to': this member instead of the leader
+
+--- Sends a request to one member and waits for its answer.
+---@param at string a directory with a slash in it, or "host:port"
+---@param tls string?
+---@param method string of the protocol, see docs/protocol.md
+---@param params table
+---@param timeout_us integer
+---@return true?
+---@return any answer or the error message
+---@return string? code
+---@return table? detail
+function request.at(at, tls, method, params, timeout_us)
+  local value, message, code, detail = core.ask(at, method,
+    select(2, assert(core.encode(params))), timeout_us, tls)
+  if value == nil and message then
+    return nil, message, code, detail
+  end
+  return true, value
+end
+
+--- The result of asking each member once.
+---@class raft.admin.Search
+---@field found string? address of the wanted member
+---@field other string? address of another member that answered
+---@field problems string[]
+---@field is_denied boolean?
+
+--- Asks the given addresses, and those that their answers name.
+---@param target raft.admin.Target
+---@return raft.admin.Search
+local function search(target)
+  local result, queue, seen = { problems = {} }, {}, {}
+  for i, at in ipairs(target.to) do
+    queue[i] = at
+  end
+  local function probe(at)
+    local ok, now, code = request.at(at, target.tls, "members", {}, PROBE_US)
+    if not ok then
+      result.is_denied = result.is_denied or code == "denied"
+      now = code == "timeout" and at .. ": no response" or now
+      if now ~= result.problems[#result.problems] then
+        table.insert(result.problems, now)
+      end
+      return
+    end
+    local wanted = target.member or now.leader
+    result[now.id == wanted and "found" or "other"] = at
+    for _, member in ipairs(now.members) do
+      if member.id == wanted then
+        table.insert(queue, 1, member.address)
+      end
+    end
+  end
+  while queue[1] and not result.found do
+    local at = table.remove(queue, 1)
+    if not seen[at] then
+      seen[at] = true
+      probe(at)
+    end
+  end
+  return result
+end
+
+---@param target raft.admin.Target
+---@param result raft.admin.Search
+---@return nil
+---@return string message
+---@return string code
+local function not_found(target, result)
+  local problems = table.concat(result.problems, "; ")
+  if not result.other then
+    return nil, problems, result.is_denied and "denied" or "unreachable"
+  end
+  problems = problems ~= "" and ": " .. problems or ""
+  if target.member then
+    return nil, ("no member %.0f answers%s"):format(target.member, problems),
+      "unreachable"
+  end
+  return nil, "no leader answers, nothing was changed" .. problems, "not_leader"
+end
+
+--- Sends a request to the target. Without a leader, any member answers
+-- 'members' and 'status'.
+---@param target raft.admin.Target
+---@param method string
+---@param params table
+---@param timeout_us integer
+---@return true?
+---@return any answer or the error message
+---@return string? code
+---@return table? detail
+function request.send(target, method, params, timeout_us)
+  if target.dir then
+    return request.at(target.dir, nil, method, params, timeout_us)
+  end
+  local ends = core.now() + math.min(SEARCH_US, timeout_us)
+  local any_will_do = not target.member
+    and (method == "members" or method == "status")
+  while true do
+    local result = search(target)
+    local at = result.found or any_will_do and result.other
+    local is_last = target.member or core.now() >= ends
+    if at then
+      local ok, answer, code, detail = request.at(at, target.tls, method,
+        params, timeout_us)
+      if code ~= "not_leader" or is_last then
+        return ok, answer, code, detail
+      end
+    elseif is_last or not result.other then
+      return not_found(target, result)
+    end
+    core.poll({}, {}, PAUSE_US)
+  end
+end
+
+return request

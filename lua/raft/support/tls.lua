@@ -1,0 +1,23 @@
+-- SPDX-License-Identifier: MIT
+--
+-- tls.lua - chooses a certificate in a folder (core/uv/tls/files.h).
+
+local core = require "raft.core"
+
+local tls = {}
+
+--- The option 'tls' of a client that acts for a member: the member's own
+-- certificate if the folder has it, otherwise the path as it is.
+---@param path string? a folder of certificates, or one certificate
+---@param id integer
+---@return string?
+function tls.of_member(path, id)
+  for _, name in ipairs { ("member-%.0f.crt"):format(id), "tls.crt" } do
+    if path and core.file_look(path .. "/" .. name) then
+      return path .. "/" .. name
+    end
+  end
+  return path
+end
+
+return tls
