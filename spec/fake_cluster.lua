@@ -33,7 +33,8 @@ end
 for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
                         "pause", "resume", "clock", "disk", "network",
                         "wipe", "rot", "transfer", "slow_link",
-                        "lose_names", "snapshot" } do
+                        "lose_names", "snapshot", "set_back",
+                        "undo_set_back" } do
   Fake[verb] = function(self, ...)
     local parts = { ("%.3f"):format(self.time / 1e6), verb }
     for i = 1, select("#", ...) do
@@ -43,6 +44,10 @@ for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
     self.time = self.time + self.verb_us
     return not self.refuses[verb]
   end
+end
+
+--- Conditions hold at once.
+function Fake.wait_until()
 end
 
 function Fake:members()

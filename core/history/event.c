@@ -22,7 +22,8 @@ static enum reader_field field_of (const struct wire_view *name) {
                  { "f", FIELD_F },             { "value", FIELD_VALUE },
                  { "time", FIELD_TIME },       { "key", FIELD_KEY },
                  { "reason", FIELD_REASON },   { "error", FIELD_REASON },
-                 { "age", FIELD_AGE } };
+                 { "age", FIELD_AGE },         { "message", FIELD_MESSAGE },
+                 { "logger_name", FIELD_LOGGER } };
   size_t i;
   for (i = 0; i < sizeof fields / sizeof fields[0]; i++) {
     if (name->size == strlen (fields[i].name)

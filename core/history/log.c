@@ -8,7 +8,11 @@
 **
 **   INFO  jepsen.util - 1    :invoke    :write    3
 **   INFO [2019-04-01 11:25:23,791] jepsen worker 1 - jepsen.util 1    :ok …
-**   2022-07-28 07:53:02,859{GMT} INFO [jepsen worker 2] jepsen.util: 2 … */
+**   2022-07-28 07:53:02,859{GMT} INFO [jepsen worker 2] jepsen.util: 2 …
+**
+** With --logging-json each line is a record in the format of Logstash:
+**
+**   {"message":"1\t:invoke\t:write\t3","logger_name":"jepsen.util", …} */
 
 #include <string.h>
 
@@ -150,4 +154,53 @@ int reader_read_line (struct reader *reader) {
     return RAFT_OK; /* of another part of the program */
   }
   return parse_expected (parse, from, "PROCESS :TYPE :F VALUE in each line");
+}
+
+/* Reads a line that is not part of the text. Errors are reported at 'at'. */
+static int read_other_line (struct reader *reader,
+                            const struct raft_buffer *line, size_t at) {
+  struct parse *parse = &reader->parse;
+  struct parse whole = *parse;
+  enum reader_form form = reader->form;
+  int status;
+  parse->text = line->data;
+  parse->size = line->size;
+  parse->at = 0;
+  parse->is_last = parse->is_line = true;
+  reader->form = READER_LOG;
+  status = reader_read_line (reader);
+  reader->form = form;
+  parse->text = whole.text;
+  parse->size = whole.size;
+  parse->at = status == RAFT_OK ? whole.at : at;
+  parse->is_last = whole.is_last;
+  parse->is_line = false;
+  return status;
+}
+
+/* The message is copied, since reading it changes reader->values. Only its
+** first line can be an operation. */
+int reader_read_record (struct reader *reader,
+                        const struct reader_event *record) {
+  struct wire_cursor cursor = { reader->values.data,
+                                record->fields[FIELD_MESSAGE].end,
+                                record->fields[FIELD_MESSAGE].at };
+  struct wire_view message;
+  struct raft_buffer line;
+  const uint8_t *end;
+  int status;
+  reader->has_prefixes = true;
+  if (wire_cursor_string (&cursor, &message) != RAFT_OK) {
+    return RAFT_OK;
+  }
+  end = memchr (message.data, '\n', message.size);
+  raft_buffer_init (&line, reader->history->memory);
+  status = raft_buffer_append (
+    &line, message.data,
+    end != NULL ? (size_t)(end - message.data) : message.size);
+  if (status == RAFT_OK) {
+    status = read_other_line (reader, &line, record->at);
+  }
+  raft_buffer_free (&line);
+  return status;
 }

@@ -147,6 +147,11 @@ static int read_event (struct reader *reader) {
   struct parse *parse = &reader->parse;
   struct reader_event event;
   int status = skip_space (reader);
+  if (parse->at == parse->size && parse->is_last && reader->has_prefixes
+      && !reader->has_lines) {
+    return raft_fail (&parse->detail, RAFT_EMALFORMED, "expected a log of "
+                      "Jepsen, got a JSON log without operations");
+  }
   if (status != RAFT_OK || parse->at == parse->size) {
     return status != RAFT_OK ? status
            : reader->is_in_list && parse->is_last
@@ -165,6 +170,10 @@ static int read_event (struct reader *reader) {
                            "an event in braces, {\"process\":1, …}");
   }
   status = reader_read_event (reader, &event);
+  if (status == RAFT_OK && event.fields[FIELD_LOGGER].end > 0
+      && event.fields[FIELD_PROCESS].end == 0) {
+    return reader_read_record (reader, &event);
+  }
   return status == RAFT_OK ? reader_add_event (reader, &event) : status;
 }
 

@@ -54,7 +54,7 @@ int reader_feed (struct reader *reader, const void *data, size_t size,
 /* event.c: an event while its fields are read. */
 enum reader_field {
   FIELD_PROCESS, FIELD_TYPE, FIELD_F, FIELD_KEY, FIELD_VALUE, FIELD_TIME,
-  FIELD_AGE, FIELD_REASON, FIELD_COUNT
+  FIELD_AGE, FIELD_REASON, FIELD_MESSAGE, FIELD_LOGGER, FIELD_COUNT
 };
 struct reader_event {
   struct { /* positions in reader->values; 'end' 0: there is no such field */
@@ -75,6 +75,9 @@ int reader_add_event (struct reader *reader,
 /* log.c: reads the line from parse->at to parse->size. The results are those of
 ** parse.h. */
 int reader_read_line (struct reader *reader);
+/* Reads the message of a logger's JSON record as such a line. */
+int reader_read_record (struct reader *reader,
+                        const struct reader_event *record);
 
 RAFT_HIDDEN_END
 

@@ -285,3 +285,29 @@ describe("times", function ()
       ',"time":-1}'))))
   end)
 end)
+
+describe("history: a log of Jepsen with --logging-json", function ()
+  local function log_of(...)
+    local lines = {}
+    for i, message in ipairs { "Running test\\n {:nodes 5}", "", ... } do
+      lines[i] = ('{"@timestamp":"2024-01-06T15:07:51.658Z","@version":"1",'
+        .. '"message":"%s","logger_name":"jepsen.util","level":"INFO"}\n')
+        :format((message:gsub(" ", "\\t")))
+    end
+    return table.concat(lines)
+  end
+
+  it("is judged by its messages", function ()
+    for seen, verdict in pairs { a = "linearizable", b = "not" } do
+      local got, h = verdict_of(log_of('0 :invoke :write \\"a\\"',
+        ":nemesis :info :start nil", '0 :ok :write \\"a\\"',
+        "1 :invoke :read nil", ('1 :ok :read \\"%s\\"'):format(seen)))
+      assert.same({ verdict, 2 }, { got, #h.operations })
+    end
+  end)
+
+  it("is refused with the line of a mistake, or without operations", function ()
+    assert.matches("^FILE:3: ", select(2, read(log_of "0 :invoke :write [1")))
+    assert.matches("without operations", select(2, read(log_of())))
+  end)
+end)

@@ -83,6 +83,9 @@ describe("replica: set_members refuses", function ()
     local keep = leader == 1 and { 1, 2 } or { 1, leader }
     assert.is_table(set(made, operator, { voters = keep,
       expected = index }).result)
+    refused({ voters = { leader }, expected = index }, "conflict",
+      ("expected configuration %d, got %d"):format(index,
+        (configuration(made, leader)).index))
   end)
 
   it("another change while one is under way", function ()

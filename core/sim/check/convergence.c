@@ -108,14 +108,17 @@ static bool have_log (struct simulation *sim,
 }
 
 /* Whether something from the fault phase is not complete yet: a removed member
-** has not stopped, or an admin request has no answer. */
+** has not stopped, an admin request has no answer, or a slow sync goes on. */
 static bool has_pending_change (const struct simulation *sim) {
   for (raft_id id = 1; id <= sim->member_count; id++) {
     const struct sim_member *member = sim->members[id];
     struct replica_status status;
     if (sim_member_is_up (member)) {
       replica_get_status (member->replica, &status);
-      if (status.leaving || status.ordered) {
+      if (status.leaving || status.ordered
+          || (sim->now < member->storage.slow_until
+              && sim->now < member->storage.busy_until
+              && !sim_is_unhealed (sim, id))) {
         return true;
       }
     }

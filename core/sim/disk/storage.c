@@ -53,6 +53,9 @@ static void storage_submit (struct port_fs *port,
                            ? sync_latency (storage, subject)
                            : 1 + sim_decide (sim, SIM_DECISION_DELAY, subject,
                                              sim->options.write_us + 1);
+  if (storage->slow_us > 0) {
+    storage->slow_until = storage->busy_until;
+  }
   event = sim_event_new (&sim->queue, SIM_EVENT_DISK);
   event->target = (uint32_t)member->id;
   event->process = member->process;

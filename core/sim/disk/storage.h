@@ -44,6 +44,7 @@ struct sim_storage {
   raft_time busy_until;
   uint64_t fails_in; /* the Nth write or sync from now on fails; 0: none */
   raft_time slow_us; /* added to the duration of each sync */
+  raft_time slow_until; /* end of the last sync that it delayed */
   uint32_t losses; /* number of crashes and failures so far */
   /* unsynced changes decided in the current one */
   uint32_t decided;

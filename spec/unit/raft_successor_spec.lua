@@ -1,0 +1,128 @@
+-- SPDX-License-Identifier: MIT
+--
+-- What the engine does with measurements: timeouts, and who leads next.
+
+local round_table = require "spec.paper.round_table"
+local MS = round_table.MS
+
+local REPLAYS = { backlog_us = 6000 * MS }
+
+local function led_by_1(options)
+  local t = round_table.new(options or { members = 3 })
+  t:elect(1)
+  t:propose(1, 2)
+  t:settle()
+  return t
+end
+
+-- Every running member receives the reports, by id, of all running members.
+local function report(t, reports, round_trip_us)
+  for id = 1, 3 do
+    for other = 1, 3 do
+      if t.members[id].up and t.members[other].up then
+        t:step(id, { kind = "measured", member = other,
+          round_trip_us = round_trip_us or MS, report = reports[other] or {} })
+      end
+    end
+  end
+end
+
+local function run(t, reports, ms)
+  for _ = 1, ms / 100 do
+    report(t, reports)
+    t:run(100 * MS)
+  end
+end
+
+describe("raft: the election timeout", function ()
+  local function timeout_after(...)
+    local t = led_by_1()
+    for _, ms in ipairs { ... } do
+      report(t, {}, ms * MS)
+    end
+    t:propose(1, 1)
+    t:settle()
+    return (t.members[2].engine:deadline() - t.now) / MS
+  end
+
+  it("is three round trips, within its bounds", function ()
+    assert.near(375, timeout_after(1), 125)
+    assert.near(750, timeout_after(200), 150)
+    assert.near(1000, timeout_after(9000), 200)
+  end)
+
+  it("ignores a single late answer", function ()
+    assert.near(375, timeout_after(1, 400), 125)
+    assert.near(1000, timeout_after(1, 400, 400), 200)
+  end)
+end)
+
+describe("raft: a member that replays its log", function ()
+  for slow = 2, 3 do
+    it("stands back in an election, as member " .. slow, function ()
+      local t = led_by_1()
+      t:crash(1)
+      run(t, { [slow] = REPLAYS }, 1000)
+      assert.equal(5 - slow, t:leader())
+    end)
+
+    it("gets no transfer, as member " .. slow, function ()
+      local t = led_by_1()
+      report(t, { [slow] = REPLAYS })
+      t:transfer(1)
+      t:settle()
+      assert.equal(5 - slow, t:leader())
+    end)
+  end
+
+  it("leads if it alone has the newest log, then transfers", function ()
+    local t = led_by_1()
+    local term = t:term(1)
+    t:busy(2)
+    t:cut(1, 3)
+    t:propose(1, 1)
+    t:settle()
+    t:crash(1)
+    run(t, { [2] = REPLAYS }, 2000)
+    assert.same({ 3, term + 2 }, { t:leader(), t:term(3) })
+  end)
+
+  it("has to finish before its priority counts", function ()
+    local t = led_by_1 { members = 3, priorities = { { id = 2, value = 200 } },
+      limits = { priority_settle_us = 200 * MS } }
+    run(t, { [2] = REPLAYS }, 500)
+    assert.equal(1, t:leader())
+    run(t, {}, 500)
+    assert.equal(2, t:leader())
+  end)
+end)
+
+describe("raft: a transfer", function ()
+  it("prefers the member that is nearer to a majority", function ()
+    local t = led_by_1()
+    report(t, { [2] = { round_trip_us = 150 * MS } })
+    t:transfer(1)
+    t:settle()
+    assert.equal(3, t:leader())
+  end)
+
+  it("is not made to a disk that is as slow", function ()
+    local t, slow = led_by_1(), { sync_us = 2000 * MS }
+    t:step(1, { kind = "stalled", yes = true })
+    run(t, { slow, slow, slow }, 600)
+    assert.equal(1, t:leader())
+    run(t, { slow, slow }, 200)
+    assert.equal(3, t:leader())
+  end)
+
+  it("is followed by an automatic one only after an interval", function ()
+    local t = led_by_1()
+    t:transfer(1, 2)
+    t:settle()
+    t:step(2, { kind = "stalled", yes = true })
+    t:run(1900 * MS)
+    assert.equal(2, t:leader())
+    t:run(300 * MS)
+    assert.equal(1, t:leader())
+  end)
+end)
