@@ -153,6 +153,7 @@ set (replica_sources
   core/replica/requests/requests.c
   core/replica/requests/retries.c
   core/replica/requests/sender.c
+  core/replica/snapshot/backup.c
   core/replica/snapshot/choose.c
   core/replica/snapshot/install.c
   core/replica/snapshot/rate_limit.c
@@ -553,7 +554,7 @@ if (RAFT_FUZZ)
     get_filename_component (name ${file} NAME_WE)
     add_executable (fuzz_${name} ${file} $<TARGET_OBJECTS:fuzzed>)
     target_include_directories (fuzz_${name} PRIVATE core .)
-    target_link_libraries (fuzz_${name} PRIVATE raft_wal raft_history
+    target_link_libraries (fuzz_${name} PRIVATE raft_session raft_history
       PkgConfig::LUA)
     target_link_options (fuzz_${name} PRIVATE -fsanitize=fuzzer)
     add_dependencies (fuzz fuzz_${name})

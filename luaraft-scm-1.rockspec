@@ -151,6 +151,7 @@ build = {
     -- begin modules
     ["raft.admin"] = "lua/raft/admin.lua",
     ["raft.admin.request"] = "lua/raft/admin/request.lua",
+    ["raft.backup"] = "lua/raft/backup.lua",
     ["raft.chaos"] = "lua/raft/chaos.lua",
     ["raft.chaos.calls"] = "lua/raft/chaos/calls.lua",
     ["raft.chaos.clock"] = "lua/raft/chaos/clock.lua",
@@ -186,6 +187,7 @@ build = {
     ["raft.cli"] = "lua/raft/cli.lua",
     ["raft.cli.admin"] = "lua/raft/cli/admin.lua",
     ["raft.cli.arguments"] = "lua/raft/cli/arguments.lua",
+    ["raft.cli.backup"] = "lua/raft/cli/backup.lua",
     ["raft.cli.bugs"] = "lua/raft/cli/bugs.lua",
     ["raft.cli.chaos"] = "lua/raft/cli/chaos.lua",
     ["raft.cli.check"] = "lua/raft/cli/check.lua",
@@ -484,6 +486,7 @@ build = {
         "core/replica/requests/requests.c",
         "core/replica/requests/retries.c",
         "core/replica/requests/sender.c",
+        "core/replica/snapshot/backup.c",
         "core/replica/snapshot/choose.c",
         "core/replica/snapshot/install.c",
         "core/replica/snapshot/rate_limit.c",

@@ -198,6 +198,7 @@ static void set_stretch (lua_State *L,
   field_set_number (L, "end", stretch->end);
   field_set_number (L, "batches", stretch->batches);
   field_set_number (L, "entries", stretch->entries);
+  field_set_number (L, "format", stretch->compact_entries > 0 ? 2 : 1);
   field_set_number (L, "payload_bytes", stretch->payload_bytes);
   field_set_number (L, "torn", stretch->torn);
   if (stretch->batches > 0) {
@@ -354,7 +355,6 @@ static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   field_set_number (L, "session", entry.session);
   field_set_number (L, "sequence", entry.sequence);
   field_set_number (L, "first_unacknowledged", entry.first_unacknowledged);
-  field_set_number (L, "format", entry.is_compact ? 2 : 1);
   set_text (L, "client", entry.client);
   set_text (L, "key", entry.key);
   field_push_hex (L, entry.random);
@@ -483,6 +483,7 @@ static int inspect_snapshot (lua_State *L) {
   field_set_string (L, "name", box->reader.name);
   field_set_number (L, "index", index);
   field_set_number (L, "size", box->reader.file_size);
+  field_set_number (L, "format", box->reader.head.is_format_2 ? 2 : 1);
   if (head->index == index) {
     set_identity (L, &head->identity);
     field_set_number (L, "term", head->term);

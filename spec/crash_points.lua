@@ -7,7 +7,7 @@
 -- For each such point, the scenario runs again from its seed up to that point.
 -- Then one member or all lose power, and their disks keep none or all of the
 -- unsynced data. Segments are small, so that the log starts new ones during the
--- scenario.
+-- scenario. The members begin in stored format 1 and agree on format 2.
 
 local sim = require "raft.sim"
 
@@ -16,6 +16,7 @@ local crash_points = {}
 
 local WRITES = 10
 local OPTIONS = { members = 3, clients = 0, seed = 2, deadline_us = 9000 * MS,
+                  format = 2,
                   limits = { segment_bytes = 8192, batch_bytes = 1024 } }
 local STORY_US = 1200 * MS
 

@@ -11,6 +11,8 @@ local probe = require "raft.probe"
 
 local desk = {}
 
+desk.FORMAT_2 = 31 -- the features up to and including that one
+
 local function encode(value)
   return select(2, assert(core.encode(value)))
 end
@@ -25,10 +27,14 @@ Client.__index = Client
 --- Members that are made, started, and have had time to elect a leader.
 -- @param options { members = 3, limits = { sessions = 2 }, … } as for
 --   probe.desk
-function desk.new(options)
+-- @param format 2: the members announce stored format 2
+function desk.new(options, format)
   local made = probe.desk(options)
   assert(made:init())
   for id = 1, options.members or 1 do
+    if format == 2 then
+      made:set_version(id, 1, 1, desk.FORMAT_2)
+    end
     made:start(id)
   end
   made:run(2e6)
@@ -84,10 +90,10 @@ function desk.answers(made)
   return answers
 end
 
---- A connection to one member.
-function desk.client(made, id, connection)
+--- A connection to one member. 'name' is the client's, for send and ask.
+function desk.client(made, id, connection, name)
   return setmetatable({ desk = made, id = id, connection = connection or 1,
-    request = 0 }, Client)
+    name = name, request = 0 }, Client)
 end
 
 function Client:next_request()
@@ -111,7 +117,7 @@ end
 function Client:send(method, params)
   local request = self:next_request()
   local sent, message, code = self.desk:send(self.id, self.connection,
-    encode { 0, request, method, params })
+    encode { 0, request, method, params }, self.name)
   if not sent then
     return nil, message, code
   end

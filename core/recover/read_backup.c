@@ -14,6 +14,20 @@
 #include "recover/inside.h"
 #include "wire/machine_version.h"
 
+static void describe_machine (struct rescue *rescue) {
+  struct wire_view bytes
+    = { rescue->meta.machine.data, rescue->meta.machine.size };
+  struct wire_versions versions;
+  struct wire_machine_version version;
+  struct wire_code code;
+  if (wire_versions_decode (bytes, &versions) == RAFT_OK
+      && wire_machine_version_decode (versions.current, &version) == RAFT_OK
+      && wire_code_decode (version.code, &code) == RAFT_OK) {
+    rescue->survivor.machine_number = version.replaces + 1;
+    rescue->survivor.machine_hash = code.hash;
+  }
+}
+
 static void on_read (struct rescue *rescue) {
   struct replica_survivor *survivor = &rescue->survivor;
   const struct wal_snapshot_head *head = &rescue->head;
@@ -28,6 +42,7 @@ static void on_read (struct rescue *rescue) {
     survivor->configuration_index = rescue->meta.configuration_index;
     survivor->bytes = wal_snapshot_file_size (head->size);
     survivor->checksum = rescue->checksum;
+    describe_machine (rescue);
   }
   replica_meta_free (&rescue->meta);
   rescue_looked (rescue);

@@ -241,6 +241,12 @@ function commands.wal(raft, console, given)
   return require("raft.cli.wal").run(raft, console, given, failed)
 end
 
+function commands.backup(raft, console, given)
+  return require("raft.cli.backup").run(raft, console, given, failed)
+end
+
+commands.restore = commands.backup
+
 function commands.recover(raft, console, given)
   return require("raft.cli.recover").run(raft, console, given, failed)
 end

@@ -233,6 +233,8 @@ end
 ---@field kind string "command", "configuration", …
 ---@field session integer? the client's session
 ---@field sequence integer? number of the command within the session
+---@field client string? its name; of a session only in the first entry
+---@field key string? idempotency key
 ---@field value any? what was proposed
 ---@field members table[]? of a configuration: its members, as in the log
 ---@field bytes string? instead of 'value': this Lua cannot represent the value
@@ -242,7 +244,8 @@ end
 local function entry_of(record)
   local one = { index = record.index, term = record.term,
     time = record.time, kind = record.kind, session = record.session,
-    sequence = record.sequence, stands = record.stands }
+    sequence = record.sequence, stands = record.stands,
+    client = record.client, key = record.key }
   if record.payload and record.payload ~= "" then
     local ok, value = core.decode(record.payload)
     if ok then

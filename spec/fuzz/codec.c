@@ -20,6 +20,7 @@
 #include "base/panic.h"
 #include "bindings/compat.h"
 #include "bindings/value/value.h"
+#include "wal/walk.h"
 #include "wire/configuration.h"
 #include "wire/entry.h"
 #include "wire/greeting.h"
@@ -86,6 +87,32 @@ static void try_entry (struct wire_view view) {
   }
 }
 
+/* The body of a record ENTRIES; the first byte is its count. */
+static void try_run (struct wire_view view) {
+  size_t heads = WAL_BATCH_HEAD + WAL_RECORD_HEAD, walked = 0;
+  struct wal_batch_head head = { .record_count = 1 };
+  struct wal_record run = { .kind = WAL_ENTRIES };
+  struct wal_walk walk;
+  uint8_t *batch;
+  if (view.size == 0) {
+    return;
+  }
+  run.b = view.data[0];
+  run.size = (uint32_t)view.size - 1;
+  batch = malloc (heads + run.size);
+  raft_assert (batch != NULL);
+  wal_record_encode (&run, batch + WAL_BATCH_HEAD);
+  memcpy (batch + heads, view.data + 1, run.size);
+  wal_walk_begin (&walk, &head, batch);
+  while (wal_walk_next (&walk)) {
+    raft_assert (walk.body == batch + heads + walked);
+    walked += walk.record.size;
+  }
+  raft_assert (walked == run.size);
+  raft_assert (walk.record.kind == WAL_ENTRIES || walk.record.a + 1 == run.b);
+  free (batch);
+}
+
 /* The body of a message, under a checksum that is true: a fuzzer would not
 ** find one. */
 static void try_body (struct wire_view body) {
@@ -142,7 +169,7 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   switch (data[0] % 5) {
     case 0: try_value (view); break;
     case 1: try_configuration (view); break;
-    case 2: try_entry (view); break;
+    case 2: try_entry (view); try_run (view); break;
     case 3: try_body (view); break;
     default: try_rpc (view);
   }

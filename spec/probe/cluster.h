@@ -68,6 +68,7 @@ struct cluster_member {
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* status of the next apply; 0: it succeeds */
   char vm[16];
+  struct raft_client client;   /* of the next request, if it has a name */
   struct wire_version version; /* protocol 0: the real one, in format 1 */
   struct machine_request *requests[CLUSTER_REQUESTS_MAX];
   size_t request_count;

@@ -74,6 +74,10 @@ static void answer_one (struct cluster_member *member,
     result->status = RAFT_EAPPLY_FAILED;
     (void)wire_value_string (out, value.data, value.count);
   } else if (is_apply
+             && begins_with (entry->payload, entry->payload_size, "who",
+                             &value)) {
+    (void)wire_value_string (out, entry->client, entry->client_size);
+  } else if (is_apply
              && begins_with (entry->payload, entry->payload_size, "big",
                              &value)) {
     put_big (out, value.count * 1000);

@@ -31,7 +31,13 @@ int cluster_request (struct cluster *cluster, raft_id id, uint64_t connection,
   struct cluster_member *member = &cluster->members[id];
   struct raft_guard guard;
   volatile int status = RAFT_ECLOSED;
-  if (member->state == CLUSTER_UP) {
+  if (member->state == CLUSTER_UP && member->client.name[0] != '\0') {
+    CLUSTER_CALL (cluster, guard,
+                  status = replica_on_client (member->replica, connection,
+                                              &member->client, bytes->data,
+                                              bytes->size));
+    member->client.name[0] = '\0';
+  } else if (member->state == CLUSTER_UP) {
     CLUSTER_CALL (cluster, guard,
                   status = (is_admin ? replica_on_admin : replica_on_request) (
                     member->replica, connection, bytes->data, bytes->size));

@@ -23,7 +23,7 @@ static int log_entry (lua_State *L) {
   const char *payload;
   uint8_t *bytes;
   struct field_table table
-    = field_open (L, 1, "entry", "index term kind time payload ");
+    = field_open (L, 1, "entry", "index term kind time payload format ");
   memset (&entry, 0, sizeof entry);
   entry.kind = (uint8_t)field_number (&table, "kind", RAFT_ENTRY_COMMAND,
                                       255);
@@ -35,9 +35,9 @@ static int log_entry (lua_State *L) {
   entry.payload = (const uint8_t *)payload;
   entry.payload_size = (uint32_t)size;
   entry.payload_checksum = raft_checksum (payload, size, 0);
-  bytes = lua_newuserdata (L, WIRE_ENTRY_HEAD + size);
-  wire_entry_encode (&entry, bytes);
-  lua_pushlstring (L, (const char *)bytes, WIRE_ENTRY_HEAD + size);
+  entry.is_compact = field_number (&table, "format", 1, 2) == 2;
+  bytes = lua_newuserdata (L, WIRE_ENTRY_HEAD + WIRE_ENTRY_SLACK + size);
+  lua_pushlstring (L, (const char *)bytes, wire_entry_encode (&entry, bytes));
   return 1;
 }
 

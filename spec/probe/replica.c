@@ -255,12 +255,15 @@ static int send_request (lua_State *L, bool is_admin) {
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
   struct wire_view bytes;
   bytes.data = (const uint8_t *)luaL_checklstring (L, 4, &bytes.size);
+  member->client.access = RAFT_ACCESS_WRITE;
+  (void)snprintf (member->client.name, sizeof member->client.name, "%s",
+                  luaL_optstring (L, 5, ""));
   return push_request (L,
                        cluster_request (member->cluster, member->id, connection,
                                         &bytes, is_admin));
 }
 
-/* desk:send (id, connection, bytes): a client sends a request. */
+/* desk:send (id, connection, bytes [, name]): a client sends a request. */
 static int cluster_l_send (lua_State *L) {
   return send_request (L, false);
 }

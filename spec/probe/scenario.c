@@ -69,8 +69,9 @@ static struct raft_slice make_entry (struct test_log *log, raft_index index,
   envelope.payload = payload;
   envelope.payload_size = entry->payload;
   envelope.payload_checksum = raft_checksum (payload, entry->payload, 0);
-  wire_entry_encode (&envelope, block->bytes);
-  slice = raft_slice_of (block, 0, block->size);
+  /* The log changes its format between two entries, and back once. */
+  envelope.is_compact = entry->kind == COMMAND && index >= 4 && index != 6;
+  slice = raft_slice_of (block, 0, wire_entry_encode (&envelope, block->bytes));
   return slice;
 }
 

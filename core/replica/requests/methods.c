@@ -9,6 +9,7 @@
 **   open_session   []                  -> the session's id
 **   close_session  [id]
 **   status         [] or ["state_hash"]
+**   backup, backup_read                see snapshot/backup.c
 **   first_entry    []                  -> entry 1, for members that join
 **
 ** Only for operators, who have the role admin or connect through the socket in
@@ -326,6 +327,29 @@ static void serve_status (struct replica *replica,
   replica_answer_end (replica, &request->caller, status);
 }
 
+/* A backup begins like a read, so it has all that was acknowledged before. */
+static void serve_backup (struct replica *replica,
+                          struct service_request *request) {
+  static const uint8_t stale[] = { 0x91, 0xa5, 's', 't', 'a', 'l', 'e' };
+  struct wire_view params = request->params, nothing = { NULL, 0 };
+  bool is_stale = params.size == sizeof stale
+                  && memcmp (params.data, stale, sizeof stale) == 0;
+  struct replica_read *read = NULL;
+  if (!is_stale && params.size != 1) {
+    replica_answer_error (replica, &request->caller, RAFT_EMALFORMED,
+                          "backup: expected [] or [\"stale\"]");
+  } else if (!is_stale && replica->leader == RAFT_ID_NONE) {
+    replica_answer_error (replica, &request->caller, RAFT_ENOT_LEADER, NULL);
+  } else {
+    read = add_read (replica, request, is_stale ? READ_READY : READ_INTAKE,
+                     nothing);
+  }
+  if (read != NULL) {
+    read->kind = RAFT_READ_FOLLOWER;
+    read->is_backup = true;
+  }
+}
+
 /* ---- who joins -------------------------------------------------------- */
 
 static void serve_first_entry (struct replica *replica,
@@ -351,6 +375,8 @@ static const struct service_method methods[] = {
   { "close_session", RAFT_RIGHT_WRITE, serve_close_session, NULL },
   { "status", RAFT_RIGHT_STATUS, serve_status, NULL },
   { "first_entry", RAFT_RIGHT_STATUS, serve_first_entry, NULL },
+  { "backup", RAFT_RIGHT_BACKUP, serve_backup, NULL },
+  { "backup_read", RAFT_RIGHT_BACKUP, NULL, replica_backup_read },
   { "members", RAFT_RIGHT_ADMIN, NULL, replica_admin_members },
   { "set_members", RAFT_RIGHT_ADMIN, NULL, replica_admin_set },
   { "transfer", RAFT_RIGHT_ADMIN, NULL, replica_admin_transfer },

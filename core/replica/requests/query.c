@@ -229,6 +229,11 @@ static void ask (struct replica *replica, uint32_t slot) {
   struct replica_read *read = replica_reads_at (reads, slot);
   struct machine_request *request;
   size_t i = 0;
+  if (read->is_backup) {
+    replica_backup_begin (replica, &read->caller);
+    replica_reads_end (reads, slot);
+    return;
+  }
   while (reads->asked[i] != 0) {
     i++;
     raft_assert (i < READS_ASKED_MAX);

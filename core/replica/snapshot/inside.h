@@ -14,6 +14,7 @@
 #include "port/machine.h"
 #include "replica/replica.h"
 #include "replica/requests/requests.h"
+#include "replica/snapshot/backup.h"
 #include "replica/snapshot/rate_limit.h"
 #include "replica/snapshot/snapshot.h"
 #include "session/contents.h"
@@ -207,6 +208,7 @@ struct replica_snapshots {
   struct replica_rate_limit send_rate; /* of all of them together */
   uint64_t sent;            /* to followers, since the process started */
   struct replica_receive receive;
+  struct replica_backup backups[REPLICA_BACKUPS_MAX];
 };
 
 RAFT_HIDDEN_BEGIN

@@ -74,6 +74,9 @@ void replica_take_failed (struct replica *replica, int status,
     replica_answer_error (replica, &take->caller, status, why);
     take->caller.connection = 0;
   }
+  if (status != RAFT_EEXISTS) {
+    replica_backups_fail (replica, status, why);
+  }
 }
 
 int replica_snapshot (struct replica *replica) {

@@ -27,6 +27,7 @@ void replica_snapshots_free (struct replica *replica) {
   replica_restore_free (replica);
   replica_take_free (replica);
   replica_sends_free (replica);
+  replica_backups_free (replica);
   replica_receive_free (replica);
   raft_release (replica->memory, replica->snapshots,
                 sizeof *replica->snapshots);
@@ -36,6 +37,7 @@ bool replica_process_snapshots (struct replica *replica) {
   bool (*const parts[]) (struct replica *) = { replica_process_take,
                                                replica_process_receive,
                                                replica_process_install,
+                                               replica_process_backups,
                                                replica_process_sends };
   bool moved = false;
   for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
@@ -53,7 +55,8 @@ void replica_snapshots_on_time (struct replica *replica) {
 
 raft_time replica_snapshots_deadline (const struct replica *replica) {
   raft_time take = replica_take_deadline (replica);
-  raft_time sends = replica_sends_deadline (replica);
+  raft_time sends = replica_backups_deadline (
+    replica, replica_sends_deadline (replica));
   raft_time receive = replica_receive_deadline (replica);
   raft_time first = take < sends ? take : sends;
   return first < receive ? first : receive;
@@ -64,7 +67,8 @@ bool replica_snapshots_close (struct replica *replica) {
   bool take = replica_take_close (replica);
   bool sends = replica_sends_close (replica);
   bool receive = replica_receive_close (replica);
-  return take && sends && receive && !snapshots->restore.is_reading
+  bool backups = replica_backups_close (replica);
+  return take && sends && receive && backups && !snapshots->restore.is_reading
          && !snapshots->opening.is_busy;
 }
 

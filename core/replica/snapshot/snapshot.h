@@ -77,6 +77,15 @@ void replica_restore_machine (struct replica *replica,
                               struct raft_slice versions,
                               void (*done) (struct replica *replica));
 
+/* ---- backup.c --------------------------------------------------------- */
+/* Serves the request 'backup', once the applied state is recent enough. */
+void replica_backup_begin (struct replica *replica,
+                           const struct replica_caller *caller);
+/* Serves the request 'backup_read'. */
+void replica_backup_read (struct replica *replica,
+                          const struct replica_caller *caller,
+                          struct wire_view params);
+
 /* ---- send.c ----------------------------------------------------------- */
 /* Sends 'member' a snapshot that covers at least index 'least'. */
 void replica_send_snapshot (struct replica *replica, raft_id member,

@@ -57,6 +57,25 @@ static void add_variant (struct sim_checks *checks, raft_index index,
   checks->heads[index] = checks->variant_count;
 }
 
+/* A new entry. Until the agreement is applied, an older build may get it. */
+static void check_format (struct simulation *sim,
+                          const struct sim_member *member, raft_index index) {
+  struct raft_slice bytes = replica_entry (member->replica, index);
+  struct replica_status status;
+  struct wire_entry entry;
+  if ((sim->checks->agreed & WIRE_FEATURE_FORMAT_2) != 0
+      || wire_entry_decode (bytes.data, bytes.size, &entry) != RAFT_OK
+      || !entry.is_compact) {
+    return;
+  }
+  replica_get_status (member->replica, &status);
+  if ((status.features_agreed & WIRE_FEATURE_FORMAT_2) == 0) {
+    sim_violate (sim, "format_agreed", "member %llu writes entry %llu in "
+                 "format 2 before the members have agreed on it",
+                 (number)member->id, (number)index);
+  }
+}
+
 /* Log Matching by induction: entries of equal index and term have equal bytes,
 ** and the entries before them have equal terms. */
 static void check_matching (struct simulation *sim,
@@ -66,6 +85,7 @@ static void check_matching (struct simulation *sim,
   struct check_variant *known
     = variant_of (sim->checks, index, entry.term);
   if (known == NULL) {
+    check_format (sim, member, index);
     add_variant (sim->checks, index, entry, previous);
     return;
   }

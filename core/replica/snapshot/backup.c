@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: MIT
+**
+** backup.c - hands snapshot files to clients that make backups.
+**
+**   backup       [] or ["stale"]   -> { index = n }: a snapshot that covers all
+**                                     that was applied at the request
+**   backup_read  [index, offset]   -> the next bytes of its file; "": the end
+**
+** A file stays open between the reads, so newer snapshots may replace it
+** meanwhile. The client verifies the checksums. */
+
+#include <string.h>
+
+#include "replica/inside.h"
+#include "replica/snapshot/inside.h"
+
+#define BACKUP_PART RAFT_MIB /* the log's next write waits for one read */
+#define BACKUP_IDLE_US (30 * RAFT_SECOND) /* until an unread file is closed */
+
+/* ---- files ------------------------------------------------------------- */
+
+static void on_done (struct fs_request *request) {
+  struct replica_backup *backup = request->owner;
+  struct replica *replica = backup->replica;
+  replica_enter (replica);
+  backup->is_busy = false;
+  if (request->operation == FS_OPEN) {
+    backup->is_open = request->status == RAFT_OK;
+  }
+  replica_leave (replica);
+}
+
+static void submit (struct replica_backup *backup, enum fs_operation operation,
+                    enum replica_backup_state state) {
+  struct port_fs *fs = backup->replica->options.fs;
+  backup->state = state;
+  backup->is_busy = true;
+  backup->request.operation = operation;
+  backup->request.name = backup->name;
+  backup->request.size = BACKUP_PART;
+  backup->request.bytes = &backup->bytes;
+  backup->request.status = RAFT_OK;
+  backup->request.done = on_done;
+  backup->request.owner = backup;
+  fs->submit (fs, &backup->request);
+}
+
+static void end (struct replica_backup *backup) {
+  raft_buffer_free (&backup->bytes);
+  backup->state = BACKUP_FREE;
+  if (backup->is_open) {
+    backup->is_open = false;
+    submit (backup, FS_CLOSE, BACKUP_FREE);
+  }
+}
+
+/* ---- requests ---------------------------------------------------------- */
+
+/* index 0: any. */
+static struct replica_backup *find (struct replica *replica,
+                                    enum replica_backup_state state,
+                                    raft_index index) {
+  for (size_t i = 0; i < REPLICA_BACKUPS_MAX; i++) {
+    struct replica_backup *backup = &replica->snapshots->backups[i];
+    if (backup->state == state && !backup->is_busy
+        && (index == 0 || backup->index == index)) {
+      return backup;
+    }
+  }
+  return NULL;
+}
+
+void replica_backup_begin (struct replica *replica,
+                           const struct replica_caller *caller) {
+  struct replica_backup *backup = find (replica, BACKUP_FREE, 0);
+  if (backup == NULL || replica_applied (replica) == 0) {
+    replica_answer_error (replica, caller, RAFT_EOVERLOADED,
+                          backup == NULL ? "too many backups are under way"
+                                         : "this member has applied nothing");
+    return;
+  }
+  memset (backup, 0, sizeof *backup);
+  raft_buffer_init (&backup->bytes, &raft_memory_plain);
+  backup->replica = replica;
+  backup->state = BACKUP_WAITING;
+  backup->caller = *caller;
+  backup->index = replica_applied (replica);
+}
+
+void replica_backup_read (struct replica *replica,
+                          const struct replica_caller *caller,
+                          struct wire_view params) {
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  struct replica_backup *backup;
+  uint64_t index, offset;
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 2
+      || wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &index) != RAFT_OK
+      || wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &offset) != RAFT_OK
+      || index == 0) {
+    replica_answer_error (replica, caller, RAFT_EMALFORMED,
+                          "backup_read: expected [index, offset]");
+    return;
+  }
+  backup = find (replica, BACKUP_OPEN, index);
+  if (backup == NULL) {
+    replica_answer_error (replica, caller, RAFT_ENOT_FOUND, "no backup of this "
+                          "index is open: it has ended, or was idle for 30 s");
+    return;
+  }
+  backup->caller = *caller;
+  backup->request.offset = offset;
+  submit (backup, FS_READ, BACKUP_READING);
+}
+
+void replica_backups_fail (struct replica *replica, int status,
+                           const char *why) {
+  struct replica_backup *backup;
+  if (status == RAFT_ENO_METHOD) {
+    why = "the machine takes no snapshots: a backup needs the methods "
+          "'snapshot' and 'restore'";
+  }
+  while ((backup = find (replica, BACKUP_WAITING, 0)) != NULL) {
+    replica_answer_error (replica, &backup->caller, status, why);
+    end (backup);
+  }
+}
+
+/* ---- step by step ------------------------------------------------------ */
+
+/* A snapshot that is under way may be too old; then another one follows. */
+static bool process_waiting (struct replica *replica,
+                             struct replica_backup *backup) {
+  struct replica_snapshots *snapshots = replica->snapshots;
+  if (!replica_is_connected (replica, &backup->caller)) {
+    end (backup);
+  } else if (snapshots->index >= backup->index && !snapshots->is_damaged) {
+    backup->index = snapshots->index;
+    wal_snapshot_name (backup->index, backup->name);
+    submit (backup, FS_OPEN, BACKUP_OPENING);
+  } else if (!snapshots->take.is_asked) {
+    snapshots->take.is_asked = true;
+  } else {
+    return false;
+  }
+  return true;
+}
+
+static void answer (struct replica *replica, struct replica_backup *backup) {
+  int status = backup->request.status;
+  bool is_last = status != RAFT_OK;
+  if (status != RAFT_OK) {
+    struct raft_detail why;
+    (void)raft_fail (&why, status, "%s cannot be read: %s", backup->name,
+                     raft_error_text (status));
+    replica_answer_error (replica, &backup->caller, status, why.text);
+  } else if (backup->state == BACKUP_OPENING) {
+    replica_answer_pair (replica, &backup->caller, "index", backup->index);
+  } else {
+    is_last = backup->bytes.size == 0;
+    status = wire_value_binary (replica_answer_begin (replica),
+                                backup->bytes.data, backup->bytes.size);
+    replica_answer_end (replica, &backup->caller, status);
+  }
+  backup->bytes.size = 0;
+  backup->state = BACKUP_OPEN;
+  backup->idle_at = replica->now + BACKUP_IDLE_US;
+  if (is_last) {
+    end (backup);
+  }
+}
+
+bool replica_process_backups (struct replica *replica) {
+  bool moved = false;
+  for (size_t i = 0; i < REPLICA_BACKUPS_MAX; i++) {
+    struct replica_backup *backup = &replica->snapshots->backups[i];
+    if (backup->state == BACKUP_FREE || backup->is_busy) {
+      continue;
+    }
+    if (backup->state == BACKUP_WAITING) {
+      moved = process_waiting (replica, backup) || moved;
+    } else if (backup->state != BACKUP_OPEN) {
+      answer (replica, backup);
+    } else if (replica->now >= backup->idle_at) {
+      end (backup);
+    }
+  }
+  return moved;
+}
+
+raft_time replica_backups_deadline (const struct replica *replica,
+                                    raft_time deadline) {
+  for (size_t i = 0; i < REPLICA_BACKUPS_MAX; i++) {
+    const struct replica_backup *backup = &replica->snapshots->backups[i];
+    if (backup->state == BACKUP_OPEN && backup->idle_at < deadline) {
+      deadline = backup->idle_at;
+    }
+  }
+  return deadline;
+}
+
+/* ---- the end ----------------------------------------------------------- */
+
+bool replica_backups_close (struct replica *replica) {
+  bool is_closed = true;
+  for (size_t i = 0; i < REPLICA_BACKUPS_MAX; i++) {
+    struct replica_backup *backup = &replica->snapshots->backups[i];
+    if (backup->state != BACKUP_FREE && !backup->is_busy) {
+      if (backup->state != BACKUP_OPEN) {
+        replica_answer_error (replica, &backup->caller, RAFT_ECLOSED, NULL);
+      }
+      end (backup);
+    }
+    is_closed = is_closed && !backup->is_busy;
+  }
+  return is_closed;
+}
+
+void replica_backups_free (struct replica *replica) {
+  for (size_t i = 0; i < REPLICA_BACKUPS_MAX; i++) {
+    if (replica->snapshots->backups[i].state != BACKUP_FREE) {
+      raft_buffer_free (&replica->snapshots->backups[i].bytes);
+    }
+  }
+}

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: MIT
+**
+** backup.h - the state of backup.c, and what its directory calls. */
+
+#ifndef RAFT_REPLICA_SNAPSHOT_BACKUP_H
+#define RAFT_REPLICA_SNAPSHOT_BACKUP_H
+
+#include "replica/requests/requests.h"
+#include "wal/snapshot/format.h"
+
+#define REPLICA_BACKUPS_MAX 4 /* at the same time */
+
+enum replica_backup_state {
+  BACKUP_FREE,
+  BACKUP_WAITING, /* for a snapshot of at least 'index' */
+  BACKUP_OPENING,
+  BACKUP_OPEN,    /* no request waits */
+  BACKUP_READING
+};
+
+struct replica_backup {
+  enum replica_backup_state state;
+  bool is_busy; /* the disk has 'request' */
+  bool is_open; /* request.file */
+  raft_index index;
+  raft_time idle_at;
+  struct replica *replica;
+  struct replica_caller caller;
+  struct fs_request request;
+  struct raft_buffer bytes;
+  char name[WAL_SNAPSHOT_NAME];
+};
+
+RAFT_HIDDEN_BEGIN
+
+bool replica_process_backups (struct replica *replica);
+/* Returns the earlier of 'deadline' and that of the backups. */
+raft_time replica_backups_deadline (const struct replica *replica,
+                                    raft_time deadline);
+/* A snapshot has failed: answers the backups that wait for one. */
+void replica_backups_fail (struct replica *replica, int status,
+                           const char *why);
+/* False: a request to the disk is still pending. */
+bool replica_backups_close (struct replica *replica);
+void replica_backups_free (struct replica *replica);
+
+RAFT_HIDDEN_END
+
+#endif

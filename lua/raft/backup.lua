@@ -1,0 +1,253 @@
+-- SPDX-License-Identifier: MIT
+--
+-- backup.lua - raft.backup: saves the state of a running cluster to a file,
+-- verifies such a file, and makes a new cluster from it. See docs/backup.md.
+--
+-- A backup is a copy of a snapshot file (core/replica/snapshot/backup.c). It
+-- gets its name only when it is complete, verified and durable.
+
+local bounds = require "raft.node.limits"
+local core = require "raft.core"
+local options = require "raft.support.options"
+local output = require "raft.support.output"
+
+local backup = {}
+
+local TIMEOUT_US = 60e6 -- for one answer; the first needs a whole snapshot
+local PAUSE_US, ROUNDS = 100e3, 50 -- attempts outlast an election
+local NAME_BYTES = 63
+-- Refusals that end by themselves.
+local PASSING = { busy = true, not_leader = true, overloaded = true }
+
+---@class raft.backup.Info
+---@field file string
+---@field name string of the cluster
+---@field cluster string its id
+---@field member integer that has written the state
+---@field index integer of the last entry that the state contains
+---@field time_us integer of that entry, since 1970
+---@field machine_version integer? nil: the cluster had none yet
+---@field machine_hash string?
+---@field bytes integer
+---@field checksum string
+---@field dir string? after a restore; name, cluster and member are the new ones
+
+-- Verifies a file; with 'init', also makes a directory from it.
+---@param file string
+---@param init table? as for core.node_init
+---@return true?
+---@return any info or the error message
+---@return string? code
+local function read(file, init)
+  local directory, name = file:match "^(.-)([^/]*)$"
+  local found, message, code = core.backup_read(
+    directory == "" and "." or directory, name, init)
+  if not found then
+    return nil, (message:gsub("^backup", { backup = file })), code
+  end
+  local _, value = assert(core.decode(found.configuration))
+  return true, { file = file, name = value.name, cluster = found.cluster,
+    member = found.member, index = found.snapshot, time_us = found.last_time,
+    machine_version = found.machine_version, machine_hash = found.machine_hash,
+    bytes = found.bytes, checksum = found.checksum }
+end
+
+--- Reads a whole backup and verifies its checksums.
+---@param file string
+---@return true?
+---@return raft.backup.Info|string info or the error message
+---@return string? code "corrupt", "not_found", "unsupported", …
+function backup.verify(file)
+  options.check("raft.backup.verify", { file = file },
+    { file = { "path", required = true } })
+  if core.file_look(file) ~= "file" then
+    return nil, file .. ": expected a backup, found no such file", "not_found"
+  end
+  local ok, info, code = read(file)
+  if code == "corrupt" and not output.check(file, "backup") then
+    info = file .. ": expected a backup, got another kind of file"
+  end
+  return ok, info, code
+end
+
+-- ---- saving ----------------------------------------------------------------
+
+---@class raft.backup.SaveOptions
+---@field to string|string[] members; the first one that can is used
+---@field file string an earlier backup of this name is replaced
+---@field stale boolean? accepts a state that no leader confirms as current
+---@field timeout string|number? for each answer; default "60s"
+---@field tls string? a folder of certificates
+
+local SAVE = {
+  file = { "path", required = true },
+  stale = { "boolean" },
+  timeout = { "duration" },
+  tls = { "path" },
+  to = { "addresses", required = true },
+}
+
+---@param o table checked options
+---@param member string its address
+---@param method string
+---@param params any[]
+---@return any result
+---@return string? message
+---@return string? code
+local function ask(o, member, method, params)
+  local _, bytes = assert(core.encode(params))
+  return core.ask(member, method, bytes, o.timeout or TIMEOUT_US, o.tls)
+end
+
+-- Copies the snapshot of one member to 'path', and verifies it.
+---@param o table checked options
+---@param member string its address
+---@param path string
+---@return true?
+---@return any info or the error message
+---@return string? code
+local function fetch(o, member, path)
+  local begun, message, code = ask(o, member, "backup",
+    { o.stale and "stale" or nil })
+  if code == "not_leader" then
+    return nil, "no leader confirms that its state is current; --stale saves"
+      .. " it as it is", code
+  elseif not begun then
+    return nil, message, code
+  end
+  local offset = 0
+  local ok, why = output.write(path, "own", function ()
+    local part
+    part, message, code = ask(o, member, "backup_read", { begun.index, offset })
+    offset = offset + #(part or "")
+    return part ~= "" and part or nil
+  end)
+  if code or not ok then
+    return nil, message or why, code or "io"
+  end
+  return read(path)
+end
+
+-- Tries the members in order; again while one of them may succeed later.
+---@param o table checked options
+---@param path string
+---@return true?
+---@return any info or the error message
+---@return string? code
+local function fetch_any(o, path)
+  local messages, codes = {}, {}
+  for _ = 1, ROUNDS do
+    local may_pass = false
+    for i, member in ipairs(o.to) do
+      if not codes[i] or PASSING[codes[i]] then
+        local ok, info, code = fetch(o, member, path)
+        if ok then
+          return true, info
+        end
+        messages[i] = info:find(member, 1, true) and info
+          or member .. ": " .. info
+        codes[i], may_pass = code, may_pass or PASSING[code]
+      end
+    end
+    if not may_pass then
+      break
+    end
+    core.poll({}, {}, PAUSE_US)
+  end
+  return nil, table.concat(messages, "; "), codes[1]
+end
+
+--- Saves a state with all commands that were acknowledged before the call.
+---@param given raft.backup.SaveOptions
+---@return true?
+---@return raft.backup.Info|string info or the error message
+---@return string? code "exists": it is no backup; "no_method": the machine
+--- takes no snapshots; "denied", "not_leader", "unreachable", …
+function backup.save(given)
+  local o = options.check("raft.backup.save", given, SAVE)
+  local is_free, why = output.check(o.file, "backup")
+  if not is_free or (core.file_look(o.file) or "file") ~= "file" then
+    return nil, why or o.file .. ": expected the name of a regular file",
+      "exists"
+  end
+  local part, message, code = core.backup_create(o.file)
+  if not part then
+    return nil, message, code
+  end
+  local ran, ok, info
+  ran, ok, info, code = pcall(fetch_any, o, part)
+  if ran and ok then
+    info.file = o.file
+    ok, message, code = core.backup_publish(part, o.file)
+  end
+  os.remove(part)
+  if not ran then
+    error(ok, 0)
+  end
+  return ok, message or info, code
+end
+
+-- ---- restoring -------------------------------------------------------------
+
+---@class raft.backup.RestoreOptions
+---@field file string
+---@field dir string the directory to make, which must not exist
+---@field id integer one of 'members'
+---@field members string|table<integer, string> of the new cluster
+---@field name string? of the new cluster; default: the old one and "-restored"
+---@field limits table? as for raft.node
+
+local RESTORE = {
+  dir = { "path", required = true },
+  file = { "path", required = true },
+  id = { "id", required = true },
+  limits = { "table" },
+  members = { "members", required = true },
+  name = { "string" },
+}
+
+---@param o table checked options, with a name
+---@param old_name string
+---@return string? mistake
+local function check_cluster(o, old_name)
+  if o.name == old_name or #o.name > NAME_BYTES then
+    return ("expected a new name of at most %d bytes for the restored cluster,"
+      .. " got %s"):format(NAME_BYTES, o.name)
+  end
+  for _, member in ipairs(o.members) do
+    if member.id == o.id then
+      return nil
+    end
+  end
+  return ("expected the id of one of the %d members, got %.0f"):format(
+    #o.members, o.id)
+end
+
+--- Makes the directory of one member of a new cluster. Call it for each member,
+--- with the same file, members and name.
+---@param given raft.backup.RestoreOptions
+---@return true?
+---@return raft.backup.Info|string info or the error message
+---@return string? code "exists", "invalid", and those of verify
+function backup.restore(given)
+  local o = options.check("raft.backup.restore", given, RESTORE)
+  local limits = bounds.limits("raft.backup.restore", o.limits, 2)
+  local ok, old, code = backup.verify(o.file)
+  if type(old) == "string" then
+    return ok, old, code
+  end
+  o.name = o.name or old.name .. "-restored"
+  local mistake = check_cluster(o, old.name)
+  if mistake then
+    return nil, mistake, "invalid"
+  end
+  local info
+  ok, info, code = read(o.file, { dir = (o.dir:gsub("(.)/+$", "%1")),
+    id = o.id, name = o.name, members = o.members, limits = limits })
+  if ok then
+    info.dir, info.time_us = o.dir, old.time_us
+  end
+  return ok, info, code
+end
+
+return backup

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT
+**
+** snapshot.c - libFuzzer target: sessions and keys in a snapshot or backup.
+**
+** The first byte chooses the format, and the size of the parts in which the
+** other bytes arrive. A table that decodes is encoded and decoded again. */
+
+#include "base/panic.h"
+#include "session/contents.h"
+
+int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
+
+static bool decode (struct session_table *table, struct wire_view bytes,
+                    uint8_t choice) {
+  struct session_reader reader = { .is_format_2 = (choice & 1) != 0 };
+  struct wire_cursor cursor = { bytes.data, 0, 0 };
+  bool is_whole = false;
+  int status = RAFT_OK;
+  while (status == RAFT_OK && !is_whole && cursor.size < bytes.size) {
+    cursor.size += 1u + choice / 2u;
+    cursor.size = cursor.size < bytes.size ? cursor.size : bytes.size;
+    status = replica_session_decode (table, &reader, &cursor,
+                                     cursor.size < bytes.size, &is_whole);
+  }
+  return is_whole;
+}
+
+static void copy_and_compare (const struct session_table *table,
+                              uint8_t choice) {
+  struct replica_meta_writer writer;
+  struct session_table copy;
+  struct wire_view bytes;
+  replica_meta_writer_init (&writer, table->memory);
+  writer.sessions.is_format_2 = (choice & 1) != 0;
+  raft_assert (replica_session_encode (table, &writer) == RAFT_OK);
+  while (!replica_session_is_encoded (&writer)) {
+    raft_assert (replica_session_encode_more (&writer) == RAFT_OK);
+  }
+  bytes = (struct wire_view){ writer.bytes.data, writer.bytes.size };
+  replica_session_table_init (&copy, table->memory, &table->bounds);
+  raft_assert (decode (&copy, bytes, choice));
+  raft_assert (replica_session_table_hash (&copy)
+               == replica_session_table_hash (table));
+  raft_assert (copy.keys.bytes == table->keys.bytes);
+  replica_session_table_free (&copy);
+  replica_meta_writer_free (&writer);
+}
+
+int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
+  struct session_bounds bounds = { 1000, RAFT_MIB, RAFT_MIB, RAFT_SECOND };
+  struct session_table table;
+  struct raft_arena arena;
+  if (size == 0 || size > SNAPSHOT_SHARED) { /* shared results are parts */
+    return 0;
+  }
+  raft_arena_init (&arena);
+  replica_session_table_init (&table, &arena.memory, &bounds);
+  if (decode (&table, (struct wire_view){ data + 1, size - 1 }, data[0])) {
+    copy_and_compare (&table, data[0]);
+  }
+  replica_session_table_free (&table);
+  raft_assert (arena.bytes == 0);
+  return 0;
+}
