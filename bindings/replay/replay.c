@@ -205,7 +205,7 @@ static int replay_keep (lua_State *L) {
 
 static int replay_hash (lua_State *L) {
   struct replay *self = check (L);
-  if (self->meta.is_blind) {
+  if (self->meta.is_hash_partial) {
     lua_pushnil (L);
   } else {
     field_push_hex (L, self->digest.hash);

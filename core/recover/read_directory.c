@@ -92,7 +92,7 @@ void rescue_read_segment (struct rescue *rescue, uint64_t number,
   submit (rescue, on_opened);
 }
 
-/* ---- what there is ----------------------------------------------------- */
+/* ---- the result -------------------------------------------------------- */
 
 static raft_term term_at (const struct wal_contents *log, raft_index index) {
   raft_term term = log->base_term;

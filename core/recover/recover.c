@@ -147,7 +147,7 @@ void rescue_looked (struct rescue *rescue) {
   }
 }
 
-/* ---- the face ---------------------------------------------------------- */
+/* ---- public functions -------------------------------------------------- */
 
 int replica_recover (struct rescue **made,
                      const struct replica_recover_options *options) {

@@ -85,7 +85,7 @@ struct replica {
   size_t entry_capacity;
   struct raft_buffer scratch;    /* the message being encoded */
   struct raft_chunk chunk;
-  struct wire_message_scratch room;
+  struct wire_message_scratch decoder;
 
   struct replica_snapshots *snapshots;
   struct replica_stall stall;

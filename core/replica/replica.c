@@ -223,10 +223,10 @@ int replica_new (struct replica **replica,
   made->stall.sync_check = RAFT_TIME_MAX;
   raft_buffer_init (&made->scratch, made->memory);
   raft_chunk_init (&made->chunk, made->memory);
-  wire_message_scratch_init (&made->room, made->memory);
+  wire_message_scratch_init (&made->decoder, made->memory);
   made->version = options->version.protocol != 0 ? options->version
                                                  : wire_version_own ();
-  made->room.version = made->version;
+  made->decoder.version = made->version;
   if (make_parts (made) != RAFT_OK) {
     replica_free (made);
     return RAFT_ENOMEM;
@@ -249,7 +249,7 @@ static void free_scratch (struct replica *replica) {
                 replica->entry_capacity * sizeof *replica->entries);
   raft_buffer_free (&replica->scratch);
   raft_chunk_free (&replica->chunk);
-  wire_message_scratch_free (&replica->room);
+  wire_message_scratch_free (&replica->decoder);
 }
 
 void replica_free (struct replica *replica) {
@@ -282,7 +282,7 @@ void replica_free (struct replica *replica) {
   raft_release (memory, replica, sizeof *replica);
 }
 
-/* ---- looking in ------------------------------------------------------- */
+/* ---- inspection ------------------------------------------------------- */
 
 void replica_get_status (const struct replica *replica,
                          struct replica_status *status) {

@@ -8,7 +8,7 @@
 #include "replica/inside.h"
 #include "replica/status_map.h"
 
-/* ---- the page --------------------------------------------------------- */
+/* ---- the status map --------------------------------------------------- */
 
 static void map_raft (const struct replica *replica,
                       const struct raft_status *raft,

@@ -5,8 +5,8 @@
 ** Rule: memory that an event's effects will need is reserved before the step,
 **       so that an effect never fails halfway: a leader's no-op, room in the
 **       cache, the block of a batch. What still cannot be done then (a write
-**       that the log has no memory for) stops the member: to go on would be
-**       to claim what is not so. */
+**       that the log has no memory for) stops the member: otherwise it would
+**       acknowledge data that it has not stored. */
 
 #include <string.h>
 
@@ -28,7 +28,7 @@ int replica_step (struct replica *replica, struct raft_event *event) {
   return status;
 }
 
-/* ---- what was noted becomes events ------------------------------------ */
+/* ---- pending completions become events -------------------------------- */
 
 bool replica_step_or_retry (struct replica *replica,
                             struct raft_event *event) {
@@ -83,7 +83,7 @@ void replica_process_pending (struct replica *replica) {
   }
 }
 
-/* ---- told by the world ------------------------------------------------ */
+/* ---- events from the runtime ------------------------------------------ */
 
 static void step_message (struct replica *replica,
                           const struct wire_message *message) {
@@ -118,7 +118,7 @@ static int message_decode (struct replica *replica, raft_id from,
     status = RAFT_EMALFORMED;
   }
   if (status == RAFT_OK) {
-    status = wire_message_decode (rpc.params, &replica->room, message, NULL);
+    status = wire_message_decode (rpc.params, &replica->decoder, message, NULL);
   }
   if (status == RAFT_OK
       && (message->group != replica->options.group || message->from != from

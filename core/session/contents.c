@@ -90,7 +90,7 @@ static int put_meta (struct raft_buffer *out,
     status = wire_value_unsigned (out, meta->hash);
   }
   if (status == RAFT_OK) {
-    status = wire_value_boolean (out, meta->is_blind);
+    status = wire_value_boolean (out, meta->is_hash_partial);
   }
   if (status == RAFT_OK) {
     status = wire_value_unsigned (out, meta->agreed);
@@ -295,7 +295,7 @@ static int get_meta (struct wire_cursor *cursor, uint64_t cluster,
       || wire_configuration_decode (payload, &meta->configuration, NULL)
            != RAFT_OK
       || wire_cursor_unsigned (cursor, UINT64_MAX, &meta->hash) != RAFT_OK
-      || wire_cursor_boolean (cursor, &meta->is_blind) != RAFT_OK
+      || wire_cursor_boolean (cursor, &meta->is_hash_partial) != RAFT_OK
       || wire_cursor_unsigned (cursor, UINT64_MAX, &meta->agreed)
            != RAFT_OK
       || version != replica_meta_format (meta)) {

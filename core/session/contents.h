@@ -11,7 +11,7 @@
 **
 **   metadata, canonical:
 **                    [1, first, configuration_index, configuration, hash,
-**                     is_blind, agreed features,
+**                     is_hash_partial, agreed features,
 **                     [[id, first_unacknowledged, used,
 **                       [[sequence, -status, size, result or nil], …]], …]]
 **
@@ -48,7 +48,7 @@ struct replica_meta {
   struct wire_configuration configuration;
   uint64_t hash;              /* over all results
                                  (replica/machine/result_hash.h) */
-  bool is_blind;
+  bool is_hash_partial;
   uint64_t agreed;            /* features in use
                                  (replica/members/features.c) */
   struct raft_slice machine;  /* the version in force, encoded; may be empty */

@@ -56,7 +56,7 @@ void replica_session_table_free (struct session_table *table) {
   }
 }
 
-/* ---- room ------------------------------------------------------------- */
+/* ---- hash tables ------------------------------------------------------ */
 
 static uint64_t session_hash (uint64_t id) { return raft_mix (id); }
 

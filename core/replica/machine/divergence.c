@@ -15,17 +15,17 @@
 #include "replica/inside.h"
 #include "replica/machine/inside.h"
 
-_Static_assert (DIGEST_TOLD == WIRE_TRAIL_MAX, "a trail is told as it is");
+_Static_assert (DIGEST_SENT == WIRE_TRAIL_MAX, "a trail is sent as it is");
 
 /* trail: the hashes before this one; NULL: not sent. */
 static void send_point (struct replica *replica, raft_id to,
-                        const struct digest_point *told,
+                        const struct digest_point *source,
                         const struct digest_trail *trail) {
   struct wire_result_hash point;
   int status;
   point.term = replica->term;
-  point.index = told->index;
-  point.hash = told->hash;
+  point.index = source->index;
+  point.hash = source->hash;
   point.trail.data = trail == NULL ? NULL : trail->bytes;
   point.trail.size = trail == NULL ? 0 : (size_t)trail->count * 8;
   status = wire_result_hash_encode (replica_message_begin (replica),
@@ -113,7 +113,7 @@ static void note_undecidable (struct replica *replica,
     difference.hi = poll->index;
   }
   replica->machine->is_diverged = true;
-  replica->machine->digest.parted = difference.hi;
+  replica->machine->digest.diverged = difference.hi;
   replica_trace (replica, RAFT_TRACE_DIVERGED, RAFT_ID_NONE, difference.lo,
                  difference.hi);
 }

@@ -227,14 +227,14 @@ void replica_machine_adopt (struct replica *replica,
   *old = machine->sessions;
   machine->sessions = meta->sessions;
   machine->digest.hash = meta->hash;
-  machine->digest.is_blind = meta->is_blind;
+  machine->digest.is_partial = meta->is_hash_partial;
   replica_versions_adopt (replica, meta->machine);
 }
 
 void replica_machine_hash_from (struct replica *replica, raft_index index) {
   struct replica_machine *machine = replica->machine;
   if (machine->held_index > index) {
-    machine->digest.is_blind = true;
+    machine->digest.is_partial = true;
   }
 }
 
@@ -242,7 +242,7 @@ void replica_machine_describe (const struct replica *replica,
                                struct replica_meta *meta) {
   meta->machine = replica_versions_stored (replica);
   meta->hash = replica->machine->digest.hash;
-  meta->is_blind = replica->machine->digest.is_blind;
+  meta->is_hash_partial = replica->machine->digest.is_partial;
 }
 
 /* ---- status ------------------------------------------------------------ */
@@ -269,7 +269,7 @@ void replica_machine_map (const struct replica *replica,
   map_number (map, "session_bytes", machine->sessions.bytes);
   map_boolean (map, "diverged", machine->is_diverged);
   if (machine->is_diverged) {
-    map_number (map, "diverged_index", machine->digest.parted);
+    map_number (map, "diverged_index", machine->digest.diverged);
   }
   map_hash (map, "result_hash", machine->digest.hash);
   map_number (map, "result_hash_index", machine->applied);

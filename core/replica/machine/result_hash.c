@@ -42,7 +42,7 @@ static void digest_keep (struct replica_digest *digest, raft_index index) {
 bool replica_digest_reached (struct replica_digest *digest, raft_index index) {
   struct digest_point *point = &digest->points[digest_slot (digest, index)];
   digest_keep (digest, index);
-  if (index % digest->interval != 0 || digest->is_blind) {
+  if (index % digest->interval != 0 || digest->is_partial) {
     return false;
   }
   point->index = index;
@@ -74,7 +74,7 @@ static uint64_t get_hash (const uint8_t bytes[8]) {
 void replica_digest_trail (const struct replica_digest *digest,
                            raft_index last, struct digest_trail *trail) {
   raft_index i, count
-    = digest->interval < DIGEST_TOLD ? digest->interval : DIGEST_TOLD;
+    = digest->interval < DIGEST_SENT ? digest->interval : DIGEST_SENT;
   trail->last = last;
   trail->count = 0;
   if (last < digest->kept_from || last >= digest->kept_end) {

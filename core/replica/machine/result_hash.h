@@ -21,14 +21,14 @@
 
 #define DIGEST_KEPT 2048 /* indexes of a trail that are kept: 8 points of
                             256 */
-#define DIGEST_TOLD 256  /* indexes of a trail that are sent */
+#define DIGEST_SENT 256  /* indexes of a trail that are sent */
 
 /* The hashes at the indexes (last - count, last], 8 bytes each,
 ** little-endian. */
 struct digest_trail {
   raft_index last;
   uint32_t count;
-  uint8_t bytes[DIGEST_TOLD * 8];
+  uint8_t bytes[DIGEST_SENT * 8];
 };
 
 /* The first index whose result differs is in [lo, hi]. It is known exactly if
@@ -66,11 +66,11 @@ struct digest_poll {
 struct replica_digest {
   uint64_t interval;   /* entries between two points */
   uint64_t hash;       /* over all results so far */
-  bool is_blind;       /* some results are missing, because the machine
+  bool is_partial;     /* some results are missing, because the machine
                           started with a later state: the hash is not
                           compared */
   raft_index compared; /* the last point with the hash of a majority */
-  raft_index parted;   /* undecidable since this index or an earlier one */
+  raft_index diverged; /* undecidable since this index or an earlier one */
   struct digest_point points[DIGEST_POINTS]; /* own points, by slot */
   struct digest_poll polls[DIGEST_POINTS];   /* reports that a leader has
                                                 got */

@@ -262,7 +262,7 @@ static int read_set (struct set_reader *reader) {
   return status;
 }
 
-/* ---- set: whether it may be ---------------------------------------------- */
+/* ---- set: checking the request ------------------------------------------- */
 
 static int check_pair (const struct wire_member *a,
                        const struct wire_member *b, struct raft_detail *why) {

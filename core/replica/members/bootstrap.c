@@ -112,7 +112,7 @@ int replica_join (const struct wal_options *options, raft_id id,
   return status;
 }
 
-/* ---- kept for who joins -------------------------------------------------- */
+/* ---- entry 1 for joining members ----------------------------------------- */
 
 struct raft_slice replica_first_entry (const struct replica *replica) {
   return replica->members->first;

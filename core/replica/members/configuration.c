@@ -134,7 +134,7 @@ bool replica_has_other_voters (const struct replica *replica) {
   return false;
 }
 
-/* ---- who is one, and who was ------------------------------------------- */
+/* ---- current and former members ---------------------------------------- */
 
 const char *replica_address_of (const struct replica *replica, raft_id id) {
   const struct wire_member *member

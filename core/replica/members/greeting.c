@@ -36,7 +36,7 @@ void replica_greeting (const struct replica *replica, raft_id answered,
   replica_positions_greet (replica, answered, greeting);
 }
 
-/* ---- judging ---------------------------------------------------------- */
+/* ---- checking greetings ----------------------------------------------- */
 
 static int check_cluster (const struct replica *replica,
                           const struct wire_greeting *greeting,
@@ -374,7 +374,7 @@ static void note_down (struct replica_peer *peer, enum net_down why) {
     peer->link = LINK_ENDED;
   } else if (has_ended && why == NET_DOWN_REFUSED) {
     peer->link = LINK_GONE;
-    peer->told = LINK_ENDED;
+    peer->reported = LINK_ENDED;
   } else if (was_up || why == NET_DOWN_SILENT) {
     peer->link = LINK_SILENT;
   }
@@ -416,7 +416,7 @@ void replica_on_unreachable (struct replica *replica, raft_id member,
   replica_leave (replica);
 }
 
-/* ---- what was noted --------------------------------------------------- */
+/* ---- pending work ----------------------------------------------------- */
 
 static bool write_peer (struct replica *replica, struct replica_peer *peer) {
   struct wal_peer write;
@@ -442,7 +442,7 @@ static bool report_link (struct replica *replica, struct replica_peer *peer) {
     replica_retry (replica);
     return false;
   }
-  peer->told = link;
+  peer->reported = link;
   return true;
 }
 
@@ -455,7 +455,7 @@ bool replica_process_peers (struct replica *replica) {
       moved = write_peer (replica, peer) || moved;
     }
     if (replica->state == REPLICA_OPEN && peer->state == PEER_KNOWN
-        && peer->told != peer->link) {
+        && peer->reported != peer->link) {
       moved = report_link (replica, peer) || moved;
     }
     replica_positions_tell (replica, peer);

@@ -40,7 +40,7 @@ struct replica_peer *replica_peer_add (struct replica_peers *peers,
   peer->wal_ticket = 0;
   peer->state = state;
   peer->link = LINK_NONE;
-  peer->told = LINK_NONE;
+  peer->reported = LINK_NONE;
   peer->has_accepted = false;
   peer->version = (struct wire_version){ 0, 0, 0 };
   peer->semantics = 0;

@@ -27,7 +27,7 @@ struct replica_peer {
   uint64_t wal_ticket;   /* if PEER_WRITING */
   enum replica_peer_state state;
   enum replica_link link; /* as the runtime reported */
-  enum replica_link told; /* as the engine knows */
+  enum replica_link reported; /* the last state that the engine got */
   bool has_accepted;     /* this process's greeting */
   struct wire_version version; /* of its greeting; 0: none since the start */
   uint64_t semantics;    /* of its greeting */

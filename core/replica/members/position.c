@@ -144,7 +144,7 @@ int replica_positions_check (struct replica *replica,
   return RAFT_OK;
 }
 
-/* ---- looking in --------------------------------------------------------- */
+/* ---- inspection --------------------------------------------------------- */
 
 struct wal_position replica_position (const struct replica *replica) {
   struct wal_position none = { 0, 0 };

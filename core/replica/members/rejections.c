@@ -25,8 +25,8 @@ static struct replica_rejection *make (struct replica_rejections *rejections,
   one->member = member;
   one->is_theirs = is_theirs;
   one->code = 0;
-  one->told_code = 0;
-  one->told = 0;
+  one->traced_code = 0;
+  one->traced = 0;
   one->was_linked = false;
   return one;
 }
@@ -44,14 +44,14 @@ bool replica_rejection_record (struct replica_rejections *rejections,
     return false;
   }
   one->code = code;
-  if (one->told_code == code) {
-    is_news = one->was_linked && now >= one->told + REJECTION_AGAIN_US;
+  if (one->traced_code == code) {
+    is_news = one->was_linked && now >= one->traced + REJECTION_AGAIN_US;
   } else {
-    is_news = one->told_code == 0 || now >= one->told + REJECTION_OTHER_US;
+    is_news = one->traced_code == 0 || now >= one->traced + REJECTION_OTHER_US;
   }
   if (is_news) {
-    one->told_code = code;
-    one->told = now;
+    one->traced_code = code;
+    one->traced = now;
     one->was_linked = false;
   }
   return is_news;

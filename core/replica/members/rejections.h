@@ -23,8 +23,8 @@ struct replica_rejection {
   raft_id member;      /* 0: not in the configuration */
   bool is_theirs;      /* the other member refused this one */
   int code;            /* 0: a link was up since */
-  int told_code;
-  raft_time told;
+  int traced_code;
+  raft_time traced;
   bool was_linked;     /* since the last trace */
 };
 

@@ -236,7 +236,7 @@ static void next_snapshot (struct replica *replica) {
   wal_snapshot_open (reader, opening->listed[opening->count]);
 }
 
-/* ---- what is there ----------------------------------------------------- */
+/* ---- listing snapshots ------------------------------------------------- */
 
 /* Snapshots that are not needed are removed when the member is open. */
 static void read_names (struct replica *replica) {

@@ -268,7 +268,7 @@ void replica_on_snapshot (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- whole ------------------------------------------------------------- */
+/* ---- the complete snapshot --------------------------------------------- */
 
 static int step_install (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
@@ -313,7 +313,7 @@ static bool process_whole (struct replica *replica) {
   return true;
 }
 
-/* ---- settling ---------------------------------------------------------- */
+/* ---- pending work ------------------------------------------------------ */
 
 static bool process_open (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
@@ -378,7 +378,7 @@ bool replica_process_receive (struct replica *replica) {
   }
 }
 
-/* ---- time, life -------------------------------------------------------- */
+/* ---- timers and life cycle --------------------------------------------- */
 
 raft_time replica_receive_deadline (const struct replica *replica) {
   const struct replica_receive *receive = &replica->snapshots->receive;

@@ -230,7 +230,7 @@ static void on_head (struct wal_snapshot_reader *reader, int status,
   replica_leave (replica);
 }
 
-/* ---- life -------------------------------------------------------------- */
+/* ---- life cycle -------------------------------------------------------- */
 
 void replica_restore_init (struct replica_restore *restore,
                            struct raft_memory *memory) {

@@ -366,7 +366,7 @@ void replica_on_snapshot_wanted (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- time, life -------------------------------------------------------- */
+/* ---- timers and life cycle --------------------------------------------- */
 
 static raft_time deadline_of (const struct replica *replica,
                               const struct replica_send *send) {

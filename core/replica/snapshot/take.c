@@ -394,7 +394,7 @@ void replica_take_cleanup (struct replica *replica) {
   replica->snapshots->take.is_cleanup_due = true;
 }
 
-/* ---- settling ---------------------------------------------------------- */
+/* ---- pending work ------------------------------------------------------ */
 
 /* A member that waits for a leader's snapshot has no state to take one of. It
 ** keeps damaged snapshots, because their names say which entries the log may
@@ -437,7 +437,7 @@ bool replica_process_take (struct replica *replica) {
   return true;
 }
 
-/* ---- life -------------------------------------------------------------- */
+/* ---- life cycle -------------------------------------------------------- */
 
 void replica_take_init (struct replica_take *take,
                         const struct replica *replica) {

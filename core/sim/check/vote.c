@@ -174,7 +174,7 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
                                       const uint8_t *data, size_t size) {
   struct wire_view params;
   uint64_t kind = kind_of (data, size, &params);
-  struct wire_message_scratch room;
+  struct wire_message_scratch scratch;
   struct wire_message message;
   struct raft_detail detail;
   check_read_by (sim, member, to, kind);
@@ -188,8 +188,8 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
              ? SIM_SUBJECT_MESSAGE
              : (enum sim_subject_kind)kind;
   }
-  wire_message_scratch_init (&room, &raft_memory_plain);
-  if (wire_message_decode (params, &room, &message, &detail) != RAFT_OK
+  wire_message_scratch_init (&scratch, &raft_memory_plain);
+  if (wire_message_decode (params, &scratch, &message, &detail) != RAFT_OK
       || message.from != member->id || message.to != to) {
     sim_violate (sim, "sent", "member %llu sends an invalid message",
                  (number)member->id);
@@ -200,7 +200,7 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
     }
     add_claim (sim, member, &message.message);
   }
-  wire_message_scratch_free (&room);
+  wire_message_scratch_free (&scratch);
   return (enum sim_subject_kind)kind;
 }
 
