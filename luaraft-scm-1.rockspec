@@ -478,6 +478,7 @@ build = {
         "core/replica/requests/access.c",
         "core/replica/requests/keep_alive.c",
         "core/replica/requests/methods.c",
+        "core/replica/requests/outcomes.c",
         "core/replica/requests/pending.c",
         "core/replica/requests/propose.c",
         "core/replica/requests/query.c",

@@ -5,6 +5,7 @@
 #ifndef RAFT_REPLICA_REQUESTS_INSIDE_H
 #define RAFT_REPLICA_REQUESTS_INSIDE_H
 
+#include "replica/requests/outcomes.h"
 #include "replica/requests/pending.h"
 #include "replica/requests/reads.h"
 #include "replica/requests/requests.h"
@@ -23,6 +24,7 @@ struct replica_requests {
   struct replica_calls calls;
   struct replica_commands commands;
   struct replica_reads reads;
+  struct replica_outcomes proposed, queried;
   struct replica_denials denials;
   struct raft_buffer value;  /* the answer being encoded */
   uint64_t *ids;             /* of the reads being stepped */

@@ -6,6 +6,7 @@
 **                  and a checksum, or [command, { key }]
 **   query          [question], [question, "linear" | "lease" | "follower" |
 **                  "stale"] or [question, "stale", { max_age_us, index }]
+**   check_read     as query           -> nil, when the machine could be asked
 **   open_session   []                  -> the session's id
 **   close_session  [id]
 **   status         [] or ["state_hash"]
@@ -37,6 +38,7 @@ struct service_request {
   struct replica_caller caller;
   struct wire_view params;
   uint32_t size; /* bytes of the whole request */
+  bool is_check; /* see serve_check_read */
 };
 
 /* The request waits from now on, and counts for its connection. */
@@ -213,6 +215,7 @@ static struct replica_read *add_read (struct replica *replica,
                                       struct service_request *request,
                                       enum read_state state,
                                       struct wire_view question) {
+  struct replica_read *read;
   struct raft_slice bytes;
   uint32_t slot = 0;
   int status = RAFT_OK;
@@ -243,7 +246,9 @@ static struct replica_read *add_read (struct replica *replica,
     service_refuse (replica, request, status, question.size);
     return NULL;
   }
-  return replica_reads_at (&replica->requests->reads, slot);
+  read = replica_reads_at (&replica->requests->reads, slot);
+  read->is_check = request->is_check;
+  return read;
 }
 
 static void serve_stale (struct replica *replica,
@@ -300,6 +305,13 @@ static void serve_query (struct replica *replica,
   } else {
     serve_linear (replica, request, &asked);
   }
+}
+
+/* For health checks, which know no question that every machine answers. */
+static void serve_check_read (struct replica *replica,
+                              struct service_request *request) {
+  request->is_check = true;
+  serve_query (replica, request);
 }
 
 static void serve_status (struct replica *replica,
@@ -371,6 +383,7 @@ struct service_method {
 static const struct service_method methods[] = {
   { "propose", RAFT_RIGHT_WRITE, serve_propose, NULL },
   { "query", RAFT_RIGHT_READ, serve_query, NULL },
+  { "check_read", RAFT_RIGHT_READ, serve_check_read, NULL },
   { "open_session", RAFT_RIGHT_WRITE, serve_open_session, NULL },
   { "close_session", RAFT_RIGHT_WRITE, serve_close_session, NULL },
   { "status", RAFT_RIGHT_STATUS, serve_status, NULL },
@@ -408,6 +421,12 @@ static void serve_request (struct replica *replica,
   request.caller.serial = connection->serial;
   request.caller.id = rpc->id;
   request.caller.bytes = 0;
+  request.caller.outcomes
+    = method == NULL                 ? NULL
+      : method->serve == serve_propose ? &replica->requests->proposed
+      : method->serve == serve_query   ? &replica->requests->queried : NULL;
+  request.caller.arrived = replica->now;
+  request.is_check = false;
   request.params = rpc->params;
   request.size = (uint32_t)size;
   if (method == NULL) {

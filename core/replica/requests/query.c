@@ -234,6 +234,11 @@ static void ask (struct replica *replica, uint32_t slot) {
     replica_reads_end (reads, slot);
     return;
   }
+  if (read->is_check) {
+    replica_answer_value (replica, &read->caller, NULL, 0);
+    replica_reads_end (reads, slot);
+    return;
+  }
   while (reads->asked[i] != 0) {
     i++;
     raft_assert (i < READS_ASKED_MAX);

@@ -40,6 +40,7 @@ struct replica_read {
   raft_index index;    /* must be applied first; of a state hash: its index */
   bool is_backup;      /* asks for a snapshot */
   bool is_digest;      /* asks for the state hash */
+  bool is_check;       /* answered with nil, without the machine */
   enum raft_read_kind kind; /* for the engine */
   raft_time max_age_us;
   struct raft_slice question;

@@ -12,9 +12,13 @@
 #include "replica/requests/inside.h"
 
 static struct replica_connection *answer_settle (
-  struct replica *replica, const struct replica_caller *caller) {
+  struct replica *replica, const struct replica_caller *caller, int status) {
   struct replica_connection *connection
     = replica_connection_find (&replica->requests->calls, caller->connection);
+  if (caller->outcomes != NULL) {
+    replica_outcomes_add (caller->outcomes, status,
+                          replica->now - caller->arrived);
+  }
   if (connection == NULL || connection->serial != caller->serial) {
     return NULL;
   }
@@ -52,7 +56,7 @@ void replica_answer_value (struct replica *replica,
                            const struct replica_caller *caller,
                            const uint8_t *data, size_t size) {
   struct wire_view result;
-  if (answer_settle (replica, caller) == NULL) {
+  if (answer_settle (replica, caller, RAFT_OK) == NULL) {
     return;
   }
   result.data = data;
@@ -74,7 +78,7 @@ void replica_answer_kept (struct replica *replica,
     replica_answer_value (replica, caller, result.data, result.size);
     return;
   }
-  if (answer_settle (replica, caller) == NULL) {
+  if (answer_settle (replica, caller, RAFT_OK) == NULL) {
     return;
   }
   head = replica_message_begin (replica);
@@ -95,7 +99,7 @@ void replica_answer_number (struct replica *replica,
   int status = wire_number_encode (value, number);
   if (status == RAFT_OK) {
     replica_answer_value (replica, caller, value->data, value->size);
-  } else if (answer_settle (replica, caller) != NULL) {
+  } else if (answer_settle (replica, caller, status) != NULL) {
     answer_send (replica, caller->connection, status);
   }
 }
@@ -154,7 +158,7 @@ void replica_answer_error (struct replica *replica,
                            const struct replica_caller *caller, int error,
                            const char *text) {
   const struct replica_connection *connection
-    = answer_settle (replica, caller);
+    = answer_settle (replica, caller, error);
   struct wire_view detail = { NULL, 0 };
   struct raft_buffer *out;
   int status = RAFT_OK;

@@ -80,6 +80,10 @@ void replica_requests_map (const struct replica *replica,
               calls->proposal_count - calls->proposal_next
                 + calls->waiting_count);
   map_number (map, "pending_reads", replica_reads_waiting (reads));
+  replica_outcomes_map (&replica->requests->proposed, map, "commands",
+                        "propose_us", "propose_total_us");
+  replica_outcomes_map (&replica->requests->queried, map, "queries",
+                        "query_us", "query_total_us");
   map_boolean (map, "has_lease", raft->has_lease);
   map_number (map, "reads_linear", reads->served[RAFT_READ_LINEAR]);
   map_number (map, "reads_lease",

@@ -16,6 +16,7 @@
 
 struct replica;
 struct replica_requests;
+struct replica_outcomes;
 struct replica_status;
 struct status_map;
 
@@ -26,6 +27,8 @@ struct replica_caller {
   uint64_t serial;     /* of the connection's record */
   uint32_t id;         /* of the request */
   uint32_t bytes;      /* of the request, as counted on the connection */
+  struct replica_outcomes *outcomes; /* counts its answer; NULL: nothing */
+  raft_time arrived;
 };
 
 RAFT_HIDDEN_BEGIN

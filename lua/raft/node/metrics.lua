@@ -8,6 +8,7 @@
 -- and label naming".
 
 local number = require "raft.support.number"
+local ordered = require "raft.ordered"
 
 local metrics = {}
 
@@ -92,11 +93,48 @@ local PLAIN = {
     "1: the disk has no space for new log entries." },
   { "raft_diverged", "gauge", "diverged",
     "1: members have different results for the same command." },
+  { "raft_disk_size_bytes", "gauge", "disk_bytes",
+    "Size of the file system of the member's directory." },
+  { "raft_disk_free_bytes", "gauge", "disk_free_bytes",
+    "Free space in that file system." },
+  { "raft_idempotency_keys", "gauge", "keys", "Stored idempotency keys." },
+  { "raft_idempotency_key_bytes", "gauge", "key_bytes",
+    "Size of these keys and their results." },
+  { "raft_certificate_expiry_timestamp_seconds", "gauge", "certificate_expires",
+    "When the member's certificate expires." },
+  { "raft_authority_expiry_timestamp_seconds", "gauge", "authority_expires",
+    "When the certificate of its authority expires." },
+  { "raft_tls_connections", "gauge", "tls_connections",
+    "Connections of members and clients with TLS." },
+  { "raft_plain_connections", "gauge", "plain_connections",
+    "Connections without TLS, at a member with TLS." },
+  { "raft_unauthenticated_connections", "gauge", "unauthenticated_connections",
+    "Connections that have not shown who they are." },
+  { "raft_handshakes_failed_total", "counter", "handshakes_failed",
+    "TLS handshakes that failed." },
+  { "raft_denied_total", "counter", "denied",
+    "Connections and calls refused because of their certificate or role." },
+  { "raft_connections_refused_total", "counter", "sockets_refused",
+    "Connections refused because of a limit." },
+}
+
+-- Name, field with the counts by outcome, help text.
+local OUTCOMES = {
+  { "raft_commands_total", "commands",
+    "Commands that the member answered, by outcome: ok or an error code." },
+  { "raft_queries_total", "queries",
+    "Queries that the member answered, by outcome: ok or an error code." },
 }
 
 -- Name, field with the counts per bucket (powers of two, in microseconds),
 -- field with the sum in microseconds, help text.
 local HISTOGRAMS = {
+  { "raft_propose_duration_seconds", "propose_us", "propose_total_us",
+    "Time from the arrival of a command to its result." },
+  { "raft_query_duration_seconds", "query_us", "query_total_us",
+    "Time from the arrival of a query to its result." },
+  { "raft_apply_duration_seconds", "apply_us", "apply_total_us",
+    "Time that the machine needed for one batch of commands." },
   { "raft_sync_duration_seconds", "sync_us", "sync_total_us",
     "Time to write and sync one batch of the log." },
   { "raft_engine_turn_duration_seconds", "turn_us", "turn_total_us",
@@ -204,6 +242,24 @@ local function plain(out, list)
   end
 end
 
+---@param out string[]
+---@param list table[] statuses
+local function outcomes(out, list)
+  for _, row in ipairs(OUTCOMES) do
+    local is_headed = false
+    for _, status in ipairs(list) do
+      for _, outcome in ipairs(ordered.keys(status[row[2]] or {})) do
+        if not is_headed then
+          header(out, row[1], "counter", row[3])
+          is_headed = true
+        end
+        sample(out, row[1], with_label(labels_of(status), "outcome", outcome),
+          status[row[2]][outcome])
+      end
+    end
+  end
+end
+
 local function buckets(out, row, status)
   local labels, counts, sum = labels_of(status), status[row[2]], 0
   for i, count in ipairs(counts) do
@@ -292,6 +348,7 @@ function metrics.text(list, up)
   if #list > 0 then
     states(out, list)
     plain(out, list)
+    outcomes(out, list)
     histograms(out, list)
     peers(out, list)
   end

@@ -2,6 +2,7 @@
 **
 ** calls.c - the routes, and the calls of the member that they stand for. */
 
+#include "base/checksum.h"
 #include "uv/http/server/field.h"
 #include "uv/http/server/inside.h"
 #include "uv/http/server/json.h"
@@ -118,6 +119,8 @@ static void start_propose (struct http_connection *connection) {
   }
   if (read_body (connection)) {
     propose.command = view_of (&connection->request.bytes);
+    propose.checksum
+      = raft_checksum (propose.command.data, propose.command.size, 0);
     raft_buffer_init (&params, &raft_memory_plain);
     call_encoded (connection, "propose", &params,
                   wire_propose_encode (&params, &propose));

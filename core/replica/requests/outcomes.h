@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: MIT
+**
+** outcomes.h - how the commands and queries of clients ended, and how long
+** they took. */
+
+#ifndef RAFT_REPLICA_REQUESTS_OUTCOMES_H
+#define RAFT_REPLICA_REQUESTS_OUTCOMES_H
+
+#include "base/duration.h"
+
+#define REPLICA_OUTCOME_CODES 64 /* above the number of every error */
+
+struct status_map;
+
+struct replica_outcomes {
+  uint64_t counts[REPLICA_OUTCOME_CODES]; /* by number of the error; 0: ok */
+  /* Only of requests that the machine answered: quick refusals would make an
+  ** overloaded member look fast. */
+  struct raft_durations took;
+};
+
+RAFT_HIDDEN_BEGIN
+
+void replica_outcomes_add (struct replica_outcomes *outcomes, int status,
+                           raft_time took);
+/* Adds the counts, the histogram and its sum to the status, with these keys. */
+void replica_outcomes_map (const struct replica_outcomes *outcomes,
+                           struct status_map *map, const char *counts,
+                           const char *buckets, const char *total);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,268 @@
+# SPDX-License-Identifier: MIT
+openapi: 3.0.3
+info:
+  title: luaraft
+  version: 0.1.0
+  description: >-
+    The HTTP interface of a member; docs/http.md explains it. With TLS, every
+    path but /health needs a client certificate, or the token where it is listed.
+servers:
+  - url: http://127.0.0.1:7101
+paths:
+  /propose:
+    post:
+      operationId: propose
+      summary: Apply a command
+      parameters:
+        - name: Idempotency-Key
+          in: header
+          description: A repetition with this key returns the first result.
+          schema: {type: string, minLength: 1, maxLength: 255}
+          example: order-4711
+        - $ref: "#/components/parameters/timeout"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {description: "The command, any value.", nullable: true}
+            example: [add, tea, 1]
+      responses:
+        "200": {$ref: "#/components/responses/result"}
+        "307": {$ref: "#/components/responses/redirect"}
+        "409": {$ref: "#/components/responses/conflict"}
+        "410": {$ref: "#/components/responses/lost"}
+        "422": {$ref: "#/components/responses/raised"}
+        4XX: {$ref: "#/components/responses/refused"}
+        "503": {$ref: "#/components/responses/unavailable"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /query:
+    post:
+      operationId: query
+      summary: Ask the machine a question
+      parameters:
+        - name: read
+          in: query
+          schema: {type: string, enum: [linear, lease, follower, stale], default: linear}
+          example: stale
+        - name: max_age
+          in: query
+          description: With read=stale, how old the state may be.
+          schema: {$ref: "#/components/schemas/duration"}
+          example: 30s
+        - name: index
+          in: query
+          description: With read=stale, a log entry that must be applied.
+          schema: {type: integer, format: int64, minimum: 0}
+          example: 1
+        - $ref: "#/components/parameters/timeout"
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {description: "The question, any value.", nullable: true}
+            example: [get, tea]
+      responses:
+        "200": {$ref: "#/components/responses/result"}
+        "307": {$ref: "#/components/responses/redirect"}
+        "422": {$ref: "#/components/responses/raised"}
+        4XX: {$ref: "#/components/responses/refused"}
+        "503": {$ref: "#/components/responses/unavailable"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /health:
+    get:
+      operationId: health
+      summary: Whether this member can serve
+      parameters:
+        - {name: leader, in: query, description: It must lead., schema: {type: boolean}, example: true}
+        - {name: linear, in: query, description: A linear read must succeed here., schema: {type: boolean}, example: true}
+        - {name: live, in: query, description: It only has to answer., schema: {type: boolean}, example: false}
+        - name: max_lag
+          in: query
+          description: It must have applied what was committed this long ago.
+          schema: {$ref: "#/components/schemas/duration"}
+          example: 30s
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: It can.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [healthy]
+                properties:
+                  healthy: {type: boolean, enum: [true]}
+        4XX: {$ref: "#/components/responses/refused"}
+        "503": {$ref: "#/components/responses/unavailable"}
+  /status:
+    get:
+      operationId: status
+      summary: The status of this member
+      parameters: [$ref: "#/components/parameters/timeout"]
+      responses:
+        "200":
+          description: The status.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/status"}
+        4XX: {$ref: "#/components/responses/refused"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /members:
+    get:
+      operationId: members
+      summary: The configuration, as this member knows it
+      parameters: [$ref: "#/components/parameters/timeout"]
+      responses:
+        "200":
+          description: The configuration.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [index, committed, leader, members]
+                properties:
+                  index: {type: integer, format: int64}
+                  committed: {type: boolean}
+                  leader: {type: integer, description: 0 if unknown.}
+                  members: {$ref: "#/components/schemas/members"}
+        4XX: {$ref: "#/components/responses/refused"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /cluster:
+    get:
+      operationId: cluster
+      summary: The status of all members, and the recent events of this one
+      security: [{}, bearer: [], password: []]
+      parameters: [$ref: "#/components/parameters/timeout"]
+      responses:
+        "200":
+          description: Each member has either a status or an error.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [id, cluster_name, clock_us, members, events]
+                properties:
+                  id: {type: integer}
+                  cluster_name: {type: string}
+                  clock_us: {type: integer, format: int64, description: Monotonic.}
+                  members:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, address, learner]
+                      properties:
+                        id: {type: integer}
+                        address: {type: string}
+                        learner: {type: boolean}
+                        status: {$ref: "#/components/schemas/status"}
+                        error: {type: string}
+                  events:
+                    type: array
+                    items:
+                      type: object
+                      required: [time_us, level, term, text]
+                      properties:
+                        time_us: {type: integer, format: int64, description: Since 1970.}
+                        level: {type: string, enum: [error, warn, info]}
+                        term: {type: integer, format: int64}
+                        text: {type: string}
+        4XX: {$ref: "#/components/responses/refused"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /metrics:
+    get:
+      operationId: metrics
+      summary: The metrics of this member
+      security: [{}, bearer: [], password: []]
+      parameters: [$ref: "#/components/parameters/timeout"]
+      responses:
+        "200":
+          description: The text format of Prometheus.
+          content:
+            text/plain: {schema: {type: string}}
+        4XX: {$ref: "#/components/responses/refused"}
+        5XX: {$ref: "#/components/responses/failed"}
+  /:
+    get:
+      operationId: page
+      summary: The live page
+      security: [{}, bearer: [], password: []]
+      parameters: [$ref: "#/components/parameters/timeout"]
+      responses:
+        "200":
+          description: The page.
+          content:
+            text/html: {schema: {type: string}}
+        4XX: {$ref: "#/components/responses/refused"}
+        5XX: {$ref: "#/components/responses/failed"}
+components:
+  securitySchemes:
+    bearer: {type: http, scheme: bearer}
+    password: {type: http, scheme: basic, description: The token is the password of any user.}
+  parameters:
+    timeout:
+      name: timeout
+      in: query
+      description: How long to wait for the member; 5s by default.
+      schema: {$ref: "#/components/schemas/duration"}
+      example: 60s
+  responses:
+    result:
+      description: What the machine returned.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [result]
+            properties:
+              result: {nullable: true}
+    redirect:
+      description: Nothing was done; repeat the request at the leader.
+      headers:
+        Location: {required: true, schema: {type: string}}
+      content: &error
+        application/json:
+          schema: {$ref: "#/components/schemas/error"}
+    refused: {description: Nothing was done; the request is wrong or not allowed., content: *error}
+    conflict: {description: Nothing was done; the key belongs to another command., content: *error}
+    lost: {description: The command was applied once; its result is gone., content: *error}
+    raised: {description: The machine raised an error., content: *error}
+    unavailable: {description: Nothing was done; try later or elsewhere., content: *error}
+    failed: {description: After 500 and 504 a command may have been applied., content: *error}
+  schemas:
+    duration: {type: string, pattern: '^[0-9]+(\.[0-9]*)?(us|ms|s|min|h)$'}
+    error:
+      type: object
+      required: [error, message]
+      properties:
+        error: {type: string, description: "A code of docs/protocol.md, such as not_leader."}
+        message: {type: string}
+        detail:
+          type: object
+          properties:
+            leader: {type: integer}
+            address: {type: string}
+            retry_ms: {type: integer}
+    members:
+      type: array
+      items:
+        type: object
+        required: [id, address, voter, learner]
+        properties:
+          id: {type: integer}
+          address: {type: string}
+          voter: {type: boolean}
+          learner: {type: boolean}
+          lag: {type: integer, format: int64, description: Only the leader knows it.}
+    status:
+      type: object
+      description: docs/inspect.md lists all keys.
+      required: [id, cluster_name, role, term, leader, commit, applied, members]
+      properties:
+        id: {type: integer}
+        cluster_name: {type: string}
+        role: {type: string, enum: [follower, pre_candidate, candidate, leader]}
+        term: {type: integer, format: int64}
+        leader: {type: integer, description: 0 if unknown.}
+        commit: {type: integer, format: int64}
+        applied: {type: integer, format: int64}
+        members: {$ref: "#/components/schemas/members"}

@@ -1,0 +1,208 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The HTTP calls of a cluster without TLS, made by curl and Python.
+
+local exposition = require "spec.exposition"
+local raft = require "raft"
+local web = require "spec.real.http.web"
+
+local get, post, outcome = web.get, web.post, web.outcome
+
+describe("HTTP #tsan", function ()
+  local cluster, leader, follower, propose
+
+  lazy_setup(function ()
+    cluster = web.cluster(2, function (id, made)
+      return { http = made.host .. ":808" .. id,
+        http_hosts = "a.example, Raft.example:80" }
+    end)
+    leader, follower = cluster.addresses[1], cluster.addresses[2]
+    propose = leader .. "/propose?timeout=1min"
+    web.wait_for_keys(cluster, leader)
+    web.wait_for(cluster, follower .. "/health?linear")
+  end)
+
+  lazy_teardown(function ()
+    cluster:close()
+  end)
+
+  it("returns values as they were sent", function ()
+    local value = '[{},[],null,true,-9007199254740991,0.1,1e+300,"é\\"\\\\\\n'
+      .. '\\u0000<b>",{"$bytes":"00ff"},{"$number":"-inf"},{"a":{"b":1}}]'
+    assert.equal('{"result":null}',
+      post(propose, '\239\187\191["set","v",\r\n' .. value .. "]\r\n").body)
+    assert.equal('{"result":' .. value .. "}",
+      post(leader .. "/query", '["get","v"]').body)
+  end)
+
+  it("writes keys that JSON lacks as strings", function ()
+    assert(cluster.watcher:propose({ "set", "v", { [7] = 1, ["\255"] = 2 } },
+      { timeout = "60s" }))
+    assert.equal('{"result":{"7":1,"$bytes:ff":2}}',
+      post(leader .. "/query", '["get","v"]').body)
+  end)
+
+  it("redirects to the leader what a follower cannot serve", function ()
+    local response = post(follower .. "/propose?timeout=9s", '["add","r",1]')
+    assert.equal("307 not_leader", outcome(response))
+    assert.equal("http://" .. leader .. "/propose?timeout=9s",
+      response.headers.location)
+    assert.same({ leader = 1, address = leader }, response.json.detail)
+    assert.equal(1,
+      post(cluster.host .. ":8082/propose", '["add","r",1]', "-L").json.result)
+    assert.equal(1,
+      post(follower .. "/query?read=follower", '["get","r"]').json.result)
+    assert.equal("503 too_stale",
+      outcome(post(follower .. "/query?read=stale&index=99999", '["size"]')))
+  end)
+
+  it("serves nothing else at its own port", function ()
+    local client = assert(raft.client { cluster.host .. ":8081" })
+    assert.is_nil((client:status(1, { timeout = "100ms" })))
+    client:close()
+  end)
+
+  it("applies a command once per idempotency key", function ()
+    local function add(header, amount)
+      return post(propose, '["add","k",' .. amount .. "]", "-H", header)
+    end
+    assert.equal(1, add("Idempotency-Key: a", 1).json.result)
+    assert.equal(2, add("Idempotency-Key: b", 1).json.result)
+    assert.equal(1, add('idempotency-key: "a" ', " 1.0").json.result)
+    assert.equal("409 conflict", outcome(add("Idempotency-Key: a", 2)))
+    assert.equal("400 malformed", outcome(add("Idempotency-Key;", 1)))
+  end)
+
+  it("says what is wrong with a request", function ()
+    for _, row in ipairs {
+      { "422 apply_failed", "nonsense", post(propose, '["nonsense"]') },
+      { "400 malformed", "at byte 4", post(propose, "[1,]") },
+      { "400 malformed", "after the value", post(propose, "1 2") },
+      { "400 malformed", "empty body", post(propose, "") },
+      { "400 malformed", "UTF-8", post(propose, '"\233"') },
+      { "400 malformed", "64 bits", post(propose, ("9"):rep(20)) },
+      { "400 malformed", "read=stale", post(leader .. "/query?index=1", "1") },
+      { "400 malformed", "a duration", get(leader .. "/health?max_lag=5") },
+      { "400 malformed", '"leeder"', get(leader .. "/health?leeder") },
+      { "404 not_found", '/"\r\nX: ÿ', get(leader .. "/%22%0d%0aX:%20%ff") },
+      { "405 no_method", "expected POST", get(propose) },
+    } do
+      assert.equal(row[1], outcome(row[3]))
+      assert.matches(row[2], row[3].json.message, 1, true)
+    end
+  end)
+
+  it("refuses what other sites could make a browser send", function ()
+    assert.equal("415 malformed", outcome(get(propose, "-d", '["get","x"]')))
+    for header, expected in pairs {
+      ["Origin: http://other.example"] = "403 denied",
+      ["Origin: http://" .. follower] = "403 denied",
+      ["Origin: null"] = "403 denied", ["Origin: http://" .. leader] = "200",
+      ["Host: other.example"] = "421 denied",
+      ["Host: localhost.other.example"] = "421 denied",
+      ["Host: raft.EXAMPLE:7101"] = "200", ["Host: [::1]:7101"] = "200",
+    } do
+      assert.equal(expected,
+        outcome(post(propose, '["get","x"]', "-H", header)), header)
+    end
+  end)
+
+  it("is what docs/openapi.yaml describes #once", function ()
+    local read = "200 200 400"
+    assert.same({ ["/propose"] = "200 307 400 422 409",
+      ["/query"] = "200 307 400 422", ["/health"] = read, ["/status"] = read,
+      ["/members"] = read, ["/cluster"] = read, ["/metrics"] = read,
+      ["/"] = read }, web.python("openapi", leader, follower))
+  end)
+
+  it("counts commands and queries, but no health checks", function ()
+    local function metrics()
+      return exposition.read(get(leader .. "/metrics").body .. "\n")
+    end
+    local before = metrics()
+    post(propose, '["add","m",1]')
+    post(propose, '["nonsense"]')
+    post(leader .. "/query", '["size"]')
+    assert.equal(200, get(leader .. "/health?linear&leader").status)
+    local after = metrics()
+    local function grown(name, result)
+      return exposition.value(after, name, { outcome = result })
+        - exposition.value(before, name, { outcome = result })
+    end
+    assert.same({ 1, 1, 1, 2, 2, 1 }, { grown("raft_commands_total", "ok"),
+      grown("raft_commands_total", "apply_failed"),
+      grown("raft_queries_total", "ok"),
+      grown "raft_propose_duration_seconds_count",
+      grown "raft_apply_duration_seconds_count",
+      grown "raft_query_duration_seconds_count" })
+    assert.is_true(grown "raft_propose_duration_seconds_sum" > 0)
+    assert.is_true(exposition.value(after, "raft_disk_free_bytes") > 0)
+  end)
+
+  it("reports health by what the member can do", function ()
+    assert.equal("200", outcome(get(follower .. "/health?max_lag=1.5s", "-I")))
+    assert.equal("503 not_leader", outcome(get(follower .. "/health?leader")))
+    cluster:kill(1, "STOP")
+    finally(function ()
+      cluster:kill(1, "CONT")
+    end)
+    for _, condition in ipairs { "linear", "max_lag=1ms" } do
+      cluster:wait(condition .. " to fail", function ()
+        return get(follower .. "/health?timeout=20ms&" .. condition).status
+          == 503
+      end)
+    end
+  end)
+
+  it("never takes a late answer for that of the next request", function ()
+    cluster:kill(2, "STOP")
+    local curl = assert(io.popen(("env -u LD_PRELOAD curl -qs --noproxy '*'"
+      .. [[ --json '["add","late",1]' '%s/propose?timeout={10ms,1min}']])
+      :format(leader)))
+    cluster:wait("both commands", function ()
+      return (cluster:status(1) or {}).pending_proposals == 2
+    end)
+    cluster:kill(2, "CONT")
+    assert.matches('"error":"timeout".*{"result":2}', curl:read "*a")
+    curl:close()
+  end)
+
+  it("answers a waiting command when the member stops", function ()
+    cluster:kill(2, "TERM")
+    assert.equal(0, cluster:exit_code(2), cluster:logs())
+    local curl = assert(io.popen(("env -u LD_PRELOAD curl -qsi --noproxy '*'"
+      .. " --json 1 '%s'"):format(propose)))
+    cluster:wait("the command", function ()
+      return (cluster:status(1) or {}).pending_proposals == 1
+    end)
+    assert.is_string(get(leader .. "/cluster").json.members[2].error)
+    cluster:kill(1, "TERM")
+    assert.matches('^HTTP/1.1 504.*"error":"unknown"', curl:read "*a")
+    curl:close()
+    assert.equal(0, cluster:exit_code(1), cluster:logs())
+  end)
+
+  it("is live without a leader, also in a program that is busy", function ()
+    local node = assert(raft.node { dir = cluster:dir_of(2),
+      machine = "raft.kv" })
+    finally(function ()
+      node:close()
+    end)
+    assert.equal("200", outcome(get(follower .. "/health?live")))
+    assert.equal("503 not_leader", outcome(get(follower .. "/health")))
+    assert.equal("1", post(follower .. "/propose", "1").headers["retry-after"])
+    assert.matches("raft_leader_id%S+ 0", get(follower .. "/metrics").body)
+  end)
+
+  it("names the option that keeps a member from starting", function ()
+    for expected, options in pairs {
+      ["http: expected a loopback"] = { http = "0.0.0.0:8080" },
+      ["address already in use"] = { http = follower },
+      ["got http://a"] = { http_hosts = "http://a" },
+      ["a token protects nothing"] = { http_token_file = "token" },
+    } do
+      options.dir, options.machine = cluster:dir_of(2), "raft.kv"
+      assert.matches(expected, select(2, raft.node(options)), 1, true)
+    end
+  end)
+end)

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: MIT
+"""openapi.py LEADER FOLLOWER - compares docs/openapi.yaml with two members.
+
+Prints the statuses that each path answered with."""
+
+import http.client
+import json
+import re
+import sys
+import urllib.parse
+
+import jsonschema
+import yaml
+
+SCHEMA = "/usr/share/openapi-specification/schemas/v3.0/schema.json"
+
+leader, follower = sys.argv[1:]
+api = yaml.load(open("docs/openapi.yaml"), yaml.CSafeLoader)
+jsonschema.Draft4Validator(json.load(open(SCHEMA))).validate(api)
+
+
+def resolve(node):
+    if "$ref" not in node:
+        return node
+    _, _, kind, name = node["$ref"].split("/")
+    return api["components"][kind][name]
+
+
+def send(address, method, url, body=None, headers={}):
+    connection = http.client.HTTPConnection(address, timeout=60)
+    connection.request(method.upper(), url, body and json.dumps(body),
+                       {"Content-Type": "application/json", **headers})
+    return connection.getresponse()
+
+
+def check_path(path, method, operation):
+    statuses = []
+
+    def check(address, query, body, headers={}):
+        response = send(address, method, path + query, body, headers)
+        status, listed = str(response.status), operation["responses"]
+        described = resolve(listed.get(status) or listed[status[0] + "XX"])
+        kind = response.headers.get_content_type()
+        value = (json.load(response) if kind == "application/json"
+                 else response.read().decode())
+        jsonschema.Draft4Validator({**described["content"][kind]["schema"],
+                                    "components": api["components"]}
+                                   ).validate(value)
+        for name in described.get("headers", []):
+            assert name in response.headers, name
+        statuses.append(status)
+        return value
+
+    parameters = [resolve(one) for one in operation["parameters"]]
+    query, headers = ({one["name"]: one["example"] for one in parameters
+                       if one["in"] == place} for place in ("query", "header"))
+    body = (operation["requestBody"]["content"]["application/json"]["example"]
+            if method == "post" else None)
+    check(leader, "?" + urllib.parse.urlencode(query), body, headers)
+    check(follower, "", body)
+    message = check(leader, "?unknown", body)["message"]
+    known = re.search(r"parameters (\S+), got", message)[1].split(",")
+    assert set(known) == set(query), message
+    if body:
+        check(leader, "", ["unknown"])
+    if headers:
+        check(leader, "", ["get", "other"], headers)
+    return " ".join(statuses)
+
+
+served = json.load(send(leader, "get", "/x"))["message"].split(", got")[0]
+assert set(re.findall(r"/\w*", served)) == set(api["paths"]), served
+print(json.dumps({path: check_path(path, method, operation)
+                  for path, item in api["paths"].items()
+                  for method, operation in item.items()}))

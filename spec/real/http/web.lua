@@ -1,0 +1,91 @@
+-- SPDX-License-Identifier: MIT
+--
+-- web.lua - curl and the Python programs of this directory, for specs.
+
+local Cluster = require "spec.real.cluster"
+local json = require "raft.support.json"
+local shell = require "raft.support.shell"
+
+local web = {}
+
+--- Runs a program without a sanitizer's library. @return success, output
+function web.run(words, more)
+  return shell.finish("env -u LD_PRELOAD %s %s 2>&1", words, more or {})
+end
+
+--- @return { status = 200, headers = { etag = … }, body = …, json = … } of the
+-- last response; status 0 if there is none
+function web.get(url, ...)
+  local _, text = web.run({ "curl", "-qsSig", "--noproxy", "*", "-m", "60",
+    url }, { ... })
+  local response = { status = 0, body = text }
+  while response.body:find "^HTTP/1" do
+    local head, body = (response.body .. "\r\n\r\n"):match "^(.-\r\n)\r\n(.*)$"
+    response = { status = tonumber(head:match " (%d+)"), headers = {},
+      body = body:match "^.*%S" or "" }
+    for name, value in head:gmatch "\n([^:]+): ([^\r]*)" do
+      response.headers[name:lower()] = value
+    end
+  end
+  local ok, value = json.decode(response.body:match "^{.*" or "{}")
+  response.json = ok and value or {}
+  return response
+end
+
+function web.post(url, body, ...)
+  return web.get(url, "-H", "Content-Type: application/json", "--data-binary",
+    body, ...)
+end
+
+--- "403 denied", or "200"
+function web.outcome(response)
+  return table.concat({ response.status, response.json.error }, " ")
+end
+
+--- Runs a Python program of this directory. @return the JSON that it printed
+function web.python(name, ...)
+  local _, text = web.run({ "/usr/bin/python3", "-B",
+    "spec/real/http/" .. name .. ".py" }, { ... })
+  local ok, value = json.decode(text)
+  assert(ok, text)
+  return value
+end
+
+function web.write(path, text)
+  local file = assert(io.open(path, "wb"))
+  file:write(text)
+  file:close()
+  return path
+end
+
+--- Starts members of raft.kv whose leader stays, also on a busy computer:
+-- only member 1 has a short election timeout.
+-- @param options_of (id, cluster) -> further options of raft.node
+function web.cluster(count, options_of)
+  local cluster = Cluster.new { count = count,
+    member = { machine = "raft.kv", check_quorum = "1h" } }
+  for id = count, 1, -1 do
+    local options = options_of and options_of(id, cluster) or {}
+    options.election_timeout = id == 1 and "60ms" or "1h"
+    options.election_spread = "10ms"
+    cluster:start(id, nil, options)
+  end
+  return cluster
+end
+
+--- Waits until a URL answers with status 200.
+function web.wait_for(cluster, url, option, value)
+  cluster:wait(url, function ()
+    return web.get(url, option, value).status == 200
+  end)
+end
+
+--- Waits until the members of a new cluster have agreed on stored format 2.
+function web.wait_for_keys(cluster, address)
+  cluster:wait("idempotency keys", function ()
+    return web.post(address .. "/propose", '["get","n"]', "-L", "-H",
+      "Idempotency-Key: first").status == 200
+  end)
+end
+
+return web
