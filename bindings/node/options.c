@@ -33,6 +33,7 @@ void binding_node_read_limits (lua_State *L, int index,
 }
 
 #define NODE_KEYS                                                          \
+  "tls tls_allow_plain "                                                   \
   "dir listen addresses insecure hold_unsynced is_controlled mixed_vm "    \
   "heartbeat election_timeout election_spread check_quorum limits levels " \
   "format http machine "
@@ -104,6 +105,8 @@ void binding_node_read_options (lua_State *L, int index,
   }
   options->listen = field_string (&table, "listen");
   read_moved (&table, options);
+  options->tls = field_string (&table, "tls");
+  options->tls_allow_plain = field_boolean (&table, "tls_allow_plain");
   options->insecure = field_boolean (&table, "insecure");
   options->hold_unsynced = field_boolean (&table, "hold_unsynced");
   options->is_controlled = field_boolean (&table, "is_controlled");

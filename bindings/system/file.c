@@ -6,6 +6,7 @@
 **                         code: exists or io
 **   file_store (path, text, is_secret) -> the same, for a file with a text that
 **                         is synced; a secret one has the mode 0600
+**   file_directory (path) -> true if it was made or exists; or as above
 **   file_look (path)   -> "file" | "directory" | "other", and a string that is
 **                         equal for two paths of the same file; nil: not found
 **   file_list (path)   -> the names in a directory; nil: it cannot be read
@@ -68,6 +69,17 @@ static int file_store (lua_State *L) {
   return status == RAFT_OK ? 1 : binding_push_failure (L, status, &detail);
 }
 
+static int file_directory (lua_State *L) {
+  struct raft_detail detail = { "" };
+  const char *path = luaL_checkstring (L, 1);
+  if (mkdir (path, 0777) != 0 && errno != EEXIST) {
+    (void)raft_fail (&detail, RAFT_EIO, "%s: %s", path, strerror (errno));
+    return binding_push_failure (L, RAFT_EIO, &detail);
+  }
+  lua_pushboolean (L, 1);
+  return 1;
+}
+
 static int file_look (lua_State *L) {
   struct stat found;
   char id[ID_BYTES];
@@ -120,6 +132,8 @@ void binding_file_open (lua_State *L) {
   lua_setfield (L, -2, "file_create");
   lua_pushcfunction (L, file_store);
   lua_setfield (L, -2, "file_store");
+  lua_pushcfunction (L, file_directory);
+  lua_setfield (L, -2, "file_directory");
   lua_pushcfunction (L, file_look);
   lua_setfield (L, -2, "file_look");
 }

@@ -54,6 +54,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field http string? "host:port" of a further port, for HTTP only
 ---@field http_hosts string? further names for the header Host: "a.example,b"
 ---@field http_token_file string? with a token for /metrics and the live page
+---@field tls string? a folder of certificates, see docs/secure.md
+---@field tls_allow_plain boolean? also accepts members and clients without TLS
 ---@field insecure boolean? allows an address that other computers can reach,
 --- although connections are not authenticated
 ---@field sandbox boolean? default true; false: the machine gets the plain
@@ -94,6 +96,8 @@ local NODE = {
   http_hosts = { "string" },
   http_token_file = { "path" },
   insecure = { "boolean" },
+  tls = { "path" },
+  tls_allow_plain = { "boolean" },
   is_controlled = { "boolean", inner = true },
   instructions = { "whole", min = 1 },
   level = { "one_of", words = { "none", "error", "warn", "info", "debug",
@@ -139,6 +143,9 @@ function node.start(given)
   local o = options.check("raft.node", given, NODE)
   local limits = bounds.limits("raft.node", o.limits, 2)
   bounds.check_timings(o, 1)
+  if o.tls_allow_plain and not o.tls then
+    error("raft.node: option tls_allow_plain needs the option tls", 2)
+  end
   local level = o.level or o.on_log and "info" or "none"
   local http_options, why = http.options(o)
   if not http_options then
@@ -151,6 +158,7 @@ function node.start(given)
     election_spread = o.election_spread, format = o.format,
     election_timeout = o.election_timeout, heartbeat = o.heartbeat,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,
+    tls = o.tls, tls_allow_plain = o.tls_allow_plain,
     is_controlled = o.is_controlled, http = http_options,
     levels = LEVELS[level], limits = limits,
     listen = o.listen, mixed_vm = o.mixed_vm,
