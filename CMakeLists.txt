@@ -216,6 +216,8 @@ set (sim_sources
   core/sim/check/map.c
   core/sim/check/match.c
   core/sim/check/members.c
+  core/sim/check/sample.c
+  core/sim/check/state.c
   core/sim/check/vote.c
   core/sim/client/client.c
   core/sim/client/workload.c
@@ -247,6 +249,7 @@ set (sim_sources
   core/sim/schedule/schedule.c
   core/sim/simulation.c
   core/sim/trace/coverage.c
+  core/sim/trace/difference.c
   core/sim/trace/trace.c
   core/sim/trace/value_text.c
 )
@@ -335,6 +338,12 @@ set (binding_sources
   bindings/history.c
   bindings/inspect.c
   bindings/machine/body.c
+  bindings/machine/freeze/child.c
+  bindings/machine/freeze/copy.c
+  bindings/machine/freeze/encoder.c
+  bindings/machine/freeze/freeze.c
+  bindings/machine/freeze/memory.c
+  bindings/machine/freeze/view.c
   bindings/machine/handle.c
   bindings/machine/heap.c
   bindings/machine/host.c

@@ -8,7 +8,11 @@
 **     -> { { status = "ok", value = … }, … }; or nil, message, code, results
 **   machine:query (question) -> status, value; or nil, message, code
 **   machine:digest () -> hex; or nil, message, code
-**   machine:snapshot () -> true; machine:pull () -> piece, "" at the end
+**   machine:view ("state" or "fields") -> encoded value, place in the code
+**   core.machine_difference (view, view) -> where they differ, or nil
+**   machine:snapshot (as_member) -> true; machine:pull () -> piece, "" at the
+**     end. With as_member both do what they do in a real member, and return
+**     more: whether it forked; progress, hash and evidence (port/state.h)
 **   machine:restore (pieces) -> true; all three: or nil, message, code
 **   machine:status () -> { hash, vm, held_index, bytes, peak, instructions }
 **   machine:close (); machine:reopen (), as machine_open
@@ -26,6 +30,7 @@
 #include "bindings/value/field.h"
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
+#include "sim/trace/difference.h"
 
 #define MACHINE "raft.machine"
 
@@ -236,13 +241,57 @@ static int machine_digest (lua_State *L) {
   return 1;
 }
 
+static int machine_view_of (lua_State *L) {
+  static const char *const views[] = { "state", "fields", NULL };
+  struct machine_handle *self = check (L);
+  int status;
+  self->request.state.view = luaL_checkoption (L, 2, NULL, views) == 0
+                               ? MACHINE_VIEW_STATE : MACHINE_VIEW_FIELDS;
+  status = perform (self, MACHINE_DIGEST);
+  self->request.state.view = MACHINE_VIEW_HASH;
+  if (status != RAFT_OK || self->request.bytes.size == 0) {
+    return fail (L, self);
+  }
+  lua_pushlstring (L, (const char *)self->request.bytes.data,
+                   self->request.bytes.size);
+  lua_pushstring (L, self->request.message);
+  return 2;
+}
+
+static int difference (lua_State *L) {
+  struct wire_view own, other;
+  struct raft_detail text;
+  own.data = (const uint8_t *)luaL_checklstring (L, 1, &own.size);
+  other.data = (const uint8_t *)luaL_checklstring (L, 2, &other.size);
+  lua_pushstring (
+    L, sim_value_difference (own, other, "state", &text) ? text.text : NULL);
+  return 1;
+}
+
 static int machine_snapshot (lua_State *L) {
   struct machine_handle *self = check (L);
+  struct machine_state_request *state = &self->request.state;
+  state->in_background = state->is_compared = lua_toboolean (L, 2) != 0;
   if (perform (self, MACHINE_SNAPSHOT) != RAFT_OK) {
     return fail (L, self);
   }
   lua_pushboolean (L, true);
-  return 1;
+  if (state->in_background) {
+    lua_pushboolean (L, state->is_forked);
+  }
+  return 1 + state->in_background;
+}
+
+static int push_progress (lua_State *L, const struct machine_request *request) {
+  static const char *const progress[] = { "end", "working", "waiting" };
+  static const char *const evidence[] = { "none", "weak", "strong" };
+  if (!request->state.in_background) {
+    return 0;
+  }
+  lua_pushstring (L, progress[request->state.progress]);
+  field_push_hex (L, request->hash);
+  lua_pushstring (L, evidence[request->state.evidence]);
+  return 3;
 }
 
 /* pull () -> the next piece of the snapshot; "" at the end */
@@ -254,7 +303,7 @@ static int machine_pull (lua_State *L) {
   lua_pushlstring (L, self->request.bytes.size > 0
                         ? (const char *)self->request.bytes.data : "",
                    self->request.bytes.size);
-  return 1;
+  return 1 + push_progress (L, &self->request);
 }
 
 /* restore (pieces) -> true; or nil, message, code */
@@ -370,6 +419,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "digest", machine_digest },
                                     { "snapshot", machine_snapshot },
                                     { "pull", machine_pull },
+                                    { "view", machine_view_of },
                                     { "restore", machine_restore },
                                     { "code", machine_code },
                                     { "prepare", machine_prepare },
@@ -383,6 +433,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
 
 static const luaL_Reg functions[] = { { "machine_open", handle_open },
                                       { "machine_null", handle_null },
+                                      { "machine_difference", difference },
                                       { "machine_hash", machine_hash_text },
                                       { NULL, NULL } };
 

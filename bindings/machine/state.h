@@ -65,6 +65,8 @@ struct lua_machine {
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;        /* bytes read so far */
   struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
+  bool has_pieces;        /* snapshot() has returned a function */
+  bool has_lost_child;    /* the next snapshot does not fork */
   bool in_apply;          /* random numbers may be drawn */
   uint64_t random;        /* of the entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */

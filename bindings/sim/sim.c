@@ -9,6 +9,7 @@
 #include "bindings/sim/sim.h"
 
 #include "bindings/value/field.h"
+#include "sim/check/state.h"
 #include "sim/client/client.h"
 #include "sim/member/member.h"
 #include "sim/net/net.h"
@@ -288,7 +289,9 @@ static int method_now (lua_State *L) {
 }
 
 static int method_result (lua_State *L) {
-  binding_sim_push_result (L, check_simulation (L));
+  struct simulation *sim = check_simulation (L);
+  sim_check_final_states (sim);
+  binding_sim_push_result (L, sim);
   return 1;
 }
 

@@ -24,6 +24,7 @@
 #include "base/buffer.h"
 #include "base/slice.h"
 #include "base/types.h"
+#include "port/state.h"
 
 /* One command to apply. */
 struct machine_entry {
@@ -124,6 +125,7 @@ struct machine_request {
   ** machine then gives up soon, also in an endless loop. */
   _Atomic bool is_cancelled;
   uint64_t hash;            /* OPEN: hash of the source; DIGEST: of the state */
+  struct machine_state_request state; /* SNAPSHOT, PULL, DIGEST */
   char vm[16];              /* OPEN: "Lua 5.4", "LuaJIT", "C" */
   char message[256];        /* explains 'status' if that is not 0 */
   /* 0, or an error after which the machine cannot continue: RAFT_EMACHINE (a

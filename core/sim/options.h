@@ -41,6 +41,8 @@
     "clock drift that leases allow for; 0: the default")                       \
   X(hash_interval, 16, "results",                                              \
     "how often members compare the hashes of their results")                   \
+  X(compare_from, 0, "index",                                                  \
+    "states are compared after every command from here on; 0: at random")      \
   X(memory_bytes, 64 * RAFT_MIB, "bytes",                                      \
     "more memory in one member is a violation")                                \
   /* network */                                                                \
@@ -258,6 +260,8 @@ struct sim_options {
   X(truncations, "logs from which entries were removed")                       \
   X(committed, "highest committed index")                                      \
   X(applied, "commands applied, by all members together")                      \
+  X(commands, "commands applied, each counted once")                           \
+  X(commands_failed, "those for which the machine raised an error")            \
   X(invoked, "operations of clients")                                          \
   X(acknowledged, "writes acknowledged")                                       \
   X(reads_done, "linearizable reads answered")                                 \

@@ -29,7 +29,7 @@
 
 struct sim_violation {
   char name[48];   /* of the violated check; empty: no violation */
-  char text[256];
+  char text[512];
   raft_time time;
 };
 

@@ -76,7 +76,7 @@ local IGNORED = { apply_us = true, bug = true, calm_us = true, checks = true,
   operation_us = true, backlog_messages = true, record = true,
   redial_us = true, schedule = true, seed = true, settle_us = true,
   silent_us = true, start_us = true, starts = true, sync_max_us = true,
-  sync_min_us = true, write_us = true }
+  compare_from = true, sync_min_us = true, write_us = true }
 
 local REORDER_US, TAIL_US = 50000, 500000 -- defaults of the simulator
 

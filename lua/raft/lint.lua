@@ -108,8 +108,10 @@ local function run_tests(drive, path, given, commands)
     and drive:check_commands()
     and replay.test_replay(drive)
     and replay.test_snapshots(drive)
+    and replay.test_questions(drive, commands)
     and replay.test_growth(drive)
     and test_cluster(drive, path, given, commands, has_time)
+    and drive:check_failures()
 end
 
 -- What the user should know although it is not a problem: tests that were not

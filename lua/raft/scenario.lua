@@ -176,6 +176,7 @@ function Scenario:run(given)
   if not ran then
     error(result, 0)
   end
+  run.find_first_difference(self, source, read, runtime.flat, result)
   return result
 end
 

@@ -2,10 +2,20 @@
 **
 ** machine.c - the userdata of bindings/machine/handle.c for specs. */
 
+#include "bindings/machine/freeze/child.h"
 #include "bindings/machine/machine.h"
 
 void raft_probe_machine (lua_State *L);
 
+/* spare_memory (root) -> bytes */
+static int spare_memory (lua_State *L) {
+  lua_pushnumber (L,
+                  (lua_Number)machine_spare_memory (luaL_checkstring (L, 1)));
+  return 1;
+}
+
 void raft_probe_machine (lua_State *L) {
+  lua_pushcfunction (L, spare_memory);
+  lua_setfield (L, -2, "spare_memory");
   binding_machine_handle_open (L);
 }

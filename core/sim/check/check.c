@@ -36,7 +36,7 @@ void sim_checks_free (struct sim_checks *checks) {
   free (checks->variants);
   free (checks->committed);
   free (checks->applied);
-  free (checks->states);
+  sim_check_states_free (checks->states);
   free (checks->hashes);
   free (checks->requested);
   sim_map_free (&checks->payloads);

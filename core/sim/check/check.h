@@ -31,6 +31,7 @@
 **   durability           what was durable is still there after a restart
 **   applied_order        a process applies each command once, in order
 **   state_machine_safety commands have equal results on all members
+**   states_equal         members have equal states after equal commands
 **   result_hash          the result hashes of the members are equal
 **   exactly_once         no command is applied more often than requested
 **   phantom              no command is applied that no client has sent
@@ -66,6 +67,7 @@
 #define RAFT_SIM_CHECK_CHECK_H
 
 #include "sim/check/map.h"
+#include "sim/check/state.h"
 #include "sim/client/client.h"
 #include "sim/member/machine.h"
 #include "sim/member/member.h"
@@ -201,8 +203,7 @@ struct sim_checks {
   size_t applied_capacity;
   raft_index applied_index;
   raft_time applied_time; /* of that entry */
-  uint64_t *states; /* digests of the state machine; 0: unknown */
-  size_t state_capacity;
+  struct check_states *states;      /* see state.c; NULL at first */
   uint64_t *hashes;                 /* result hashes; 0: unknown */
   size_t hash_capacity;
   /* checksum of a command -> its number in the next array */
@@ -257,10 +258,6 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
 void sim_check_member (struct simulation *sim, struct sim_member *member);
 void sim_check_applied (struct simulation *sim, struct sim_member *member,
                         const struct machine_request *request);
-/* To be called when a state machine takes a snapshot. */
-void sim_check_snapshot_state (struct simulation *sim,
-                               struct sim_member *member,
-                               struct machine *machine);
 void sim_check_invoked (struct simulation *sim, struct sim_client *client,
                         struct sim_operation *operation,
                         struct wire_view bytes);

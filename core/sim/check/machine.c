@@ -137,38 +137,6 @@ void sim_check_applied (struct simulation *sim, struct sim_member *member,
 
 /* ---- snapshots --------------------------------------------------------- */
 
-static uint64_t state_of (struct machine *machine) {
-  struct machine_request request = { .operation = MACHINE_DIGEST };
-  raft_buffer_init (&request.bytes, &raft_memory_plain);
-  machine->perform (machine, &request);
-  raft_buffer_free (&request.bytes);
-  return request.hash | 1;
-}
-
-static void check_state (struct simulation *sim, struct sim_member *member,
-                         struct machine *machine) {
-  struct sim_checks *checks = sim->checks;
-  raft_index index = checks->members[member->id].machine_index;
-  uint64_t state = state_of (machine);
-  checks->states
-    = sim_check_grow (checks->states, &checks->state_capacity, index + 1,
-                      sizeof *checks->states);
-  if (checks->states[index] == 0) {
-    checks->states[index] = state;
-  } else if (checks->states[index] != state) {
-    sim_violate (sim, "restored_state",
-                 "after entry %llu the state of member %llu differs from "
-                 "that of which a snapshot was taken", (number)index,
-                 (number)member->id);
-  }
-}
-
-void sim_check_snapshot_state (struct simulation *sim,
-                               struct sim_member *member,
-                               struct machine *machine) {
-  check_state (sim, member, machine);
-}
-
 /* After a restore the state machine continues from the last command that the
 ** snapshot contains. Other members have applied it, so its hash is known. */
 void sim_check_restored (struct simulation *sim, struct sim_member *member,
@@ -183,7 +151,7 @@ void sim_check_restored (struct simulation *sim, struct sim_member *member,
   sim->counters.snapshots_restored++;
   own->machine_index = index;
   own->machine_chain = index > 0 ? checks->applied[index].chain : 0;
-  check_state (sim, member, member->machine.machine);
+  sim_check_restored_state (sim, member);
 }
 
 void sim_check_hash (struct simulation *sim, struct sim_member *member) {

@@ -98,7 +98,6 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
   struct sim_member *member = machine->member;
   struct simulation *sim = member->sim;
   struct machine_request *request = machine->first;
-  bool is_seen;
   raft_assert (request != NULL && machine->machine != NULL);
   machine->first = next_of (request);
   request->runtime_data = NULL;
@@ -109,14 +108,10 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
     request->status = RAFT_ENOMEM;
     (void)snprintf (request->message, sizeof request->message,
                     "out of memory");
+  } else if (sim->options.checks > 0) {
+    sim_check_perform (sim, member, request);
   } else {
     machine->machine->perform (machine->machine, request);
-    is_seen = request->status == 0 && sim->options.checks > 0;
-    if (is_seen && request->operation == MACHINE_APPLY) {
-      sim_check_applied (sim, member, request);
-    } else if (is_seen && request->operation == MACHINE_SNAPSHOT) {
-      sim_check_snapshot_state (sim, member, machine->machine);
-    }
   }
   request->done (request);
 }

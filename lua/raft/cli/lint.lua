@@ -38,10 +38,12 @@ local function as_text(console, report, given)
     end
   end
   console.out(("%s: %s after %d commands to three members and %d to a cluster"
-    .. " with crashes; the longest took about %d thousand instructions\n")
+    .. " with crashes; the longest took about %d thousand instructions%s\n")
     :format(report.machine, report.ok and "fine" or "not fine",
       report.commands, report.cluster_commands,
-      report.instructions / 1000))
+      report.instructions / 1000, report.errors == 0 and ""
+        or ("; %d of %d commands failed"):format(report.errors,
+          report.commands)))
 end
 
 local function as_json(console, report)

@@ -69,6 +69,7 @@ local function as_json(subject, total, failure, given, files)
     file = not is_profile and subject.label or nil,
     profile = is_profile and subject.words[2] or nil,
     seeds = total.seeds, events = total.events,
+    commands = total.commands, commands_failed = total.commands_failed,
     simulated_us = total.simulated, faults = total.faults,
     nemeses = total.nemeses, files = core.map(files),
     command = failure and again(subject, failure, given),

@@ -8,6 +8,7 @@
 -- to the first difference.
 
 local core = require "raft.core"
+local explain = require "raft.lint.explain"
 local json = require "raft.support.json"
 local shorten = require "raft.support.shorten"
 
@@ -33,6 +34,7 @@ Drive.__index = Drive
 local MEMBERS = 3
 local INSTRUCTIONS_MAX = 10000000 -- of one command; more is an endless loop
 local SLOW = 1000000 -- instructions of one command that are reported
+local FAILING = 0.9 -- share of commands; with more, too little was tested
 local NO_METHOD = "has no method"
 
 -- Errors that show a mistake in the machine: part of the error text, kind of
@@ -188,7 +190,7 @@ function Drive:compare_result(index, result, instance_name)
 end
 
 -- Compares the result and the state of an instance with those of instance 1.
-local function compare(self, handle, index, result)
+local function compare(self, handle, first, index, result)
   if not self:compare_result(index, result, "another member") then
     return nil
   end
@@ -197,7 +199,7 @@ local function compare(self, handle, index, result)
     return nil
   elseif state ~= self.states[index] then
     return self:found("diverges", "members answer alike, but their states"
-      .. " differ", index)
+      .. " differ" .. explain.states(handle, first, "apply"), index)
   end
   return true
 end
@@ -216,7 +218,7 @@ local function apply_to_all(self, members, index)
       then
         return nil
       end
-    elseif not compare(self, handle, index, result) then
+    elseif not compare(self, handle, members[1], index, result) then
       return nil
     end
   end
@@ -286,6 +288,18 @@ function Drive:check_commands()
   elseif self.worst.instructions > SLOW then
     return self:found("slow", ("a command takes %.1f million instructions")
       :format(self.worst.instructions / 1e6), self.worst.index)
+  end
+  return true
+end
+
+--- Reports commands of which nearly all fail.
+---@return true? ok
+function Drive:check_failures()
+  if self.errors > #self.entries * FAILING then
+    return self:found("unexercised", ("%d of %d commands fail; the first: %s;"
+      .. " give the machine a function commands(random) whose commands succeed")
+      :format(self.errors, #self.entries, self.first_error.text),
+      self.first_error.index)
   end
   return true
 end

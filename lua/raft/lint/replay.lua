@@ -6,8 +6,12 @@
 -- The results and states must be those that lint/drive.lua noted. Each test
 -- returns true, or nil after it has set drive.finding.
 
+local core = require "raft.core"
+local explain = require "raft.lint.explain"
+
 local replay = {}
 
+local QUESTIONS = 100 -- random ones to a restored machine
 local REPEATS = 40 -- of one command in the test for growth
 local SNAPSHOT_LATE = 5 -- commands between snapshot() and reading its pieces
 
@@ -36,14 +40,24 @@ local function apply_again(drive, handle, first, last, batch_size,
   return true
 end
 
+-- A new instance that has applied the entries up to 'last'.
+local function original_at(drive, last)
+  local handle = assert(drive:open())
+  for index = 1, last do
+    handle:apply { drive.entries[index] }
+  end
+  return handle
+end
+
 -- Compares the state with that of instance 1 after the same entry.
-local function compare_state(drive, handle, index, instance_name)
+local function compare_state(drive, handle, index, instance_name, suspect)
   local state = drive:state_of(handle, index)
   if state == nil then
     return nil
   elseif state ~= drive.states[index] then
     return drive:found("diverges", instance_name .. " has another state than"
-      .. " the original", index)
+      .. " the original"
+      .. explain.states(handle, original_at(drive, index), suspect), index)
   end
   return true
 end
@@ -55,7 +69,7 @@ function replay.test_replay(drive)
   local handle = assert(drive:open())
   local last = #drive.entries
   return apply_again(drive, handle, 1, last, 7, "a replay")
-    and compare_state(drive, handle, last, "a replay")
+    and compare_state(drive, handle, last, "a replay", "apply")
 end
 
 -- Reads the pieces of the snapshot that an instance has taken.
@@ -103,9 +117,18 @@ local function restore(drive, handle, pieces, middle, instance_name)
     return drive:found("snapshot", instance_name .. " fails: " .. message,
       middle)
   end
-  return compare_state(drive, handle, middle, instance_name)
-    and apply_again(drive, handle, middle + 1, #drive.entries, 3, instance_name)
-    and compare_state(drive, handle, #drive.entries, instance_name)
+  for index = middle, #drive.entries do
+    if index > middle
+       and not apply_again(drive, handle, index, index, 1, instance_name) then
+      drive.finding.text = drive.finding.text
+        .. explain.states(handle, original_at(drive, index), "snapshot")
+      return nil
+    elseif not compare_state(drive, handle, index, instance_name, "snapshot")
+    then
+      return nil
+    end
+  end
+  return true
 end
 
 --- Restores a snapshot into a new instance, and into one that has a state.
@@ -125,6 +148,93 @@ function replay.test_snapshots(drive)
   return restore(drive, new, pieces, middle, "a restored machine")
     and apply_again(drive, used, 1, math.floor(middle / 2) + 1, 5, "a replay")
     and restore(drive, used, pieces, middle, "a used machine, restored,")
+end
+
+-- ---- questions --------------------------------------------------------------
+
+-- Each word of the machine alone, and random questions.
+local function questions_of(commands)
+  local questions = {}
+  for _, word in ipairs(commands.vocabulary.words) do
+    questions[#questions + 1] = { word }
+    questions[#questions + 1] = word
+  end
+  for _ = 1, QUESTIONS do
+    questions[#questions + 1] = commands:question()
+  end
+  return questions
+end
+
+-- The answer in a form that can be compared; all errors are equal.
+local function answer_to(handle, question)
+  local status, value = handle:query(question)
+  return status == "ok" and select(2, core.encode(value))
+end
+
+-- Without a sandbox an answer may rightly depend on the member, for example by
+-- the order of pairs. It counts only if other members answer like the original.
+local function is_steady(drive, index, question, answer)
+  for _ = 1, drive.options.sandbox and 0 or 12 do
+    local other = original_at(drive, index)
+    local is_equal = answer_to(other, question) == answer
+    other:close()
+    if not is_equal then
+      return false
+    end
+  end
+  return true
+end
+
+local function ask_restored(drive, questions, index)
+  local original, restored = original_at(drive, index), assert(drive:open())
+  local pieces = take_snapshot(drive, index)
+  if not pieces then
+    return nil
+  end
+  local ok, message = restored:restore(pieces)
+  if not ok then
+    return drive:found("snapshot", "a restored machine fails: " .. message,
+      index)
+  end
+  for _, question in ipairs(questions) do
+    local answer = answer_to(original, question)
+    if answer_to(restored, question) ~= answer
+       and is_steady(drive, index, question, answer) then
+      return drive:found("diverges", "a restored machine answers the question "
+        .. drive.show(question) .. " differently"
+        .. explain.states(restored, original, "snapshot"), index)
+    end
+  end
+  return true
+end
+
+--- Asks the original and a restored machine the same questions. This finds
+-- parts of the state that snapshot() forgets, and that no command returns.
+---@param drive raft.lint.Drive
+---@param commands raft.lint.Commands
+---@return true? ok
+function replay.test_questions(drive, commands)
+  local last = #drive.entries
+  if drive.takes_none or last < 2 then
+    return true
+  end
+  local questions = questions_of(commands)
+  local good, bad = 0, math.floor(last / 2)
+  if ask_restored(drive, questions, bad) then
+    good, bad = bad, last
+    if ask_restored(drive, questions, last) then
+      return true
+    end
+  end
+  while bad - good > 1 do -- searches the command that makes the difference
+    local middle = math.floor((good + bad) / 2)
+    if ask_restored(drive, questions, middle) then
+      good = middle
+    else
+      bad = middle
+    end
+  end
+  return nil
 end
 
 -- ---- growth -----------------------------------------------------------------

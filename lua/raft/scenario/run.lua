@@ -4,6 +4,7 @@
 
 local core = require "raft.core"
 local history = require "raft.history"
+local limits = require "raft.support.limits"
 local recorder = require "raft.scenario.recorder"
 local scenario_machine = require "raft.scenario.machine"
 local scenario_options = require "raft.scenario.options"
@@ -175,6 +176,29 @@ function run.play(self, read, runtime)
   local cluster = new_cluster(self, read, runtime)
   run_processes(cluster, read)
   return verdict.of_cluster(cluster, read), cluster
+end
+
+--- Large states are compared at random indexes. If a run has found a difference
+--- in that way, this repeats it, and compares after each command in question.
+---@param self Scenario
+---@param source Scenario as for run.new_runtime
+---@param read table the options of the scenario
+---@param flat table options of the simulator
+---@param result SimResult its violation gets the more exact text
+function run.find_first_difference(self, source, read, flat, result)
+  local violation = result.violation
+  local first = violation and violation.name == "states_equal"
+    and violation.text:match "after one of the entries (%d+) to"
+  if not (violation and first) then
+    return
+  end
+  flat.compare_from = tonumber(first)
+  local runtime = run.new_runtime(source, read, flat)
+  local ran, again = pcall(limits.interpreted, run.play, self, read, runtime)
+  runtime.handle:close()
+  if ran and again.violation and again.violation.name == violation.name then
+    violation.text = again.violation.text
+  end
 end
 
 --- Returns the recorded schedule of a run, with the operation of each call.

@@ -21,13 +21,18 @@ local KINDS = { "crashes", "kills", "pauses", "partitions", "resets", "wipes",
 ---@return table
 function totals.new()
   return { seeds = 0, events = 0, simulated = 0, faults = core.map {},
-           nemeses = core.map {} }
+           nemeses = core.map {}, commands = 0, commands_failed = 0 }
 end
 
 local function sum(counts, more)
   for name, count in pairs(more) do
     counts[name] = (counts[name] or 0) + count
   end
+end
+
+local function add_commands(self, more)
+  self.commands = self.commands + (more.commands or 0)
+  self.commands_failed = self.commands_failed + (more.commands_failed or 0)
 end
 
 --- Adds the result of a run.
@@ -38,6 +43,7 @@ function totals.add(self, result, start)
   self.seeds = self.seeds + 1
   self.events = self.events + result.events
   self.simulated = self.simulated + result.now - start
+  add_commands(self, result)
   for _, kind in ipairs(KINDS) do
     local count = result[kind] or 0
     if kind == "partitions" and result.verbs then
@@ -58,6 +64,7 @@ function totals.merge(self, other)
   self.seeds = self.seeds + other.seeds
   self.events = self.events + other.events
   self.simulated = self.simulated + other.simulated
+  add_commands(self, other)
   sum(self.faults, other.faults)
   sum(self.nemeses, other.nemeses)
 end
@@ -111,6 +118,9 @@ function totals.summary(self, subject, real_us)
     self.events, span(self.simulated), span(real_us),
     self.simulated / math.max(real_us, 1), listed(KINDS, self.faults)
     or "none", nemeses and "  nemeses: " .. nemeses .. "\n" or "")
+    .. (self.commands_failed == 0 and ""
+      or ("  commands: %d of %d failed in the machine\n"):format(
+        self.commands_failed, self.commands))
 end
 
 --- What all subjects of a command have in common.

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+**
+** child.h - a forked process that sends bytes to its parent. Linux only.
+**
+** The child has a copy of the parent's memory, and no descriptor but its end
+** of a pipe. It is killed when the thread that started it ends. */
+
+#ifndef RAFT_BINDINGS_MACHINE_FREEZE_CHILD_H
+#define RAFT_BINDINGS_MACHINE_FREEZE_CHILD_H
+
+#include "base/buffer.h"
+#include "port/state.h"
+
+/* What the child reports after its last byte. */
+struct child_result {
+  int status;
+  enum machine_evidence evidence;
+  uint64_t hash;
+  char message[256];
+};
+
+struct machine_child;
+
+typedef void machine_child_body (struct machine_child *child, void *argument,
+                                 struct child_result *result);
+
+RAFT_HIDDEN_BEGIN
+
+/* Runs 'body' in a new process. NULL: this system cannot, or not now. */
+struct machine_child *machine_child_start (machine_child_body *body,
+                                           void *argument);
+/* In the child: sends bytes, and waits while the pipe is full. */
+void machine_child_write (struct machine_child *child,
+                          const struct raft_buffer *bytes);
+/* Appends up to 'most' bytes that have arrived. Never waits. Returns RAFT_OK
+** if the child has ended and all is read: then *result is set. RAFT_EBUSY: ask
+** again. Errors: RAFT_ECLOSED (the child was killed, or hangs), RAFT_ENOMEM. */
+int machine_child_read (struct machine_child *child, struct raft_buffer *out,
+                        size_t most, struct child_result *result);
+/* Kills the child if it still runs. Accepts NULL. */
+void machine_child_free (struct machine_child *child);
+
+/* How many more bytes this process may use, by what the system and its control
+** groups report; UINT64_MAX if unknown (memory.c). 'root' is the directory
+** that contains proc/ and sys/. */
+uint64_t machine_spare_memory (const char *root);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,350 @@
+/* SPDX-License-Identifier: MIT
+**
+** freeze.c - takes a snapshot of a Lua machine, and hashes its state.
+**
+** The hash is that of digest(). Without that method it is that of the value
+** from snapshot(), which is weak evidence: a machine may save equal states in
+** different ways, for example if restore() drops deleted items. A child
+** process can test that, since it may destroy its state: if it restores the
+** snapshot and then saves the same value again, the evidence is strong. */
+
+#include "bindings/machine/freeze/freeze.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "bindings/machine/freeze/child.h"
+#include "bindings/machine/freeze/copy.h"
+
+/* A smaller Lua state is copied in about the time that a fork takes. */
+#define FORK_BYTES ((uint64_t)1024 * 1024)
+#define PART_STEPS 2048 /* keys between two commands: about a millisecond */
+
+struct machine_frozen {
+  struct machine_child *child; /* if not NULL, it does all the rest */
+  bool in_parts;
+  struct raft_buffer copy;      /* of the value that snapshot() returned */
+  struct copy_encoder *encoder; /* NULL: it returned a function */
+  struct raft_buffer ready;     /* bytes for the next pieces */
+  size_t ready_at;
+  uint64_t hash;
+  enum machine_evidence evidence;
+};
+
+void machine_frozen_free (struct lua_machine *self) {
+  struct machine_frozen *frozen = self->frozen;
+  if (frozen != NULL) {
+    machine_child_free (frozen->child);
+    machine_encoder_free (frozen->encoder);
+    raft_buffer_free (&frozen->copy);
+    raft_buffer_free (&frozen->ready);
+    free (frozen);
+    self->frozen = NULL;
+  }
+}
+
+static int lacks_memory (struct lua_machine *self) {
+  machine_halt (self, RAFT_ENOMEM, raft_error_text (RAFT_ENOMEM));
+  return RAFT_ENOMEM;
+}
+
+/* ---- protected calls --------------------------------------------------- */
+
+/* Sets the evidence that the machine's methods allow. */
+static void body_methods (lua_State *L, struct machine_job *job) {
+  struct machine_frozen *frozen = job->self->frozen;
+  if (!machine_push_method (L, "restore")
+      || !machine_push_method (L, "snapshot")) {
+    job->position = MACHINE_NO_METHOD;
+  } else if (!job->request->state.is_compared) {
+    frozen->evidence = MACHINE_EVIDENCE_NONE;
+  } else if (machine_push_method (L, "digest")) {
+    frozen->evidence = MACHINE_EVIDENCE_STRONG;
+  } else if (!machine_push_method (L, "opened")) {
+    frozen->evidence = MACHINE_EVIDENCE_WEAK;
+  }
+}
+
+/* Stores the result of snapshot() for slot IMAGE, and copies a value. */
+static void body_snapshot (lua_State *L, struct machine_job *job) {
+  struct machine_frozen *frozen = job->self->frozen;
+  struct raft_detail detail = { "" };
+  int status = RAFT_OK;
+  (void)machine_push_method (L, "snapshot");
+  lua_call (L, 1, 1);
+  if (!lua_isfunction (L, -1)) {
+    status = machine_copy_value (L, &frozen->copy, &frozen->hash, &detail);
+  }
+  if (status == RAFT_ENOMEM) {
+    (void)lacks_memory (job->self);
+  }
+  if (status != RAFT_OK) {
+    (void)luaL_error (L, "the machine's snapshot cannot be encoded: %s",
+                      detail.text);
+  }
+  machine_set_slot (L, MACHINE_SLOT_IMAGE);
+}
+
+static void hash_top (lua_State *L, struct machine_job *job) {
+  if (machine_copy_value (L, NULL, &job->self->frozen->hash, NULL) != RAFT_OK) {
+    (void)luaL_error (L, "the state cannot be hashed");
+  }
+}
+
+static void body_digest (lua_State *L, struct machine_job *job) {
+  (void)machine_push_method (L, "digest");
+  lua_call (L, 1, 1);
+  if (!lua_istable (L, -1) || !lua_rawequal (L, -1, MACHINE_SLOT_IMAGE)) {
+    hash_top (L, job);
+  }
+}
+
+/* Restores self->image into a new instance, and hashes its snapshot. */
+static void body_round_trip (lua_State *L, struct machine_job *job) {
+  lua_pushvalue (L, MACHINE_SLOT_NEW);
+  lua_call (L, 0, 1);
+  lua_replace (L, MACHINE_SLOT_INSTANCE);
+  machine_body_restore (L, job);
+  if (!machine_push_method (L, "snapshot")) {
+    (void)luaL_error (L, "the restored machine takes no snapshots");
+  }
+  lua_call (L, 1, 1);
+  hash_top (L, job);
+}
+
+/* Appends the next string of the function that snapshot() returned. */
+static void body_piece (lua_State *L, struct machine_job *job) {
+  size_t size;
+  const char *piece;
+  lua_pushvalue (L, MACHINE_SLOT_IMAGE);
+  lua_call (L, 0, 1);
+  if (lua_isnil (L, -1)) {
+    return;
+  }
+  if (lua_type (L, -1) != LUA_TSTRING) {
+    (void)luaL_error (L, "expected a string from the function that snapshot() "
+                         "returned, got a %s", luaL_typename (L, -1));
+  }
+  piece = lua_tolstring (L, -1, &size);
+  if (raft_buffer_append (&job->request->bytes, piece, size) != RAFT_OK) {
+    (void)lacks_memory (job->self);
+  }
+}
+
+/* ---- in this process --------------------------------------------------- */
+
+static int freeze_here (struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  struct machine_frozen *frozen = self->frozen;
+  uint8_t head;
+  int status = machine_protected_call (job, body_snapshot);
+  if (status != RAFT_OK) {
+    return status;
+  }
+  machine_fetch_slot (self, MACHINE_SLOT_IMAGE);
+  self->has_pieces = lua_isfunction (self->L, MACHINE_SLOT_IMAGE);
+  if (frozen->evidence == MACHINE_EVIDENCE_STRONG
+        ? !machine_optional_call (job, body_digest) : self->has_pieces) {
+    frozen->evidence = MACHINE_EVIDENCE_NONE;
+  }
+  if (!self->has_pieces) {
+    lua_pushnil (self->L);
+    lua_replace (self->L, MACHINE_SLOT_IMAGE);
+    frozen->encoder = machine_encoder_new (&frozen->copy);
+    if (frozen->encoder == NULL) {
+      return lacks_memory (self);
+    }
+  }
+  head = self->has_pieces ? MACHINE_IMAGE_PIECES : MACHINE_IMAGE_VALUE;
+  return raft_buffer_append (&frozen->ready, &head, 1) == RAFT_OK
+           ? RAFT_OK : lacks_memory (self);
+}
+
+/* Calls the function until its strings fill one piece. */
+static int call_pieces (struct machine_job *job) {
+  const struct raft_buffer *bytes = &job->request->bytes;
+  size_t before;
+  int status;
+  do {
+    before = bytes->size;
+    status = machine_protected_call (job, body_piece);
+  } while (status == RAFT_OK && bytes->size > before
+           && bytes->size < MACHINE_PIECE_MAX / 2);
+  return status;
+}
+
+static bool has_to_encode (const struct machine_frozen *frozen) {
+  return frozen->encoder != NULL && !machine_encoder_is_done (frozen->encoder);
+}
+
+static int encode_part (struct machine_frozen *frozen) {
+  size_t steps = frozen->in_parts ? PART_STEPS : SIZE_MAX;
+  int status = RAFT_OK;
+  if (frozen->ready.size - frozen->ready_at < MACHINE_PIECE_MAX) {
+    raft_buffer_consume (&frozen->ready, frozen->ready_at);
+    frozen->ready_at = 0;
+  }
+  while (status == RAFT_OK && steps-- > 0 && has_to_encode (frozen)
+         && frozen->ready.size < MACHINE_PIECE_MAX) {
+    status = machine_encoder_step (frozen->encoder, &frozen->ready);
+  }
+  return status;
+}
+
+static int pull_here (struct machine_job *job) {
+  struct machine_frozen *frozen = job->self->frozen;
+  size_t size;
+  if (encode_part (frozen) != RAFT_OK) {
+    return lacks_memory (job->self);
+  }
+  size = frozen->ready.size - frozen->ready_at;
+  if (size == 0 && frozen->encoder == NULL) {
+    return call_pieces (job);
+  }
+  size = size < MACHINE_PIECE_MAX ? size : MACHINE_PIECE_MAX;
+  if (raft_buffer_append (&job->request->bytes,
+                          frozen->ready.data + frozen->ready_at, size)
+      != RAFT_OK) {
+    return lacks_memory (job->self);
+  }
+  frozen->ready_at += size;
+  if (has_to_encode (frozen)) {
+    job->request->state.progress = MACHINE_WORKING;
+  }
+  return RAFT_OK;
+}
+
+/* ---- in a child process ------------------------------------------------ */
+
+/* Sends all pieces. Those that a round trip needs are kept in self->image. */
+static int send_pieces (struct machine_child *child, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  struct raft_buffer *bytes = &job->request->bytes;
+  int status;
+  do {
+    bytes->size = 0;
+    status = pull_here (job);
+    machine_child_write (child, bytes);
+    if (self->frozen->evidence == MACHINE_EVIDENCE_WEAK
+        && raft_buffer_append (&self->image, bytes->data, bytes->size)
+             != RAFT_OK) {
+      self->frozen->evidence = MACHINE_EVIDENCE_NONE;
+    }
+  } while (status == RAFT_OK && bytes->size > 0);
+  return status;
+}
+
+static void in_child (struct machine_child *child, void *argument,
+                      struct child_result *result) {
+  struct machine_job *job = argument;
+  struct lua_machine *self = job->self;
+  struct machine_frozen *frozen = self->frozen;
+  int status = freeze_here (job);
+  if (status == RAFT_OK) {
+    status = send_pieces (child, job);
+  }
+  if (status != RAFT_OK) {
+    machine_snapshot_status (self, job->request, status);
+    memcpy (result->message, job->request->message, sizeof result->message);
+    result->status = RAFT_EAPPLY_FAILED; /* the parent has not halted */
+    return;
+  }
+  result->hash = frozen->hash;
+  result->evidence = frozen->evidence;
+  raft_buffer_free (&frozen->copy);
+  self->limit += self->bytes; /* for a second instance */
+  if (frozen->evidence == MACHINE_EVIDENCE_WEAK
+      && machine_optional_call (job, body_round_trip)
+      && frozen->hash == result->hash) {
+    result->evidence = MACHINE_EVIDENCE_STRONG;
+  }
+}
+
+/* Code without a sandbox may use files, threads and locks, which a child
+** lacks. Every page of the state may be copied while the child runs, the flat
+** copy may be as large, and a round trip builds the state once more. */
+static bool should_fork (const struct lua_machine *self) {
+  bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
+  return self->options.sandbox && !self->has_lost_child
+         && (self->bytes >= FORK_BYTES || has_round_trip)
+         && machine_spare_memory ("") / (has_round_trip ? 3 : 2) > self->bytes;
+}
+
+static void pull_from_child (struct lua_machine *self,
+                             struct machine_request *request) {
+  struct child_result result;
+  int status = machine_child_read (self->frozen->child, &request->bytes,
+                                   MACHINE_PIECE_MAX, &result);
+  if (status == RAFT_EBUSY) {
+    request->state.progress = MACHINE_WAITING;
+  } else if (status == RAFT_OK) {
+    request->status = result.status;
+    memcpy (request->message, result.message, sizeof request->message);
+    self->frozen->hash = result.hash;
+    self->frozen->evidence = result.evidence;
+  } else {
+    self->has_lost_child = true;
+    request->state.should_retry = true;
+    request->status = RAFT_EAPPLY_FAILED;
+    (void)snprintf (request->message, sizeof request->message,
+                    "the process that encodes the snapshot was killed or "
+                    "hangs: the next snapshot is taken in parts");
+  }
+}
+
+/* ---- requests ---------------------------------------------------------- */
+
+static int begin (struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  struct machine_state_request *state = &job->request->state;
+  if (state->in_background && should_fork (self)) {
+    self->frozen->child = machine_child_start (in_child, job);
+  }
+  self->has_lost_child = false;
+  self->frozen->in_parts = state->in_background;
+  state->is_forked = self->frozen->child != NULL;
+  return state->is_forked ? RAFT_OK : freeze_here (job);
+}
+
+void machine_freeze (struct lua_machine *self,
+                     struct machine_request *request) {
+  struct machine_job job = { .self = self, .request = request };
+  int status;
+  machine_snapshot_drop (self);
+  self->frozen = calloc (1, sizeof *self->frozen);
+  if (self->frozen == NULL) {
+    machine_snapshot_status (self, request, lacks_memory (self));
+    return;
+  }
+  raft_buffer_init (&self->frozen->copy, &raft_memory_plain);
+  raft_buffer_init (&self->frozen->ready, &raft_memory_plain);
+  status = machine_protected_call (&job, body_methods);
+  if (job.position == MACHINE_NO_METHOD) {
+    machine_snapshot_drop (self);
+    request->status = RAFT_ENO_METHOD;
+    (void)snprintf (request->message, sizeof request->message,
+                    "the machine takes no snapshots: expected the methods "
+                    "'snapshot' and 'restore'");
+    return;
+  }
+  machine_snapshot_status (self, request,
+                           status != RAFT_OK ? status : begin (&job));
+}
+
+void machine_frozen_pull (struct lua_machine *self,
+                          struct machine_request *request) {
+  struct machine_job job = { .self = self, .request = request };
+  request->bytes.size = 0;
+  request->state.progress = MACHINE_AT_END;
+  if (self->frozen != NULL && self->frozen->child != NULL) {
+    pull_from_child (self, request);
+  } else if (self->frozen != NULL) {
+    machine_snapshot_status (self, request, pull_here (&job));
+  }
+  if (self->frozen != NULL && request->bytes.size == 0
+      && request->state.progress == MACHINE_AT_END) {
+    request->hash = self->frozen->hash;
+    request->state.evidence = self->frozen->evidence;
+    machine_snapshot_drop (self);
+  }
+}

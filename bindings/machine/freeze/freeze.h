@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: MIT
+**
+** freeze.h - the state of a Lua machine at one index, while commands continue.
+**
+**   snapshot() returns   sandboxed, large, on Linux   otherwise
+**   a value              a child process encodes it   it is copied at once and
+**                                                     encoded in parts
+**   a function           a child process calls it     it is called in parts */
+
+#ifndef RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
+#define RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
+
+#include "bindings/machine/state.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Perform MACHINE_SNAPSHOT and MACHINE_PULL (freeze.c). */
+void machine_freeze (struct lua_machine *self, struct machine_request *request);
+void machine_frozen_pull (struct lua_machine *self,
+                          struct machine_request *request);
+/* Frees self->frozen. Does not use Lua. */
+void machine_frozen_free (struct lua_machine *self);
+
+/* Performs MACHINE_DIGEST (view.c). */
+void machine_view (struct lua_machine *self, struct machine_request *request);
+/* Like machine_protected_call, for a call that only reads the state and that
+** the member can do without: whatever happens, the machine does not halt.
+** Returns whether it succeeded; if not, the request has a message. */
+bool machine_optional_call (struct machine_job *job,
+                            void (*body) (lua_State *, struct machine_job *));
+
+/* These are in ../snapshot.c. */
+/* Releases the snapshot that is being taken or restored. */
+void machine_snapshot_drop (struct lua_machine *self);
+/* Sets the status of a request from the result of a protected call, and drops
+** the snapshot after an error. */
+void machine_snapshot_status (struct lua_machine *self,
+                              struct machine_request *request, int status);
+/* Moves a value that a protected call has stored in the table of slots to its
+** place on the stack. */
+void machine_fetch_slot (struct lua_machine *self, int slot);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: MIT
+**
+** memory.c - how much memory is left for a child process.
+**
+** A fork succeeds although memory is short: pages are copied later, and then
+** the system kills a process. In a container it may kill all of them.
+** Sources: proc(5), cgroups(7). */
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "bindings/machine/freeze/child.h"
+
+#define TEXT_BYTES 1024 /* of a line or a path */
+
+/* The names in a control group of version 2, and of version 1. */
+static const struct hierarchy {
+  const char *line, *mount, *limit, *used, *cache;
+} hierarchies[] = {
+  { "0::", "sys/fs/cgroup", "memory.max", "memory.current", "inactive_file " },
+  { ":memory:", "sys/fs/cgroup/memory", "memory.limit_in_bytes",
+    "memory.usage_in_bytes", "total_inactive_file " }
+};
+
+/* Returns what follows 'word' in the first line that has it, or NULL. */
+static const char *find (const char *directory, const char *name,
+                         const char *word, char line[TEXT_BYTES]) {
+  const char *found = NULL;
+  FILE *file = snprintf (line, TEXT_BYTES, "%s/%s", directory, name)
+                   < TEXT_BYTES ? fopen (line, "re") : NULL;
+  if (file == NULL) {
+    return NULL;
+  }
+  while (found == NULL && fgets (line, TEXT_BYTES, file) != NULL) {
+    line[strcspn (line, "\n")] = '\0';
+    found = strstr (line, word);
+  }
+  (void)fclose (file);
+  return found != NULL ? found + strlen (word) : NULL;
+}
+
+static uint64_t number (const char *directory, const char *name,
+                        const char *word, uint64_t otherwise) {
+  char line[TEXT_BYTES], *end = NULL;
+  const char *text = find (directory, name, word, line);
+  uint64_t value = text != NULL ? strtoull (text, &end, 10) : 0;
+  return end != text ? value : otherwise;
+}
+
+/* Cached files count as used, but the system can drop them. */
+static uint64_t spare_in (const char *group, const struct hierarchy *names) {
+  uint64_t limit = number (group, names->limit, "", UINT64_MAX);
+  uint64_t used, cache;
+  if (limit == UINT64_MAX) {
+    return limit;
+  }
+  used = number (group, names->used, "", 0);
+  cache = number (group, "memory.stat", names->cache, 0);
+  used -= cache < used ? cache : used;
+  return used < limit ? limit - used : 0;
+}
+
+/* Lowers *spare to what the group of this process and those above it allow. */
+static void limit_by (const char *root, const struct hierarchy *names,
+                      uint64_t *spare) {
+  char line[TEXT_BYTES], group[TEXT_BYTES];
+  const char *own = find (root, "proc/self/cgroup", names->line, line);
+  if (own == NULL
+      || snprintf (group, sizeof group, "%s/%s%s", root, names->mount, own)
+           >= TEXT_BYTES) {
+    return;
+  }
+  while (strlen (group) > strlen (root) + strlen (names->mount)) {
+    uint64_t here = spare_in (group, names);
+    *spare = here < *spare ? here : *spare;
+    *strrchr (group, '/') = '\0';
+  }
+}
+
+uint64_t machine_spare_memory (const char *root) {
+  uint64_t kib = number (root, "proc/meminfo", "MemAvailable:", UINT64_MAX);
+  uint64_t spare = kib < UINT64_MAX / 1024 ? kib * 1024 : UINT64_MAX;
+  limit_by (root, &hierarchies[0], &spare);
+  limit_by (root, &hierarchies[1], &spare);
+  return spare;
+}

@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT
+**
+** view.c - shows the state of a Lua machine to the status, the simulator and
+** luaraft lint (enum machine_view). */
+
+#include <stdio.h>
+
+#include "base/checksum.h"
+#include "bindings/machine/freeze/copy.h"
+#include "bindings/machine/freeze/freeze.h"
+
+bool machine_optional_call (struct machine_job *job,
+                            void (*body) (lua_State *, struct machine_job *)) {
+  struct lua_machine *self = job->self;
+  int status = machine_protected_call (job, body);
+  if (status == RAFT_EAPPLY_FAILED) {
+    machine_report_error (self, job->request);
+  } else if (status != RAFT_OK) {
+    (void)snprintf (job->request->message, sizeof job->request->message, "%s",
+                    self->why);
+    self->halted = RAFT_OK;
+  }
+  return status == RAFT_OK;
+}
+
+/* Writes where a method is defined: "shop.lua:12". */
+static void name_place (lua_State *L, struct machine_request *request,
+                        const char *method) {
+  lua_Debug debug;
+  lua_getfield (L, MACHINE_SLOT_INSTANCE, method);
+  if (lua_isfunction (L, -1) && lua_getinfo (L, ">S", &debug)) {
+    (void)snprintf (request->message, sizeof request->message, "%s:%d",
+                    debug.short_src, debug.linedefined);
+  }
+}
+
+/* A snapshot() that returns a function is not called again, because that could
+** disturb the snapshot that is being read. */
+static void body_hash (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  if (machine_push_method (L, "digest")) {
+    lua_call (L, 1, 1);
+  } else if (!machine_push_method (L, "snapshot")) {
+    (void)luaL_error (L, "the machine has no method 'digest' or 'snapshot'");
+  } else {
+    if (!self->has_pieces) {
+      lua_call (L, 1, 1);
+      self->has_pieces = lua_isfunction (L, -1);
+    }
+    if (self->has_pieces) {
+      (void)luaL_error (L, "the machine has no method 'digest', and its "
+                           "snapshot() returns a function");
+    }
+  }
+  machine_encode_top (L, job);
+}
+
+static void body_state (lua_State *L, struct machine_job *job) {
+  if (!machine_push_method (L, "digest") && machine_push_method (L, "opened")) {
+    (void)luaL_error (L, "the machine has files, but no method 'digest'");
+  }
+  body_hash (L, job);
+  name_place (L, job->request, "apply");
+}
+
+/* Leaves out fields that are not values, such as functions. */
+static void body_fields (lua_State *L, struct machine_job *job) {
+  lua_newtable (L);
+  lua_pushnil (L);
+  while (lua_next (L, MACHINE_SLOT_INSTANCE) != 0) {
+    uint64_t hash;
+    if (lua_type (L, -2) == LUA_TSTRING
+        && machine_copy_value (L, NULL, &hash, NULL) == RAFT_OK) {
+      lua_pushvalue (L, -2);
+      lua_pushvalue (L, -2);
+      lua_rawset (L, -5);
+    }
+    lua_pop (L, 1);
+  }
+  machine_encode_top (L, job);
+  name_place (L, job->request, "apply");
+  name_place (L, job->request, "snapshot");
+}
+
+void machine_view (struct lua_machine *self, struct machine_request *request) {
+  struct machine_job job = { .self = self, .request = request };
+  enum machine_view view = request->state.view;
+  size_t start = request->bytes.size;
+  request->state.is_sandboxed = self->options.sandbox;
+  if (view == MACHINE_VIEW_HASH) {
+    request->status = machine_protected_call (&job, body_hash);
+    if (request->status == RAFT_EAPPLY_FAILED) {
+      machine_report_error (self, request);
+    } else if (request->status != RAFT_OK) {
+      machine_report_halt (self, request);
+    }
+  } else if (!machine_optional_call (
+               &job, view == MACHINE_VIEW_STATE ? body_state : body_fields)) {
+    request->status = RAFT_EAPPLY_FAILED;
+  }
+  if (request->status == RAFT_OK) {
+    request->hash = raft_checksum (request->bytes.data + start,
+                                   request->bytes.size - start, 0);
+  }
+  if (request->status != RAFT_OK || view == MACHINE_VIEW_HASH) {
+    request->bytes.size = start;
+  }
+}

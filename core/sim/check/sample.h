@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT
+**
+** sample.h - what the checks record of one state of a machine.
+**
+** The state itself is the value of digest() or snapshot(). That misses what
+** snapshot() forgets, so a thorough sample also has the answers to queries of
+** clients. The fields of the instance only explain a difference: they may
+** contain caches. */
+
+#ifndef RAFT_SIM_CHECK_SAMPLE_H
+#define RAFT_SIM_CHECK_SAMPLE_H
+
+#include "port/machine.h"
+#include "wire/rpc.h"
+
+#define SAMPLE_QUESTIONS 16
+
+struct sample_questions {
+  struct raft_buffer list[SAMPLE_QUESTIONS];
+  size_t count;
+};
+
+struct state_sample {
+  struct state_sample *next; /* of the same index, with other code */
+  raft_id member;
+  uint64_t version;          /* of the machine's code */
+  bool has_hash;
+  uint64_t hash;
+  struct raft_buffer state;  /* empty: the machine only has a hash */
+  char apply_place[80];      /* "shop.lua:12: ", or empty */
+  char snapshot_place[80];
+  struct raft_buffer fields;
+  struct raft_buffer answers; /* one value for each question */
+  size_t answer_count;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Adds a query, if it is new and there is space. */
+void sim_questions_add (struct sample_questions *questions,
+                        const struct machine_entry *query);
+void sim_questions_free (struct sample_questions *questions);
+
+/* questions NULL: only the state is recorded. */
+struct state_sample *sim_sample_new (struct machine *machine,
+                                     const struct sample_questions *questions);
+void sim_sample_free (struct state_sample *sample);
+/* Returns whether the samples show different states, and writes where. */
+bool sim_sample_differs (const struct state_sample *own,
+                         const struct state_sample *other,
+                         const struct sample_questions *questions,
+                         struct raft_detail *text);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: MIT
+**
+** state.c - checks that members have equal states after equal commands.
+**
+** The first member that applies a command may record its state; all others
+** then compare theirs at that index. A sample costs as much as the state is
+** large. So there is one after each command at first, and later at random
+** indexes, the rarer the larger the state. Thorough samples (sample.h) are
+** taken with snapshots, after restoring, and at the end of a run. */
+
+#include "sim/check/state.h"
+
+#include <stdlib.h>
+
+#include "base/checksum.h"
+#include "sim/check/internal.h"
+#include "sim/check/sample.h"
+#include "sim/trace/value_text.h"
+
+#define FIRST_BYTES (16 * RAFT_KIB) /* of samples after each command */
+#define BYTES_PER_COMMAND 16        /* of later samples, on average */
+#define SAMPLE_BYTES 256            /* the cost of an empty sample */
+#define HASH_BYTES 1024             /* the cost of a hash alone */
+#define KEPT_BYTES (256 * RAFT_MIB) /* later samples keep only their hashes */
+
+typedef unsigned long long number;
+
+struct state_member {
+  uint64_t process;     /* whose machine has the state of its last command */
+  uint64_t version;     /* of the code that runs */
+  uint64_t prepared;    /* of the code that may follow */
+  raft_index unchecked; /* the first command since the last sample; 0: none */
+};
+
+struct check_states {
+  struct state_member members[SIM_MEMBERS_MAX + 1];
+  struct state_sample **samples; /* by the index of the last command */
+  size_t capacity;
+  struct sample_questions questions;
+  uint64_t cost;  /* of the last sample, in bytes */
+  uint64_t spent; /* on all samples that are kept */
+};
+
+static struct check_states *states_of (struct simulation *sim) {
+  if (sim->checks->states == NULL) {
+    sim->checks->states = calloc (1, sizeof *sim->checks->states);
+    raft_assert (sim->checks->states != NULL);
+  }
+  return sim->checks->states;
+}
+
+void sim_check_states_free (struct check_states *states) {
+  if (states == NULL) {
+    return;
+  }
+  for (size_t i = 0; i < states->capacity; i++) {
+    while (states->samples[i] != NULL) {
+      struct state_sample *sample = states->samples[i];
+      states->samples[i] = sample->next;
+      sim_sample_free (sample);
+    }
+  }
+  sim_questions_free (&states->questions);
+  free (states->samples);
+  free (states);
+}
+
+/* ---- samples ----------------------------------------------------------- */
+
+static struct state_sample **slot_of (struct check_states *states,
+                                      raft_index index, uint64_t version) {
+  struct state_sample **slot;
+  states->samples = sim_check_grow (states->samples, &states->capacity,
+                                    index + 1, sizeof *states->samples);
+  slot = &states->samples[index];
+  while (*slot != NULL && (*slot)->version != version) {
+    slot = &(*slot)->next;
+  }
+  return slot;
+}
+
+/* Keeps the first sample of a state, or one with more answers. */
+static void keep (struct check_states *states, struct state_sample **slot,
+                  struct state_sample *sample) {
+  if (*slot != NULL && (*slot)->answer_count >= sample->answer_count) {
+    sim_sample_free (sample);
+    return;
+  }
+  if (*slot != NULL) {
+    sample->next = (*slot)->next;
+    sim_sample_free (*slot);
+  }
+  *slot = sample;
+  states->cost = sample->state.size > 0 ? SAMPLE_BYTES + sample->state.size
+                                        : HASH_BYTES;
+  states->spent += states->cost + sample->fields.size + sample->answers.size;
+  if (states->spent > KEPT_BYTES) {
+    raft_buffer_free (&sample->state);
+    raft_buffer_free (&sample->fields);
+    raft_buffer_free (&sample->answers);
+    sample->answer_count = 0;
+  }
+}
+
+/* Says since when a state differs. 'entry' was applied last, or is NULL. */
+static void write_since (raft_index first, raft_index last,
+                         const struct machine_entry *entry,
+                         struct raft_detail *text) {
+  char command[SIM_VALUE_TEXT_BYTES];
+  if (entry != NULL && first == last) {
+    raft_fail (text, 0, "entry %llu, %s,", (number)last,
+               sim_value_text (command, entry->payload, entry->payload_size));
+  } else if (first != 0) {
+    raft_fail (text, 0, "one of the entries %llu to %llu", (number)first,
+               (number)last);
+  } else {
+    raft_fail (text, 0, "entry %llu", (number)last);
+  }
+}
+
+/* entry NULL: the sample is thorough. */
+static void compare (struct simulation *sim, struct sim_member *member,
+                     const struct machine_entry *entry, bool is_restored) {
+  struct check_states *states = states_of (sim);
+  struct state_member *own = &states->members[member->id];
+  raft_index index = sim->checks->members[member->id].machine_index;
+  struct state_sample **slot = slot_of (states, index, own->version);
+  struct state_sample *sample = sim_sample_new (
+    member->machine.machine, entry == NULL ? &states->questions : NULL);
+  struct raft_detail what, since;
+  sample->member = member->id;
+  sample->version = own->version;
+  if (*slot == NULL
+      || !sim_sample_differs (sample, *slot, &states->questions, &what)) {
+    own->unchecked = *slot != NULL || entry != NULL ? 0 : own->unchecked;
+  } else if (is_restored) {
+    sim_violate (sim, "restored_state",
+                 "%safter entry %llu the state of member %llu differs from "
+                 "that of which a snapshot was taken: %s",
+                 sample->snapshot_place, (number)index, (number)member->id,
+                 what.text);
+  } else {
+    bool is_unsaved = sample->hash == (*slot)->hash;
+    write_since (is_unsaved ? 0 : own->unchecked, index, entry, &since);
+    sim_violate (sim, "states_equal",
+                 "%safter %s the state of member %llu differs from that of "
+                 "member %llu: %s",
+                 is_unsaved ? sample->snapshot_place : sample->apply_place,
+                 since.text, (number)member->id, (number)(*slot)->member,
+                 what.text);
+  }
+  keep (states, slot, sample);
+}
+
+/* The choice uses no random decision, so it does not change the run. */
+static bool wants_sample (struct simulation *sim, raft_index index) {
+  const struct check_states *states = states_of (sim);
+  uint64_t from = sim->options.compare_from;
+  if (index <= sim->checks->applied_index) {
+    return index < states->capacity && states->samples[index] != NULL;
+  }
+  return states->spent < FIRST_BYTES || (from != 0 && index >= from)
+         || raft_mix (raft_mix (sim->options.seed) + index)
+                % (states->cost / BYTES_PER_COMMAND) == 0;
+}
+
+/* ---- requests ---------------------------------------------------------- */
+
+/* Applies one command at a time, to see the states between them. */
+static void apply_each (struct simulation *sim, struct sim_member *member,
+                        struct machine_request *request) {
+  struct state_member *own = &states_of (sim)->members[member->id];
+  struct machine *machine = member->machine.machine;
+  const struct machine_entry *entries = request->entries;
+  struct machine_result *results = request->results;
+  size_t count = request->entry_count;
+  request->entry_count = 1;
+  for (size_t i = 0; i < count; i++) {
+    bool is_first = entries[i].index > sim->checks->applied_index;
+    bool is_sampled = wants_sample (sim, entries[i].index);
+    request->entries = &entries[i];
+    request->results = &results[i];
+    machine->perform (machine, request);
+    if (request->status != RAFT_OK) {
+      break;
+    }
+    sim->counters.commands += is_first;
+    sim->counters.commands_failed += is_first && results[i].status != RAFT_OK;
+    sim_check_applied (sim, member, request);
+    own->unchecked = own->unchecked != 0 ? own->unchecked : entries[i].index;
+    if (is_sampled && !simulation_has_ended (sim)) {
+      compare (sim, member, &entries[i], false);
+    }
+  }
+  request->entries = entries;
+  request->results = results;
+  request->entry_count = count;
+}
+
+/* Follows which code the machine runs, and whether it has a complete state. */
+static void follow (struct state_member *own, const struct sim_member *member,
+                    const struct machine_request *request) {
+  switch (request->status == RAFT_OK ? request->operation : MACHINE_CLOSE) {
+    case MACHINE_OPEN:
+      *own = (struct state_member){ .version = request->version.number };
+      own->version += own->version == 0; /* version 1 is the same code */
+      break;
+    case MACHINE_PREPARE:
+      own->prepared = request->version.number;
+      own->process = 0;
+      break;
+    case MACHINE_SWITCH: own->version = own->prepared; break;
+    case MACHINE_APPLY: own->process = member->process; break;
+    case MACHINE_RESTORE:
+    case MACHINE_CLOSE: own->process = 0; break;
+    default: break;
+  }
+}
+
+void sim_check_perform (struct simulation *sim, struct sim_member *member,
+                        struct machine_request *request) {
+  struct check_states *states = states_of (sim);
+  struct machine *machine = member->machine.machine;
+  if (request->operation == MACHINE_APPLY) {
+    apply_each (sim, member, request);
+  } else {
+    machine->perform (machine, request);
+  }
+  follow (&states->members[member->id], member, request);
+  if (request->status != RAFT_OK) {
+    return;
+  }
+  if (request->operation == MACHINE_QUERY) {
+    sim_questions_add (&states->questions, &request->entries[0]);
+  } else if (request->operation == MACHINE_SNAPSHOT) {
+    compare (sim, member, NULL, false);
+  }
+}
+
+void sim_check_restored_state (struct simulation *sim,
+                               struct sim_member *member) {
+  struct state_member *own = &states_of (sim)->members[member->id];
+  own->process = member->process;
+  own->unchecked = 0;
+  compare (sim, member, NULL, true);
+}
+
+void sim_check_final_states (struct simulation *sim) {
+  for (raft_id id = 1; id <= sim->member_count && !simulation_has_ended (sim);
+       id++) {
+    struct sim_member *member = sim->members[id];
+    if (sim_member_is_up (member)
+        && states_of (sim)->members[id].process == member->process) {
+      compare (sim, member, NULL, false);
+    }
+  }
+}

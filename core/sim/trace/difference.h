@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT
+**
+** difference.h - the first place at which two values differ, as text. */
+
+#ifndef RAFT_SIM_TRACE_DIFFERENCE_H
+#define RAFT_SIM_TRACE_DIFFERENCE_H
+
+#include "base/error.h"
+#include "wire/rpc.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Compares two canonical values. Returns false if they are equal. Otherwise
+** writes a text such as
+**   dead[3].why is "late", not "no"
+** where "late" is in 'own'. A path that does not begin with a name begins with
+** 'root': state[3]. */
+bool sim_value_difference (struct wire_view own, struct wire_view other,
+                           const char *root, struct raft_detail *text);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,34 @@
+-- SPDX-License-Identifier: MIT
+--
+-- explain.lua - says where the states of two instances of a machine differ,
+-- and which line of the machine to look at.
+
+local core = require "raft.core"
+
+local explain = {}
+
+---@param handle raft.core.Machine
+---@param original raft.core.Machine
+---@param view "state"|"fields"
+---@return string? text
+local function difference(handle, original, view)
+  local own, other = handle:view(view), original:view(view)
+  return own and other and core.machine_difference(own, other)
+end
+
+--- Text to append to a finding: ': dead[3].why is nil, not "no"; see
+-- snapshot() at jobs.lua:112'. Fields of the instance are compared only if the
+-- values of digest() or snapshot() are equal, because they may contain caches.
+---@param handle raft.core.Machine
+---@param original raft.core.Machine has applied the same commands
+---@param method "apply"|"snapshot" which of them is suspected
+---@return string
+function explain.states(handle, original, method)
+  local place = difference(handle, original, "state")
+    or difference(handle, original, "fields")
+  local has_view, line = handle:view(method == "apply" and "state" or "fields")
+  return (place and "; " .. place or "")
+    .. (has_view and ("; see %s() at %s"):format(method, line) or "")
+end
+
+return explain
