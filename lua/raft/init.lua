@@ -17,6 +17,7 @@ local core = require "raft.core"
 ---@field map fun(t: table): table marks a table as a map, so that an empty one
 --- is not sent as an empty array: raft.map {}
 ---@field admin fun(dir: string): raft.Admin
+---@field backup table saves, verifies and restores the state of a cluster
 ---@field check_report table shows why a history is not linearizable
 ---@field client table see raft/client.lua; raft.client { "host:port" }
 ---@field history table what clients did and saw, to check it
@@ -53,6 +54,7 @@ local raft = {
 
 -- Field -> module that is its value.
 local MODULES = {
+  backup = "raft.backup",
   check_report = "raft.check.report",
   client = "raft.client",
   history = "raft.history",
