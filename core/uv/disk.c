@@ -410,7 +410,10 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       request->status = do_list (disk, request);
       break;
     case FS_OPEN:
-      request->status = do_open (disk, request, 0);
+      request->status = open_directory (disk); /* a backup is read unlocked */
+      if (request->status == RAFT_OK) {
+        request->status = do_open (disk, request, 0);
+      }
       break;
     case FS_CREATE:
       request->status = do_open (disk, request, O_CREAT | O_EXCL);

@@ -18,7 +18,7 @@ for word in "$@"; do
     set -- "$@" "%s/$word"
     tries=0
     until [ -S "%s/$word/admin.sock" ] || [ $tries -gt 400 ]; do
-      case $verb in serve|init|join|recover) break ;; esac
+      case $verb in serve|init|join|recover|backup|restore) break ;; esac
       sleep 0.05; tries=$((tries + 1))
     done ;;
   *) set -- "$@" "$word" ;;
@@ -95,6 +95,13 @@ describe("the commands of #once", function ()
     assert.matches("are LOST", out, 1, true)
     assert.matches('{"cluster":"%x+","dir":"[^"]+/data/1.new","id":1,', out)
     assert.matches("\n3\n.*\n3\n$", out) -- before others join, and after
+  end)
+
+  it("docs/backup.md restore what was saved", function ()
+    local code, out = run "docs/backup.md"
+    assert.equal(0, code, out)
+    assert.equal(2, select(2, out:gsub('"name":"shop",', "")), out)
+    assert.matches('"name":"shop%-2",[^\n]*\n3\n$', out)
   end)
 
   it("docs/reads.md end well", function ()
