@@ -109,11 +109,16 @@ function commands.serve(raft, console, given)
     console.err("luaraft: serve: --upgrade needs the machine's file\n")
     return cli.USAGE
   end
+  if given.tls_allow_plain and not given.tls then
+    console.err("luaraft: serve: --tls-allow-plain needs --tls\n")
+    return cli.USAGE
+  end
   local timings = given.timings or {}
   local node, message, code = raft.node {
     dir = given.dir, machine = given.machine, listen = given.listen,
     addresses = given.addresses and members_by_id(given.addresses),
     format = tonumber(given.format),
+    tls = given.tls, tls_allow_plain = given.tls_allow_plain,
     insecure = given.insecure or nil, memory = given.memory,
     http = given.http, http_hosts = given.http_hosts,
     http_token_file = given.http_token_file,
@@ -146,7 +151,11 @@ end
 -- Calls fn(client) and closes the client afterwards, also after an error.
 ---@return integer exit_code
 local function with_client(raft, console, given, fn)
-  local client, message, code = raft.client(given.to)
+  local wanted = { tls = given.tls }
+  for i, at in ipairs(given.to) do
+    wanted[i] = at
+  end
+  local client, message, code = raft.client(wanted)
   if not client then
     return failed(console, given.command, message, code)
   end
@@ -235,6 +244,10 @@ end
 
 function commands.join(raft, console, given)
   return require("raft.cli.admin").join(raft, console, given, failed)
+end
+
+function commands.cert(_, console, given)
+  return require("raft.cli.cert").run(console, given, failed)
 end
 
 function commands.wal(raft, console, given)

@@ -16,8 +16,9 @@ local core = require "raft.core"
 ---@field null userdata a nil that tables can hold: { 1, raft.null, 3 }
 ---@field map fun(t: table): table marks a table as a map, so that an empty one
 --- is not sent as an empty array: raft.map {}
----@field admin fun(dir: string): raft.Admin
+---@field admin fun(given: string|raft.admin.Options): raft.Admin
 ---@field backup table saves, verifies and restores the state of a cluster
+---@field cert table makes and revokes certificates for TLS
 ---@field check_report table shows why a history is not linearizable
 ---@field client table see raft/client.lua; raft.client { "host:port" }
 ---@field history table what clients did and saw, to check it
@@ -55,6 +56,7 @@ local raft = {
 -- Field -> module that is its value.
 local MODULES = {
   backup = "raft.backup",
+  cert = "raft.cert",
   check_report = "raft.check.report",
   client = "raft.client",
   history = "raft.history",

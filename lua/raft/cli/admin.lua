@@ -9,6 +9,7 @@ local cli_upgrade = require "raft.cli.upgrade"
 local core = require "raft.core"
 local json = require "raft.support.json"
 local quantity = require "raft.support.quantity"
+local target = require "raft.cli.target"
 
 local cli_admin = {}
 
@@ -26,15 +27,11 @@ end
 ---@param parser table from argparse
 ---@param read table parsers of arguments, see raft/cli/arguments.lua
 function cli_admin.add(parser, read)
-  local function with_dir(command)
-    command:option("--dir", "Directory of a member that runs on this computer.")
-      :args(1):count(1):argname("DIR"):convert(read.directory)
-  end
   local members = parser:command("members",
     "Show the members of the cluster, or change them.")
-  with_dir(members)
+  target.add(members, read)
   members:option("--voters", "Change the voters to these: 1,2,4=host:port. New"
-    .. " members need an address. Changes go to the leader's directory.")
+    .. " members need an address. Changes go to the leader.")
     :args(1):argname("MEMBERS"):convert(read.named("--voters", change.members))
   members:option("--learners", "With --voters: the members without a vote, or"
     .. " none.")
@@ -59,22 +56,23 @@ function cli_admin.add(parser, read)
   members:flag("--json", "Print JSON.")
   local transfer = parser:command("transfer",
     "Transfer leadership to another member.")
-  with_dir(transfer)
+  target.add(transfer, read)
   transfer:option("--member", "Id of the new leader; default: the leader"
-    .. " chooses."):hidden_name("--to")
+    .. " chooses.")
     :args(1):argname("N"):convert(read.named("--member", address.id))
   local step_down = parser:command("step-down",
     "Make the leader step down without a chosen successor.")
-  with_dir(step_down)
+  target.add(step_down, read)
   step_down:flag("--json", 'Print {"leader":N} if another member leads already,'
     .. " else {}; default: true.")
   local snapshot = parser:command("snapshot",
     "Make a running member take a snapshot now.")
-  snapshot:option("--dir", "Directory of the member."):args(1):argname("DIR")
-    :convert(read.directory)
+  target.add(snapshot, read)
+  snapshot:option("--member", "With --to: this member instead of the leader.")
+    :args(1):argname("N"):convert(read.named("--member", address.id))
   snapshot:argument("place", "The same without --dir."):args("?"):hidden(true)
     :convert(read.directory)
-  with_dir(cli_upgrade.add(parser, read))
+  target.add(cli_upgrade.add(parser, read), read)
   local join = parser:command("join",
     "Make the directory of a new member of an existing cluster.")
   join:option("--dir", "A directory that is empty or does not exist.")
@@ -84,6 +82,7 @@ function cli_admin.add(parser, read)
   join:option("--to", "Members of the cluster: host:port,host:port,...")
     :args(1):count(1):argname("ADDRESSES")
     :convert(read.named("--to", address.list))
+  read.tls(join)
   join:option("--admin", "Directory of the leader: also add the new member.")
     :args(1):argname("DIR"):convert(read.directory)
   join:option("--listen", "With --admin: address of the new member.")
@@ -154,7 +153,7 @@ end
 
 --- luaraft members
 function cli_admin.members(raft, console, given, failed)
-  local operator = raft.admin(given.dir)
+  local operator = raft.admin(target.of(given))
   local changes = given.voters or given.lease or given.drift
     or given.priorities
   if given.learners and not given.voters then
@@ -188,17 +187,17 @@ end
 --- luaraft transfer
 function cli_admin.transfer(raft, console, given, failed)
   return finish(console, failed, "transfer",
-    raft.admin(given.dir):transfer(given.member))
+    raft.admin(target.of(given)):transfer(given.member))
 end
 
 --- luaraft step-down
 function cli_admin.step_down(raft, console, given, failed)
-  local operator = raft.admin(given.dir)
+  local operator = raft.admin(target.of(given))
   local ok, result, code, detail = operator:step_down()
   if ok and given.json then
     local seen, now = operator:members()
-    local leader = seen and now.leader ~= 0 and now.leader ~= now.id
-      and now.leader or nil
+    local leader = seen and now.leader ~= 0
+      and (given.to or now.leader ~= now.id) and now.leader or nil
     result = core.map { leader = leader }
   end
   return finish(console, failed, "step-down", ok, result, code, detail)
@@ -206,19 +205,14 @@ end
 
 --- luaraft snapshot
 function cli_admin.snapshot(raft, console, given, failed)
-  if (given.dir == nil) == (given.place == nil) then
-    console.err("luaraft: snapshot: expected one directory, got "
-      .. (given.dir and "two" or "none") .. ": --dir DIR\n")
-    return 2
-  end
-  given.dir = given.dir or given.place
-  return finish(console, failed, "snapshot", raft.admin(given.dir):snapshot())
+  return finish(console, failed, "snapshot",
+    raft.admin(target.of(given, given.member)):snapshot())
 end
 
 --- luaraft upgrade
 function cli_admin.upgrade(raft, console, given, failed)
   local ok, result, code, detail
-    = raft.admin(given.dir):upgrade(cli_upgrade.options(given))
+    = raft.admin(target.of(given)):upgrade(cli_upgrade.options(given))
   if ok and given.dry_run then
     return cli_upgrade.show(console, result, given)
   end
@@ -270,7 +264,7 @@ function cli_admin.join(raft, console, given, failed)
     return 2
   end
   local ok, message, code = raft.join { id = given.id, dir = given.dir,
-    to = given.to }
+    to = given.to, tls = given.tls }
   if not ok then
     return failed(console, "join", message, code)
   elseif given.admin then

@@ -22,6 +22,12 @@ local directory, one_of = parsers.directory, parsers.one_of
 local one_address, one_duration = parsers.address, parsers.duration
 local named, seeds, whole_json = parsers.named, parsers.seed_range, parsers.json
 
+---@param command table from argparse
+local function add_tls(command)
+  command:option("--tls", "Use TLS: a folder of certificates, or one of them.")
+    :args(1):argname("DIR"):convert(named("--tls", directory))
+end
+
 local function add_init(parser)
   local command = parser:command("init",
     "Make the directory of a new member, before its first start.")
@@ -49,6 +55,9 @@ local function add_serve(parser)
   command:option("--addresses", "Where members are now, if the addresses in the"
     .. " log are outdated: 1=host:port,2=host:port,...")
     :args(1):argname("MEMBERS"):convert(named("--addresses", address.members))
+  add_tls(command)
+  command:flag("--tls-allow-plain", "While a cluster changes to TLS: also"
+    .. " accept members and clients without it.")
   command:flag("--insecure", "Allow an address that other computers can"
     .. " reach, although there is no authentication.")
   command:option("--format", "1 keeps the cluster at stored format 1, which"
@@ -82,6 +91,7 @@ local function add_to(command)
   command:option("--to", "Members of the cluster: host:port,host:port,...")
     :args(1):count(1):argname("ADDRESSES")
     :convert(named("--to", address.list))
+  add_tls(command)
   command:option("--timeout", "How long to wait for an answer: 5s.")
     :args(1):argname("TIME"):convert(named("--timeout", one_duration))
 end
@@ -248,6 +258,7 @@ local function parser_of(version)
     duration = named("--timeout", one_duration),
     file = named("file", directory),
     time = quantity.duration,
+    tls = add_tls,
     to = add_to,
     named = named,
     number = a_number,
@@ -255,6 +266,7 @@ local function parser_of(version)
   }
   require("raft.cli.status").add(parser, read)
   require("raft.cli.admin").add(parser, read)
+  require("raft.cli.cert").add(parser, read)
   require("raft.cli.wal").add(parser, read)
   require("raft.cli.backup").add(parser, read)
   require("raft.cli.recover").add(parser, read)
@@ -300,6 +312,10 @@ function arguments.read(version, words)
     error(ok, 0)
   elseif not ok then
     return nil, parsers.message(result, subcommand_of(parser, words))
+  end
+  local mistake = require("raft.cli.target").check(result)
+  if mistake then
+    return nil, result.command .. ": " .. mistake
   end
   return parsers.remove_marks(result)
 end

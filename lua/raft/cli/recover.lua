@@ -42,6 +42,7 @@ function cli_recover.add(parser, read)
   command:flag("--accept-loss", "Accept that acknowledged writes may be lost.")
   command:flag("--accept-second", "Make a new cluster although one was already"
     .. " made from another member.")
+  read.tls(command)
   command:flag("--json", "Print JSON.")
 end
 
@@ -142,7 +143,7 @@ local function recover(raft, given)
   core.sim_interrupt(true)
   local ran, ok, found, code = pcall(raft.recover, { dir = given.dir,
     into = given.into, lost = given.lost, accept_loss = given.accept_loss,
-    accept_second = given.accept_second })
+    accept_second = given.accept_second, tls = given.tls })
   core.sim_interrupt(false)
   if not ran then
     error(ok, 0)

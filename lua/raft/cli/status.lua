@@ -167,6 +167,8 @@ local function peer_text(row, peer)
   return text
 end
 
+local UTC = "!%Y-%m-%d %H:%M UTC"
+
 local function page(row)
   local lines = { ("%s  member %.0f of %s, %s of term %.0f%s"):format(
     row.address, row.id, row.name, row.role, row.term,
@@ -194,6 +196,12 @@ local function page(row)
     row.cached_entries, bytes_text(row.cached_bytes))
   line("elections", "%.0f begun, %.0f won, %.0f leaders seen", row.elections,
     row.leaderships, row.leader_changes)
+  if row.certificate_expires then
+    line("tls", "certificate expires %s, authority %s; %.0f connections, %.0f"
+      .. " plain, %.0f denied", os.date(UTC, row.certificate_expires),
+      os.date(UTC, row.authority_expires), row.tls_connections,
+      row.plain_connections, row.denied)
+  end
   line("trouble", "%s", trouble_text(row))
   for _, peer in ipairs(row.members) do
     line(("member %.0f"):format(peer.id), "%s", peer_text(row, peer))

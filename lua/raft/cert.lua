@@ -1,0 +1,206 @@
+-- SPDX-License-Identifier: MIT
+--
+-- cert.lua - raft.cert: makes and revokes the certificates of a cluster.
+--
+--   assert(raft.cert.authority { tls = "tls", name = "orders" })
+--   assert(raft.cert.member { tls = "tls", id = 1, hosts = "a.example" })
+--   assert(raft.cert.client { tls = "tls", name = "nightly", role = "backup" })
+--
+-- Keys get the mode 0600 and are never overwritten.
+
+local core = require "raft.core"
+local folder = require "raft.cert.folder"
+local names = require "raft.cert.names"
+local options = require "raft.support.options"
+
+local cert = {}
+
+local check = folder.check
+
+local LOOPBACK = "localhost,127.0.0.1,::1"
+local TLS = { "path", required = true }
+local YEAR = { "string", default = "365d" }
+
+---@class raft.cert.Made
+---@field certificate string path
+---@field key string path
+---@field expires integer seconds since 1970
+
+--- Parses an option; a mistake is raised at the line of the user's call.
+---@param where string
+---@param o table
+---@param name string
+---@param parse fun(value: any): any, string?
+---@return any
+local function option(where, o, name, parse)
+  local value, message = parse(o[name])
+  if not value then
+    error(("%s: option %s: %s"):format(where, name, message), 3)
+  end
+  return value
+end
+
+---@param dir string
+---@param stem string
+---@return raft.cert.Made
+local function paths(dir, stem)
+  local path = dir:gsub("/+$", "") .. "/" .. stem
+  return { certificate = path .. ".crt", key = path .. ".key", expires = 0 }
+end
+
+---@param made raft.cert.Made
+---@param advice string
+---@return string key
+local function new_key(made, advice)
+  for _, path in ipairs { made.key, made.certificate } do
+    check(not core.file_look(path), ("%s exists and is never overwritten: %s")
+      :format(path, advice), "exists")
+  end
+  return (check(core.cert_key()))
+end
+
+---@param made raft.cert.Made
+---@param key string
+---@param certificate string
+local function store(made, key, certificate)
+  check(core.file_store(made.key, key, true))
+  local ok, message, code = core.file_store(made.certificate, certificate)
+  if not ok then
+    os.remove(made.key) -- nobody uses it, and it would block the next attempt
+  end
+  check(ok, message, code)
+end
+
+---@param dir string
+---@param stem string
+---@param order table for core.cert_issue, without the key
+---@param renew boolean?
+---@return raft.cert.Made
+local function issue(dir, stem, order, renew)
+  local authority, made = folder.authority(dir), paths(dir, stem)
+  order.previous = renew and folder.read(made.certificate) or nil
+  order.key = renew and folder.read(made.key) or new_key(made, "use --renew for"
+    .. " a new certificate, or remove the .key and .crt for a new key")
+  local certificate, serial, expires = check(core.cert_issue(authority, order))
+  folder.record(dir, stem, serial, certificate)
+  if renew then
+    folder.replace(made.certificate, function () return certificate end)
+  else
+    store(made, order.key, certificate)
+  end
+  made.expires = expires
+  return made
+end
+
+---@class raft.cert.Authority
+---@field tls string the folder; it is made if necessary
+---@field name string? of the cluster, as for raft.init; default "raft"
+---@field valid string? for how long; default "3650d"
+
+local AUTHORITY = { tls = TLS, name = { "string", default = "raft" },
+  valid = { "string", default = "3650d" } }
+
+--- Makes ca.key and ca.crt.
+---@param given raft.cert.Authority
+---@return true?
+---@return raft.cert.Made|string made or the error message
+---@return string? code
+function cert.authority(given)
+  local where = "raft.cert.authority"
+  local o = options.check(where, given, AUTHORITY)
+  local name = option(where, o, "name", names.cluster)
+  local seconds = option(where, o, "valid", names.validity)
+  return folder.try(function ()
+    local made = paths(o.tls, "ca")
+    local key = new_key(made, "choose another folder")
+    local certificate, _, expires = check(core.cert_authority(name,
+      { key = key, seconds = seconds }))
+    folder.make(o.tls)
+    store(made, key, certificate)
+    made.expires = expires
+    return made
+  end)
+end
+
+---@class raft.cert.Member
+---@field tls string the folder of the authority
+---@field id integer
+---@field hosts string|string[]? names and IP addresses; default: loopback
+---@field valid string? default "365d"
+---@field renew boolean? replaces the certificate; the key stays
+
+local MEMBER = { tls = TLS, id = { "id", required = true }, hosts = { "list" },
+  valid = YEAR, renew = { "boolean" } }
+
+--- Makes member-ID.key and member-ID.crt.
+---@param given raft.cert.Member
+---@return true?
+---@return raft.cert.Made|string made or the error message
+---@return string? code
+function cert.member(given)
+  local where = "raft.cert.member"
+  local o = options.check(where, given, MEMBER)
+  local id = ("%.0f"):format(o.id)
+  local hosts = o.hosts
+    and table.concat(option(where, o, "hosts", names.hosts), ",")
+  return folder.try(issue, o.tls, "member-" .. id, { role = "member", name = id,
+    hosts = hosts or not o.renew and LOOPBACK or nil,
+    seconds = option(where, o, "valid", names.validity) }, o.renew)
+end
+
+---@class raft.cert.Client
+---@field tls string the folder of the authority
+---@field name string what machines see as entry.client
+---@field role string? "read", "write", "backup" or "admin"; not with 'renew'
+---@field valid string? default "365d"
+---@field renew boolean? replaces the certificate; key and role stay
+
+local CLIENT = { tls = TLS, name = { "string", required = true },
+  role = { "one_of", words = names.ROLES }, valid = YEAR,
+  renew = { "boolean" } }
+
+--- Makes client-NAME.key and client-NAME.crt.
+---@param given raft.cert.Client
+---@return true?
+---@return raft.cert.Made|string made or the error message
+---@return string? code
+function cert.client(given)
+  local where = "raft.cert.client"
+  local o = options.check(where, given, CLIENT)
+  local name = option(where, o, "name", names.client)
+  if (not o.role) == (not o.renew) then
+    error(where .. ": expected either the option role or renew", 2)
+  end
+  return folder.try(issue, o.tls, "client-" .. name, { role = o.role,
+    name = name, seconds = option(where, o, "valid", names.validity) }, o.renew)
+end
+
+local REVOKE = { tls = TLS, name = { "any", required = true } }
+
+--- Adds all certificates that were issued so far for a client or member to
+-- revoked.crl.
+---@param given { tls: string, name: string|integer } a member's name is its id
+---@return true?
+---@return { list: string, revoked: integer }|string result or the error message
+---@return string? code
+function cert.revoke(given)
+  local o = options.check("raft.cert.revoke", given, REVOKE)
+  local stem = option("raft.cert.revoke", o, "name", names.stem)
+  local result = { list = o.tls .. "/revoked.crl" }
+  local none = ("expected a certificate of this authority for %s in %s/issued,"
+    .. " got none"):format(stem, o.tls)
+  return folder.try(function ()
+    local issued = folder.issued(o.tls, stem)
+    check(issued[1], none, "not_found")
+    folder.replace(result.list, function ()
+      local lists, count = check(core.cert_revoke(folder.authority(o.tls),
+        table.concat(issued, "\n")))
+      check(count > 0, none, "not_found")
+      result.revoked = count
+      return lists
+    end)
+    return result
+  end)
+end
+
+return cert

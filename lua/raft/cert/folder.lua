@@ -1,0 +1,120 @@
+-- SPDX-License-Identifier: MIT
+--
+-- folder.lua - the files of an authority.
+--
+-- Beside those of core/uv/tls/files.h it has ca.key, and in issued/ a copy of
+-- each certificate: revoking a name must reach its earlier certificates, too.
+--
+-- The functions end with folder.check after a failure, so they must run inside
+-- folder.try.
+
+local core = require "raft.core"
+
+local folder = {}
+
+--- Returns its arguments, unless they are nil, message, code: then it makes
+-- folder.try return those.
+---@param value any
+---@param ... any
+---@return any ...
+function folder.check(value, ...)
+  if not value then
+    error({ ... }, 0)
+  end
+  return value, ...
+end
+
+local check = folder.check
+
+---@param fn function
+---@param ... any its arguments
+---@return true?
+---@return any result or the error message
+---@return string? code
+function folder.try(fn, ...)
+  local ok, result = pcall(fn, ...)
+  if ok then
+    return true, result
+  elseif type(result) ~= "table" then
+    error(result, 0)
+  end
+  return nil, result[1], result[2] or "io"
+end
+
+---@param path string
+---@return string
+function folder.read(path)
+  local file, message = io.open(path, "rb")
+  file = check(file, message, core.file_look(path) and "io" or "not_found")
+  local text, why = file:read "*a"
+  file:close()
+  return (check(text, ("%s: %s"):format(path, tostring(why))))
+end
+
+---@param dir string
+function folder.make(dir)
+  local parent = dir:match "^(.*[^/])/+[^/]+/*$"
+  if parent and not core.file_look(parent) then
+    folder.make(parent)
+  end
+  check(core.file_directory(dir))
+end
+
+--- Replaces a file atomically: a member reads the old or the new one. The
+-- lock file keeps two commands from losing each other's change.
+---@param path string
+---@param make fun(): string returns the new text
+function folder.replace(path, make)
+  local lock, new = path .. ".lock", path .. ".new"
+  local ok, message, code = core.file_create(lock)
+  check(ok, code == "exists" and lock .. " exists: if no other luaraft cert"
+    .. " runs, remove it" or message, code)
+  local done, problem = pcall(function ()
+    os.remove(new)
+    check(core.file_store(new, make()))
+    local renamed, why = os.rename(new, path)
+    check(renamed, why)
+  end)
+  os.remove(lock)
+  if not done then
+    error(problem, 0)
+  end
+end
+
+---@param dir string
+---@return { certificates: string, key: string, lists: string? }
+function folder.authority(dir)
+  local lists = dir .. "/revoked.crl"
+  check(core.file_look(dir .. "/ca.key"), ("expected the key of an authority in"
+    .. " %s/ca.key: see luaraft cert authority --help"):format(dir),
+    "not_found")
+  return { certificates = folder.read(dir .. "/ca.crt"),
+    key = folder.read(dir .. "/ca.key"),
+    lists = core.file_look(lists) and folder.read(lists) }
+end
+
+---@param dir string
+---@param stem string "member-1"
+---@param serial string
+---@param certificate string
+function folder.record(dir, stem, serial, certificate)
+  folder.make(dir .. "/issued")
+  check(core.file_store(("%s/issued/%s.%s.crt"):format(dir, stem, serial),
+    certificate))
+end
+
+--- All certificates that were issued for a member or client.
+---@param dir string
+---@param stem string
+---@return string[]
+function folder.issued(dir, stem)
+  local found = {}
+  for _, name in ipairs(core.file_list(dir .. "/issued") or {}) do
+    if name:match "^(.*)%.%x+%.crt$" == stem then
+      found[#found + 1] = folder.read(dir .. "/issued/" .. name)
+    end
+  end
+  return found
+end
+
+return folder
