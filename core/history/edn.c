@@ -205,7 +205,7 @@ static int read_key (struct parse *parse, unsigned depth) {
 
 static int read_map (struct parse *parse, unsigned depth) {
   size_t first = parse->item_count;
-  size_t start;
+  size_t start = 0;
   bool is_closed = false;
   int status = parse_open (parse, depth, &start);
   if (status == RAFT_OK) {
