@@ -37,13 +37,11 @@ local function figures_of(_, text)
   return { rate = tonumber(rate), p50 = tonumber(p50), p99 = tonumber(p99) }
 end
 
---- Three members of etcd with its defaults.
+--- Starts three members of etcd with its defaults.
 ---@param place bench.Place
----@return bench.Load
-function peers.etcd(place)
-  local program, members, clients = place.dir .. "/etcd_load", {}, {}
-  assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
-    .. " -o %s %s", program, SOURCES .. "etcd_load.go"))
+---@return string[] urls for clients
+function peers.start_etcd(place)
+  local members, clients = {}, {}
   for id = 1, 3 do
     members[id] = ("%d=http://%s:%d"):format(id, host_of(place), 7200 + id)
     clients[id] = ("http://%s:%d"):format(host_of(place), 7210 + id)
@@ -57,6 +55,16 @@ function peers.etcd(place)
       "--advertise-client-urls", clients[id],
       "--initial-cluster", table.concat(members, ",") })
   end
+  return clients
+end
+
+--- Three members of etcd and its own client.
+---@param place bench.Place
+---@return bench.Load
+function peers.etcd(place)
+  local program, clients = place.dir .. "/etcd_load", peers.start_etcd(place)
+  assert(shell.run("GOPATH=/usr/share/gocode GO111MODULE=off /usr/bin/go build"
+    .. " -o %s %s", program, SOURCES .. "etcd_load.go"))
   return function(method, outstanding, seconds)
     return figures_of(shell.finish("%s %s %s %d %d %d %d", program,
       table.concat(clients, ","), method, outstanding, seconds, load.KEYS,

@@ -51,6 +51,13 @@ function web.python(name, ...)
   return value
 end
 
+function web.read(path)
+  local file = assert(io.open(path, "rb"))
+  local text = file:read "*a"
+  file:close()
+  return text
+end
+
 function web.write(path, text)
   local file = assert(io.open(path, "wb"))
   file:write(text)
@@ -74,17 +81,17 @@ function web.cluster(count, options_of)
 end
 
 --- Waits until a URL answers with status 200.
-function web.wait_for(cluster, url, option, value)
+function web.wait_for(cluster, url)
   cluster:wait(url, function ()
-    return web.get(url, option, value).status == 200
+    return web.get(url).status == 200
   end)
 end
 
 --- Waits until the members of a new cluster have agreed on stored format 2.
-function web.wait_for_keys(cluster, address)
+function web.wait_for_keys(cluster, address, curl_options)
   cluster:wait("idempotency keys", function ()
     return web.post(address .. "/propose", '["get","n"]', "-L", "-H",
-      "Idempotency-Key: first").status == 200
+      "Idempotency-Key: first", curl_options).status == 200
   end)
 end
 

@@ -31,11 +31,11 @@ function scaled(n, step, units) {
   if (n === undefined) return NONE;
   let i = 0;
   for (; n >= step && i < units.length - 1; i++) n /= step;
-  return `${n.toFixed(n < 10 && i > 0 ? 1 : 0)} ${units[i]}`;
+  return `${n.toFixed(n < 10 && i > 0 ? 1 : 0)}\u00a0${units[i]}`;
 }
 const bytes = n => scaled(n, 1024, ["B", "KiB", "MiB", "GiB", "TiB"]);
 const bound = us => us === undefined ? NONE
-  : us > 2 ** 22 ? "> 4 s" : "≤ " + scaled(us, 1000, ["µs", "ms", "s"]);
+  : us > 2 ** 22 ? "> 4 s" : "≤\u00a0" + scaled(us, 1000, ["µs", "ms", "s"]);
 
 // Bucket i counts durations of at most 2^i microseconds.
 function quantile(buckets, part) {
@@ -89,10 +89,11 @@ function showSummary(members, leader) {
 
 function drawLine(key) {
   const top = Math.max(0, ...points.map(point => point[key] ?? 0));
+  const step = (POINTS - 1) / Math.max(points.length - 1, 1);
   byId(key + "-line").setAttribute("d", points.map((point, i) =>
     point[key] === undefined ? ""
     : (points[i - 1]?.[key] === undefined ? "M" : "L")
-      + `${POINTS - points.length + i} ${20 - 18 * point[key] / (top || 1)}h0`
+      + `${i * step} ${20 - 18 * point[key] / (top || 1)}h0`
   ).join(""));
   return top;
 }
@@ -102,7 +103,7 @@ function showTiles(view, leader) {
     Math.max(0, ...view.members.map(m => m.status?.[key] ?? 0));
   const last = samples.at(-2);
   const recent = growth(view.members, samples[0], "propose_us");
-  const rate = last && sum(growth(view.members, last, "propose_us"))
+  const rate = last && leader && sum(growth(view.members, last, "propose_us"))
     * 1e6 / (view.clock_us - last.clock_us);
   const latency = quantile(recent, 0.99);
   points = [...points, { rate, latency }].slice(-POINTS);
@@ -111,10 +112,10 @@ function showTiles(view, leader) {
   put(byId("commit"), count(highest("commit")));
   put(byId("waiting"), `${count(highest("pending_proposals"))} waiting`);
   put(byId("rate"), count(rate));
-  put(byId("rate-note"), `peak ${count(drawLine("rate"))}`);
+  put(byId("rate-note"), `recent peak ${count(drawLine("rate"))}`);
   put(byId("latency"), bound(latency));
   put(byId("latency-note"), latency ? `median ${bound(quantile(recent, 0.5))}`
-    : "no recent writes");
+    : leader ? "no recent writes" : "unknown");
   drawLine("latency");
 }
 
@@ -129,7 +130,7 @@ function addRow(body) {
   });
 }
 
-// For each column: a text, a note and a class.
+// For each column: a text, a note, and their classes.
 function cellsOf(member, leader) {
   const status = member.status ?? {}, wrong = troubles(status);
   const lag = member.id === leader?.id ? undefined
@@ -138,8 +139,7 @@ function cellsOf(member, leader) {
   return [
     [`Member ${member.id}`, member.address],
     !member.status ? ["unreachable", member.error, "error"]
-      : [role, wrong.join(", "),
-         wrong.length ? "warn" : status === leader ? "good" : ""],
+      : [role, wrong.join(", "), status === leader ? "good" : "", "warn"],
     [count(status.term)],
     [count(status.applied)],
     [lag === undefined ? NONE : several(lag, "entry", "entries")],
@@ -154,10 +154,11 @@ function cellsOf(member, leader) {
 function showMembers(members, leader) {
   resize(byId("members"), members.length, addRow);
   members.forEach((member, i) => {
-    cellsOf(member, leader).forEach(([text, note, kind], column) => {
+    cellsOf(member, leader).forEach(([text, note, kind, noteKind], column) => {
       const cell = byId("members").rows[i].cells[column];
       put(cell.firstChild, text, kind ?? "");
-      put(cell.lastChild, note ?? "");
+      put(cell.lastChild, note ?? "", noteKind ?? "");
+      cell.className = text === NONE ? "empty" : "";
     });
   });
 }

@@ -51,14 +51,21 @@ small { display: block; }
 .tiles { display: grid; grid-template-columns: repeat(4, 1fr); gap: 0.75rem; }
 .tiles > div { padding: 0.7rem 0.9rem; }
 .tiles h2 { margin: 0; }
-.figure { font-size: 1.6rem; font-weight: 600; }
-svg { display: block; width: 100%; height: 2.2rem; overflow: visible; }
+.figure { font-size: clamp(1.1rem, 4.5vw, 1.6rem); font-weight: 600; }
+svg {
+  display: block; width: 100%; height: 2.2rem; margin-top: 0.3rem;
+  overflow: visible; background: var(--page);
+  border-bottom: 1px solid var(--line);
+}
 path {
   fill: none; stroke: var(--link); stroke-width: 2; stroke-linecap: round;
   stroke-linejoin: round; vector-effect: non-scaling-stroke;
 }
 
 table { width: 100%; border-spacing: 0; }
+thead th { width: 9%; }
+thead th:nth-child(-n+2) { width: 18%; }
+thead th:nth-child(4), thead th:nth-child(5) { width: 14%; }
 th, td { padding: 0.5rem 0.9rem; text-align: left; vertical-align: top; }
 tr > :nth-child(n+3) { text-align: right; white-space: nowrap; }
 tbody tr > *, li + li { border-top: 1px solid var(--line); }
@@ -71,12 +78,21 @@ li {
 
 @media (max-width: 56rem) {
   .tiles { grid-template-columns: 1fr 1fr; }
-  thead { position: absolute; width: 1px; overflow: hidden; opacity: 0; }
-  tbody tr { display: grid; grid-template-columns: repeat(6, 1fr); }
+  /* Screen readers still need these, to count the columns. */
+  thead, .empty {
+    position: absolute; width: 1px; overflow: hidden; opacity: 0;
+  }
+  tbody tr {
+    display: grid; grid-template-columns: repeat(auto-fill, minmax(15rem, 1fr));
+    padding: 0.5rem 0;
+  }
   tbody tr + tr { border-top: 1px solid var(--line); }
-  tbody tr > * { grid-column: span 3; border: 0; padding-right: 0; }
-  tbody tr > :nth-child(n+3) { grid-column: span 2; text-align: left; }
-  td:nth-child(n+3)::before { content: attr(data-label) / ""; display: block; }
+  tbody tr > * { border: 0; padding: 0.1rem 0.9rem; }
+  tbody th { grid-column: 1 / -1; }
+  td { display: flex; flex-wrap: wrap; justify-content: end; }
+  td small { margin-left: 0.4rem; align-self: center; }
+  td small:empty { display: none; }
+  td::before { content: attr(data-label) / ""; margin-right: auto; }
   li { grid-template-columns: auto 1fr; }
   li code { grid-column: span 2; }
 }

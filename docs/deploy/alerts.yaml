@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: MIT
+#
+# Alert rules for Prometheus. The job that scrapes the members is called luaraft.
+
+groups:
+  - name: luaraft
+    rules:
+      - alert: RaftMemberDown
+        expr: up{job="luaraft"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+      - alert: RaftNoLeader
+        expr: max by (cluster) (raft_role{role="leader"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} has no leader and accepts no commands."
+      - alert: RaftLeaderChangesOften
+        expr: max by (cluster) (increase(raft_leader_changes_total[15m])) > 5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster {{ $labels.cluster }} changes its leader often: check network and disks."
+      - alert: RaftDiverged
+        expr: raft_diverged == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} reports different results of members: check the machine with luaraft lint."
+      - alert: RaftFollowerLags
+        expr: raft_peer_lag_entries > 10000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.peer }} of {{ $labels.cluster }} is far behind its leader."
+      - alert: RaftFollowerSilent
+        expr: raft_peer_silence_seconds > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.peer }} of {{ $labels.cluster }} does not answer its leader."
+      - alert: RaftCommandsFail
+        expr: >-
+          sum by (cluster) (rate(raft_commands_total{outcome=~"overloaded|unknown|disk_full|no_memory|diverged"}[5m]))
+          / sum by (cluster) (rate(raft_commands_total{outcome!="not_leader"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5% of the commands to {{ $labels.cluster }} fail."
+      - alert: RaftSyncSlow
+        expr: histogram_quantile(0.99, rate(raft_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} needs more than 250 ms for 1% of its syncs."
+      - alert: RaftStalled
+        expr: raft_apply_stalled + raft_sync_stalled > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} has a stalled machine or disk."
+      - alert: RaftDiskAlmostFull
+        expr: raft_disk_free_bytes / raft_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} has less than 10% of its disk left."
+      - alert: RaftDiskFull
+        expr: raft_disk_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} cannot write its log."
+      - alert: RaftCertificateExpires
+        expr: raft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} has a certificate that expires within 14 days."
+      - alert: RaftAuthorityExpires
+        expr: raft_authority_expiry_timestamp_seconds - time() < 60 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} trusts an authority that expires within 60 days."

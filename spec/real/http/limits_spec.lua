@@ -1,0 +1,65 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Slow, endless, oversized and malformed HTTP requests.
+
+local web = require "spec.real.http.web"
+
+local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
+
+local function expect(cluster, outcomes)
+  local names = {}
+  for name in pairs(outcomes) do
+    names[#names + 1] = name
+  end
+  assert.same(outcomes,
+    web.python("hostile", cluster.addresses[1], unpack(names)))
+end
+
+-- Runs fn(cluster). Nothing of it may reach the log or hold up the member.
+local function with_member(limits, fn)
+  local cluster = web.cluster(1, function ()
+    return { limits = limits }
+  end)
+  finally(function ()
+    cluster:close()
+  end)
+  web.wait_for(cluster, cluster.addresses[1] .. "/health")
+  fn(cluster)
+  local status = cluster:wait("all sockets to be closed", function ()
+    local found = cluster:status(1)
+    return found and found.sockets == 1 and found
+  end)
+  assert.same({ 0, 0 }, { status.commands.ok, status.commands.apply_failed })
+  if not os.getenv "LD_PRELOAD" then -- processor time, without a sanitizer
+    assert.is_true(status.turn_longest_cpu_us < 20000,
+      status.turn_longest_cpu_us)
+  end
+  cluster:kill(1, "TERM")
+  assert.equal(0, cluster:exit_code(1), cluster:logs())
+end
+
+describe("HTTP refuses #tsan", function ()
+  it("slow requests, and closes idle connections", function ()
+    with_member({ http_request = "300ms", http_idle = "300ms" },
+      function (cluster)
+        expect(cluster, { ["slow line"] = "408 malformed",
+          ["slow headers"] = "408 malformed", ["slow body"] = "408 malformed",
+          idle = "200, closed" })
+      end)
+  end)
+
+  it("endless, oversized and malformed requests", function ()
+    with_member({ http_bytes = 3600000, http_request = "1min" },
+      function (cluster)
+        expect(cluster, {
+          ["endless line"] = "414", ["endless header"] = "431",
+          ["endless body"] = "413 too_large", announced = "413 too_large",
+          ["large body"] = "413 too_large", ["large value"] = "413 too_large",
+          ["deep value"] = "400 malformed", ["no host"] = "400",
+          ["two hosts"] = "400 malformed", ["two lengths"] = "400 malformed",
+          ["bad length"] = "400", ["bad chunk"] = "400",
+          ["control in URL"] = "400 malformed", ["HTTP/2"] = "505" })
+        expect(cluster, { crowd = "503 overloaded" })
+      end)
+  end)
+end)

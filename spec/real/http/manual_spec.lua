@@ -1,0 +1,81 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The commands of docs/http.md and docs/kubernetes.md.
+
+local Cluster = require "spec.real.cluster"
+local web = require "spec.real.http.web"
+
+-- curl would wait a second and more between its attempts.
+local PRELUDE = [[
+set -e
+trap 'kill -KILL $(jobs -p); wait' EXIT
+export PATH=$PWD:$PATH no_proxy='*'
+chmod +x luaraft
+curl() {
+  case "$*" in *--retry-connrefused*)
+    until command curl "$@" --retry 0 2> /dev/null; do sleep 0.05; done ;;
+  *) command curl -sS "$@" ;;
+  esac
+}
+kubectl() {
+  if [ $1 = exec ]; then shift 5; "$@"; fi
+}
+]]
+
+local PODS = [[
+for id in 1 2 3; do %s; luaraft %s & done
+for id in 1 2 3; do for url in %s; do
+  curl -fk --retry-connrefused "$url"
+done; done
+curl --cacert tls/ca.crt --connect-to ::0.0.0.0: -u ":$(cat secret/token)" \
+  https://luaraft.default.svc:7101/metrics | grep ^raft_term
+]]
+
+local function commands_of(page)
+  local blocks = {}
+  for block in web.read(page):gmatch "\n```sh\n(.-\n)```" do
+    blocks[#blocks + 1] = block
+  end
+  return table.concat(blocks)
+end
+
+-- Runs commands in a folder of their own. @return what they printed
+local function run(commands)
+  local dir, _, root = Cluster.folder(), web.run { "pwd" }
+  finally(function ()
+    Cluster.sh("rm -rf " .. dir)
+  end)
+  local function absolute(paths)
+    return (paths:gsub("[^;]+", function (path)
+      return path:find "^/" and path or root .. "/" .. path
+    end))
+  end
+  web.write(dir .. "/luaraft", ("#!/bin/sh\nexport LUA_PATH='%s' LUA_CPATH='%s'"
+    .. " LD_PRELOAD='%s'\nexec %s '%s/scripts/luaraft' \"$@\"\n"):format(
+    absolute(package.path), absolute(package.cpath),
+    os.getenv "LD_PRELOAD" or "", Cluster.COMMAND:match "%S+", root))
+  web.write(dir .. "/page", PRELUDE .. commands)
+  local ok, text = web.run { "-C", dir, "timeout", "120", "bash", "page" }
+  assert.is_true(ok, text)
+  return text
+end
+
+describe("the commands of #once", function ()
+  it("docs/http.md print what it says", function ()
+    local text = run((commands_of "docs/http.md":gsub("127[%d.]+",
+      Cluster.host())))
+    assert.matches('"result":3}.*"result":4}.*"result":4}.*"result":0}.*'
+      .. "raft_term", text)
+  end)
+
+  it("docs/kubernetes.md make members that pass their probes", function ()
+    local pod = web.python "manifest"
+    local net = Cluster.host():match "^.*%."
+    local commands = commands_of "docs/kubernetes.md"
+      .. PODS:format(pod.wait, pod.arguments, pod.probes)
+    local text = run((commands:gsub("luaraft%-([$%w]+)%.$domain", net .. "%1")
+      :gsub("0%.0%.0%.0", net .. "$id"):gsub("/data/", "data-$id/")
+      :gsub("=/tls", "=secret"):gsub("lua5.4 /usr/local/bin/", "")))
+    assert.equal(9, select(2, text:gsub('{"healthy":true}', "")))
+  end)
+end)

@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: MIT
+"""page.py FOLDER LEADER FOLLOWER PID... - watches the live page of member 2
+while members 3, 1 and 2 are killed, and prints what it showed."""
+
+import http.client
+import json
+import os
+import re
+import signal
+import sys
+
+from browser import Browser
+
+folder, leader, follower, *pids = sys.argv[1:]
+
+# The lowest contrast of any text against its background, as in WCAG 2.
+CONTRAST = """(() => {
+  const light = color => color.match(/[\\d.]+/g).slice(0, 3).map(n => n / 255)
+    .map(n => n <= 0.04045 ? n / 12.92 : ((n + 0.055) / 1.055) ** 2.4)
+    .reduce((all, n, i) => all + n * [0.2126, 0.7152, 0.0722][i], 0.05);
+  const behind = e => getComputedStyle(e).backgroundColor.startsWith("rgba")
+    ? behind(e.parentElement) : getComputedStyle(e).backgroundColor;
+  return Math.min(...[...document.body.querySelectorAll("*")].map(e => {
+    const ratio = light(getComputedStyle(e).color) / light(behind(e));
+    return Math.max(ratio, 1 / ratio);
+  }));
+})()"""
+
+# Shows the latest answer with troubles, and markup wherever text can be.
+TROUBLES = """{
+  const view = structuredClone(samples.at(-1));
+  const markup = "<img src=x onerror=alert(1)></script>" + "W".repeat(40);
+  view.cluster_name = view.members[2].address = markup;
+  view.events[0] = { ...view.events[0], level: "warn", text: markup };
+  view.events[1] = { ...view.events[1], level: "error",
+                     text: { $bytes: "3c696d673eff" } };
+  for (const m of view.members) m.status ??= { ...view.members[1].status };
+  view.members[1].status.disk_full = true;
+  view.members[2].status.certificate_expires = Date.now() / 1000 + 3600;
+  view.members[2].status.applied = 123456789012;
+  view.members[0].status.members[1].lag = 1234567;
+  show(view);
+}"""
+
+browser = Browser(folder)
+seen = {"overflows": [], "contrast": 21, "backgrounds": {}}
+
+
+def look(state, words):
+    seen[state] = {"summary": browser.wait("#summary", lambda t: words in t),
+                   "text": browser.text("body")}
+    for width, scheme in ((1200, "light"), (320, "dark")):
+        browser.emulate(width, scheme)
+        if browser.value("document.documentElement.scrollWidth") > width:
+            seen["overflows"].append(f"{state} {width}")
+        seen["contrast"] = min(seen["contrast"], browser.value(CONTRAST))
+        seen["backgrounds"][scheme] = browser.value(
+            "getComputedStyle(document.body).backgroundColor")
+        browser.screenshot(f"{state}-{scheme}")
+
+
+def write():
+    connection = http.client.HTTPConnection(leader)
+    connection.request("POST", "/propose", '["add","n",1]',
+                       {"Content-Type": "application/json"})
+    connection.getresponse()
+    hurry()
+
+
+def hurry():
+    """Updates the page without waiting for its timer."""
+    browser.call("Runtime.evaluate", expression="update()", awaitPromise=True)
+
+
+def kill(member, words):
+    os.kill(int(pids[member - 1]), signal.SIGKILL)
+    browser.wait("#summary", lambda text: words in text, hurry)
+
+
+try:
+    browser.call("Page.navigate", url=f"http://{follower}/")
+    busy = browser.wait("body", re.compile(r"per second\s+[1-9]").search, write)
+    look("healthy", "")
+    seen["healthy"]["text"] = busy
+    seen["roles"] = {}
+    for node in browser.call("Accessibility.getFullAXTree")["nodes"]:
+        seen["roles"].setdefault(node["role"]["value"], []).append(
+            node.get("name", {}).get("value", ""))
+    seen["focus"] = []
+    for _ in range(3):
+        browser.press("Tab", 9)
+        seen["focus"].append(browser.value("document.activeElement.innerText"))
+    browser.press("Enter", 13, "\r")
+    look("paused", "Paused")
+    browser.value(TROUBLES)
+    look("troubles", "disk full")
+    seen["images"] = browser.value("document.images.length")
+    browser.press("Enter", 13, "\r")
+    for member, state, words in ((3, "unreachable", "3 is unreachable"),
+                                 (1, "leaderless", "No leader"),
+                                 (2, "gone", "does not answer")):
+        kill(member, words)
+        look(state, words)
+finally:
+    browser.close()
+seen["urls"] = sorted({event["params"]["request"]["url"]
+                       for event in browser.events
+                       if event["method"] == "Network.requestWillBeSent"})
+seen["exceptions"] = [event for event in browser.events
+                      if event["method"] == "Runtime.exceptionThrown"]
+print(json.dumps(seen))

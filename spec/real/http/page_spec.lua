@@ -1,0 +1,65 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The live page in headless Chromium. SPEC_SCREENSHOTS=DIR keeps a picture of
+-- each state.
+
+local web = require "spec.real.http.web"
+
+describe("the live page #once", function ()
+  local cluster, seen
+
+  lazy_setup(function ()
+    cluster = web.cluster(3)
+    for _, address in ipairs(cluster.addresses) do
+      web.wait_for(cluster, address .. "/health?linear")
+    end
+    seen = web.python("page", cluster.dir .. "/browser", cluster.addresses[1],
+      cluster.addresses[2], cluster.pids[1], cluster.pids[2], cluster.pids[3])
+  end)
+
+  lazy_teardown(function ()
+    cluster:close()
+  end)
+
+  it("shows leader, terms, lag, writes, latency, disks and events", function ()
+    for _, pattern in ipairs { "Leader%s+Member 1%s+term %d", "%d entr[yi]",
+      "Writes per second%s+[1-9]", "Write latency, 99%%%s+%S+%d",
+      "of [%d.]+%S+iB", "replica.link_up peer=1" } do
+      assert.matches(pattern, seen.healthy.text)
+    end
+    assert.same({}, seen.exceptions)
+  end)
+
+  it("shows what is unreachable, and when its figures are old", function ()
+    assert.matches("Member 3%s+%S+%s+unreachable", seen.unreachable.text)
+    assert.matches("Leader%s+None", seen.leaderless.text)
+    assert.matches("figures below are from %d", seen.gone.summary)
+    assert.matches("certificate expires soon", seen.troubles.summary)
+  end)
+
+  it("keeps text as text", function ()
+    assert.equal(4, select(2, seen.troubles.text:gsub("<img", "")))
+    assert.equal(0, seen.images)
+  end)
+
+  it("needs nothing from elsewhere", function ()
+    local own = "http://" .. cluster.addresses[2]
+    assert.same({ own .. "/", own .. "/cluster" }, seen.urls)
+  end)
+
+  it("is legible in light and dark, narrow and wide", function ()
+    assert.same({}, seen.overflows)
+    assert.is_true(seen.contrast >= 4.5, seen.contrast)
+    assert.not_equal(seen.backgrounds.light, seen.backgrounds.dark)
+  end)
+
+  it("works by keyboard, and names its parts for screen readers", function ()
+    assert.same({ "Metrics", "JSON", "Pause" }, seen.focus)
+    assert.matches("Resume", seen.paused.text)
+    local roles = seen.roles
+    assert.same({ { "Members" }, { "Recent events of member 2" } },
+      { roles.table, roles.list })
+    assert.same({ 1, 1, 8, 3 },
+      { #roles.main, #roles.status, #roles.columnheader, #roles.rowheader })
+  end)
+end)
