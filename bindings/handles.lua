@@ -51,7 +51,7 @@
 
 --- See replay/replay.h.
 ---@class raft.core.Replay
----@field read fun(self, contents: string): string?, string?, string?
+---@field read fun(self, contents: string): string?, any, string?
 ---@field limit fun(self, limits: table)
 ---@field admit fun(self, entry: string): boolean, string?
 ---@field keep fun(self, is_ok: boolean, result: string)
@@ -80,7 +80,7 @@
 ---@field finish fun(self): true?, string?, string?
 ---@field contents fun(self): table
 ---@field batch fun(self, offset: integer): table?
----@field snapshot fun(self, index: integer, with_blocks: boolean?): table
+---@field snapshot fun(self, index: integer, blocks: any, contents: any?): table
 ---@field close fun(self)
 
 --- A history that is read from a file; see history.c.

@@ -15,6 +15,7 @@
 #include "replica/machine/result_hash.h"
 #include "session/contents.h"
 #include "session/keys.h"
+#include "wire/machine_version.h"
 
 #define REPLAY "raft.replay"
 
@@ -62,20 +63,45 @@ static void push_view (lua_State *L, const uint8_t *data, size_t size) {
   }
 }
 
+static void push_entry (lua_State *L, raft_index index,
+                        struct wire_view payload) {
+  lua_createtable (L, 0, 4);
+  field_set_number (L, "index", index);
+  push_view (L, payload.data, payload.size);
+  lua_setfield (L, -2, "payload");
+}
+
+static void push_versions (lua_State *L, const struct wire_versions *versions) {
+  lua_newtable (L);
+  if (versions->current.size > 0) {
+    push_entry (L, versions->index, versions->current);
+    lua_setfield (L, -2, "current");
+  }
+  if (versions->proposed.size > 0) {
+    push_entry (L, versions->proposed_index, versions->proposed);
+    field_set_number (L, "time", versions->proposed_time);
+    field_set_bits (L, "random", versions->proposed_random);
+    lua_setfield (L, -2, "proposed");
+  }
+}
+
 static int replay_read (lua_State *L) {
   struct replay *self = check (L);
   struct session_table like = { .memory = &raft_memory_plain,
                                 .bounds = self->meta.sessions.bounds };
   struct replica_meta_reader reader;
   struct replica_meta meta;
+  struct wire_versions versions;
   struct wire_view rest;
   int status;
   rest.data = (const uint8_t *)luaL_checklstring (L, 2, &rest.size);
   replica_meta_init (&meta);
   replica_meta_reader_init (&reader, &raft_memory_plain);
   status = replica_meta_read (&reader, &rest, self->cluster, &like, &meta);
-  if (status == RAFT_OK && !reader.is_whole) {
-    status = RAFT_EMALFORMED;
+  if (status == RAFT_OK) {
+    struct wire_view bytes = { meta.machine.data, meta.machine.size };
+    status = reader.is_whole ? wire_versions_decode (bytes, &versions)
+                             : RAFT_EMALFORMED;
   }
   replica_meta_reader_free (&reader);
   if (status != RAFT_OK) {
@@ -87,7 +113,7 @@ static int replay_read (lua_State *L) {
   self->record = NULL;
   self->digest.hash = meta.hash;
   lua_pushlstring (L, (const char *)rest.data, rest.size);
-  push_view (L, meta.machine.data, meta.machine.size);
+  push_versions (L, &versions);
   return 2;
 }
 

@@ -4,8 +4,9 @@
 ** member, for applying its log without it.
 **
 **   local replay = core.replay { cluster = "16 digits" }
-**   replay:read (contents of a snapshot) -> the machine's state, its version;
-**       or nil, message, code
+**   replay:read (contents of a snapshot) -> the machine's state, and { current
+**       = { index, payload }, proposed = { index, payload, time, random } }:
+**       VERSION entries; or nil, message, code
 **   replay:limit { sessions = , session_bytes = , session_expire_us = }
 **   replay:admit (encoded entry) -> whether the machine gets it, and the name
 **       of its client. After true, 'keep' must follow.

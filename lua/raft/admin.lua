@@ -275,7 +275,7 @@ function Admin:upgrade(given)
     return ask(self, method, params, timeout_us)
   end
   if o.dry_run then
-    return require("raft.upgrade.rehearsal").dry_run(request, self, o)
+    return require("raft.admin.dry_run").run(self, o)
   end
   return require("raft.upgrade.version").upgrade(request, o)
 end

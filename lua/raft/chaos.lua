@@ -85,7 +85,7 @@ local function not_applicable(text)
 end
 
 local function known_options()
-  local known = { set_back = true }
+  local known = { format = true, set_back = true }
   for name in pairs(OF_MEMBER) do
     known[name] = true
   end

@@ -64,7 +64,6 @@ local function put(self, key, value)
   return old
 end
 
----@type table<string, fun(self: raft.KV, key: any, a: any, b: any): any>
 local commands = {}
 
 function commands.get(self, key)
@@ -118,7 +117,6 @@ function commands.add(self, key, number)
   return old + number
 end
 
----@type table<string, fun(self: raft.KV, a: any, b: any): any>
 local questions = { get = commands.get }
 
 function questions.size(self)
@@ -182,16 +180,25 @@ function KV:digest()
   return self.map
 end
 
+-- Semantics 1 has no ordered.count, only pairs, which sorts.
+local count_keys = ordered.count or function(map, kind)
+  local count = 0
+  for _, value in pairs(map) do
+    count = count + ((kind == nil or type(value) == kind) and 1 or 0)
+  end
+  return count
+end
+
 -- The first raft.kv stored null as a value. Such keys are removed here and not
 -- in migrate, because machines that contain a store call only restore.
 ---@param image table
 function KV:restore(image)
-  if ordered.count(image, "userdata") > 0 then
+  if count_keys(image, "userdata") > 0 then
     for key, value in pairs(image) do
       image[key] = without_null(value)
     end
   end
-  self.map, self.count = image, ordered.count(image)
+  self.map, self.count = image, count_keys(image)
 end
 
 -- A random command, for luaraft lint.

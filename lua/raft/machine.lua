@@ -105,7 +105,7 @@ local function load_source(loader, module_name, source, path)
     refuse("machine: ", path, line and ":" .. line or "", ": ",
       rest or message)
   end
-  return chunk
+  return chunk --[[@as function]]
 end
 
 -- Makes the function require of the sandbox.

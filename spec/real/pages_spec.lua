@@ -88,6 +88,15 @@ describe("the commands of #once", function ()
       1, true), out)
   end)
 
+  it("docs/upgrade.md change a machine's code", function ()
+    local code, out = run "docs/upgrade.md"
+    assert.equal(0, code, out)
+    assert.matches(': 10\n  version 1: 10\n  %S+: {"last":10,"sum":10}\n', out)
+    assert.matches('"number":2}\n{"last":5,"sum":15}\n', out)
+    assert.matches("tally2.lua, version 2 %(%x+%) since entry %d+\n", out)
+    assert.matches("0 of 1 answers differ from version 2", out)
+  end)
+
   it("docs/recover.md end well", function ()
     local code, out = run "docs/recover.md"
     assert.equal(0, code, out)

@@ -19,6 +19,7 @@ local quiet_phase = require "raft.chaos.quiet_phase"
 local real_clock = require "raft.chaos.clock"
 local records = require "raft.chaos.records"
 local shorten = require "raft.support.shorten"
+local upgrade = require "raft.chaos.upgrade"
 
 ---@class RealCluster: RealClock
 ---@field dir string
@@ -123,10 +124,21 @@ function RealCluster:status(id)
   local member = self.members[id]
   local shown = { id = id, state = member.state, paused = member.paused,
     code = member.code, detail = member.detail }
+  shown.upgrade_code, shown.upgrade_text = upgrade.outcome(member)
   for name, value in pairs(member:status() or {}) do
     shown[name] = value
   end
   return shown
+end
+
+--- Sends an upgrade to a member, whose status then shows the outcome.
+---@param id integer
+---@param code string an encoded raft.machine.Code
+---@param how "beside"|"close_first"
+---@param timeout_us integer
+function RealCluster:upgrade(id, code, how, timeout_us)
+  upgrade.start(self.members[id], { code = code, timeout = timeout_us,
+    close_first = how == "close_first" })
 end
 
 -- ---- processes ------------------------------------------------------------
@@ -162,6 +174,7 @@ end
 function RealCluster:close()
   for _, member in ipairs(self.members) do
     member:kill()
+    upgrade.close(member)
   end
   self.calls:close()
   self.records:close()

@@ -27,6 +27,7 @@ local output = require "raft.support.output"
 ---@field wall integer? offset of its wall clock, in microseconds
 ---@field is_lost boolean? a fault has destroyed data on its disk
 ---@field must_refuse boolean? it must refuse to start with that damage
+---@field upgrader any? see chaos/upgrade.lua
 local Process = {}
 Process.__index = Process
 
@@ -53,7 +54,7 @@ end
 
 local CODE = [[
 package.path, package.cpath = %q, %q
-require("raft.chaos.member").run(%q)
+require(%q).run(%q)
 ]]
 
 --- Creates a member whose process is not started.
@@ -86,6 +87,17 @@ local function write_options(self)
   end
 end
 
+--- Starts a process that calls run(argument) of a module, and writes to this
+--- member's log.
+---@param module string
+---@param argument string
+---@return any?
+---@return string? message
+function Process:run_module(module, argument)
+  return core.process_start { interpreter(), "-e",
+    CODE:format(package.path, self.modules, module, argument), log = self.log }
+end
+
 --- Starts the process.
 ---@return boolean is_started false: it runs already
 function Process:start()
@@ -94,11 +106,7 @@ function Process:start()
   end
   write_options(self)
   local process, message = self.within(function()
-    return core.process_start {
-      interpreter(), "-e", CODE:format(package.path, self.modules,
-        self.options_path),
-      log = self.log,
-    }
+    return self:run_module("raft.chaos.member", self.options_path)
   end)
   if not process then
     error(("member %d: %s"):format(self.id, message), 0)

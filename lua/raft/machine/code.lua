@@ -67,7 +67,7 @@ function code.from_files(options, templates)
     if module_name == "raft.kv" then
       return files.installed(kv, templates), "raft/kv.lua"
     end
-    local found, why = path, nil
+    local found, why = path, nil ---@type string?, any
     if module_name ~= "" then
       found, why = find_required(module_name, beside)
     end

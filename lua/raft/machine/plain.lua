@@ -75,6 +75,7 @@ function plain.find_sources(host, options, templates)
     host.lacks(("%s runs without a sandbox: expected a member that was started"
       .. " with that file and --no-sandbox"):format(stored.name))
   end
+  ---@cast given string
   local path = not files.is_path(given) and files.search(given, templates)
     or given
   local beside, texts = files.beside(given, path), {}

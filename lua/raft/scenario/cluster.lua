@@ -39,6 +39,7 @@ local user_line = require "raft.support.user_line"
 ---@field is_stopping boolean
 ---@field keep_traces integer
 ---@field ties Ties|false
+---@field versions ScenarioVersions
 ---@field takes_snapshots fun(): boolean?, string?
 local Cluster = {}
 
@@ -116,7 +117,7 @@ end
 
 local SHOWN = { "id", "state", "paused", "role", "term", "leader", "last",
                 "commit", "applied", "snapshot_index", "log_base",
-                "result_hash", "code", "detail" }
+                "result_hash", "machine_version", "code", "detail" }
 
 --- The state of a member: { id = 1, state = "up", role = "leader", term = 2,
 --- leader = 1, commit = 7, … }, or { id = 1, state = "down" }.
@@ -275,9 +276,18 @@ function Cluster:not_applicable(text)
           .. tostring(text) }, 0)
 end
 
---- Would replace a member by another version. The simulator cannot do that.
-function Cluster:upgrade()
-  self:not_applicable("the simulator has no upgrade")
+--- Changes the machine's code, and waits for the outcome. Without a machine it
+--- would replace a member's program, which the simulator cannot do.
+---@param machine string a module name or a Lua file
+---@param given ScenarioUpgrade?
+---@return true?
+---@return any result { number = 2, hash = "…" }, or the error message
+---@return string? code as of admin:upgrade
+function Cluster:upgrade(machine, given)
+  if type(machine) ~= "string" then
+    self:not_applicable("the simulator has no upgrade")
+  end
+  return require("raft.scenario.upgrade").run(self, machine, given)
 end
 
 -- ---- the class ------------------------------------------------------------
@@ -335,6 +345,7 @@ local scenario_cluster = {}
 ---@field options table the options that the network begins with
 ---@field history History
 ---@field ties Ties? records which call belongs to which operation
+---@field versions ScenarioVersions
 ---@field takes_snapshots fun(): boolean?, string?
 ---@field keep_traces integer how many events are kept
 
@@ -350,6 +361,7 @@ function scenario_cluster.new(given)
     notes = {}, has_rare_fault = {}, skews = {},
     is_stopping = false, is_settled = false,
     keep_traces = given.keep_traces, ties = given.ties or false,
+    versions = given.versions,
     takes_snapshots = given.takes_snapshots or function()
       return true
     end,

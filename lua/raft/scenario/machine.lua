@@ -27,6 +27,8 @@ local function find(name, folder)
   return path and name, message
 end
 
+scenario_machine.find = find
+
 --- Describes the machine of a scenario for raft.core. Raises an error that
 --- begins with 'place' if there is no machine of this name.
 ---@param read table the options of the scenario

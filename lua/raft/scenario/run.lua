@@ -63,6 +63,8 @@ function run.new_runtime(source, read, flat, make)
   local runtime = { flat = flat,
     machine = scenario_machine.of(read, source.folder, source.place) }
   local machine = runtime.machine
+  runtime.versions = { machine = machine, folder = source.folder, codes = {},
+    is_supported = make ~= nil or flat.format == 2 }
   if make then
     flat.members = flat.members or 3
     runtime.handle, runtime.initial = make { flat = flat, machine = machine,
@@ -93,6 +95,7 @@ local function new_cluster(self, read, runtime)
     place = self.place, bound = handle:now() + read.timeout,
     options = runtime.initial,
     history = recorded, ties = recorder.new(recorded),
+    versions = runtime.versions,
     takes_snapshots = scenario_machine.snapshots_of(runtime.machine),
   }
 end

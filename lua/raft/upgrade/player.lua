@@ -27,7 +27,6 @@ local player = {}
 ---@field stored raft.upgrade.Stored? the version in force; nil: the file runs
 ---@field proposed table? the last entry, if it is a version
 ---@field index integer of the last entry
----@field time integer of that entry
 local Player = {}
 Player.__index = Player
 
@@ -51,8 +50,7 @@ local need = player.need
 function player.stored(index, payload)
   local list = version.decode(payload)
   need(list[7], ("entry %.0f is not a version"):format(index), "corrupt")
-  return { number = list[1] + 1, index = index,
-    code = type(list[7]) == "string" and list[7] or version.encode(list[7]),
+  return { number = list[1] + 1, index = index, code = version.encode(list[7]),
     limits = { sessions = list[4], session_bytes = list[5],
       session_expire_us = list[6] } }
 end
@@ -63,17 +61,19 @@ end
 ---@return raft.core.Replay sessions
 ---@return string? state of the machine
 ---@return raft.upgrade.Stored?
+---@return table? proposed its last entry, if that is a version
 function player.snapshot(directory, index)
   local sessions = core.replay { cluster = directory.log.cluster }
   if index == 0 then
     return sessions
   end
   local file = directory.survey:snapshot(index, true, true)
-  local state, bytes, code = sessions:read(need(file.contents, file.message,
+  local state, versions, code = sessions:read(need(file.contents, file.message,
     file.code))
-  need(state, bytes and file.name .. ": " .. bytes, code)
-  local list = version.decode(bytes)
-  return sessions, state, list[2] and player.stored(list[1], list[2])
+  need(state, ("%s: %s"):format(file.name, tostring(versions)), code)
+  local current = versions.current
+  return sessions, state,
+    current and player.stored(current.index, current.payload), versions.proposed
 end
 
 --- Starts at a snapshot.
@@ -83,7 +83,7 @@ end
 ---@param first raft.upgrade.Stored? version 1, if it is in the log
 ---@return raft.upgrade.Player
 function player.new(directory, index, options, first)
-  local sessions, state, stored = player.snapshot(directory, index)
+  local sessions, state, stored, proposed = player.snapshot(directory, index)
   stored = stored or first
   local machine = need(core.machine_open(options, stored and stored.code,
     stored and stored.number))
@@ -98,7 +98,8 @@ function player.new(directory, index, options, first)
     sessions:limit(stored.limits)
   end
   return setmetatable({ directory = directory, sessions = sessions,
-    machine = machine, stored = stored, index = index, time = 0 }, Player)
+    machine = machine, stored = stored, proposed = proposed, index = index,
+  }, Player)
 end
 
 --- Converts the state to other code.
@@ -126,7 +127,7 @@ function Player:apply(entry)
     .. " member has just removed: try again"):format(self.index + 1), "busy")
   local proposed = self.proposed
   self.proposed = entry.kind == "version" and entry or nil
-  self.index, self.time = entry.index, entry.time
+  self.index = entry.index
   if proposed and player.is_switch(entry) then
     local stored = player.stored(proposed.index, proposed.payload)
     self:convert(stored.code, proposed)

@@ -20,7 +20,6 @@ local rehearsal = {}
 
 local need = player.need
 
-local ANSWER_US = 10 * 1000 * 1000
 local COMMANDS = 500
 local SHOWN = 10 -- differences in a report
 
@@ -58,7 +57,7 @@ end
 ---@param run raft.upgrade.Run
 local function survey(run)
   local log, most = run.directory.log, run.given.commands or COMMANDS
-  local latest, count = {}, 0
+  local latest, count, trusted = {}, 0, 0
   each_entry(run, 0, log.last, function(entry)
     if entry.kind == "command" then
       count = count + 1
@@ -68,6 +67,7 @@ local function survey(run)
     elseif entry.kind == "version" and not run.first then
       local stored = player.stored(entry.index, entry.payload)
       run.first = stored.number == 1 and stored or nil
+      trusted = run.first and count > 0 and entry.index or 0
     end
   end)
   run.starts[1] = log.base == 0 and 0 or nil
@@ -75,6 +75,10 @@ local function survey(run)
     if one.index >= log.base then
       run.starts[#run.starts + 1] = one.index
     end
+  end
+  -- Other code may have applied the commands before version 1.
+  while run.starts[2] and run.starts[1] < trusted do
+    table.remove(run.starts, 1)
   end
   run.fork = math.max(count > 0 and latest[math.max(count - most + 1, 1)] - 1
     or log.last, need(run.starts[1], "no snapshot reaches the log", "corrupt"))
@@ -200,6 +204,7 @@ function rehearsal.run(dir, given)
   elseif directory.problems[1] then
     return nil, directory.problems[1].message, directory.problems[1].code
   end
+  ---@cast directory raft.inspect.Directory
   local run = { directory = directory, given = given, starts = {},
     players = {}, fork = 0 }
   local is_done, result = pcall(function()
@@ -219,25 +224,6 @@ function rehearsal.run(dir, given)
   end
   return nil, result.message,
     result.code == "apply_failed" and "machine" or result.code
-end
-
---- The same for a running member.
----@param ask raft.upgrade.Ask
----@param member raft.Admin
----@param given table the options of admin:upgrade, checked
----@return true?
----@return raft.upgrade.Report|string report or the error message
----@return string? code
-function rehearsal.dry_run(ask, member, given)
-  local ok, now, code = ask("version", {}, ANSWER_US)
-  if not ok then
-    return nil, now, code
-  elseif now.number == 0 then
-    return nil, "the log has no version yet: luaraft status --long says why",
-      "unsupported"
-  end
-  given.may_leave_sandbox = version.decode(now.code).sandbox == false
-  return rehearsal.run(member.dir, given)
 end
 
 return rehearsal

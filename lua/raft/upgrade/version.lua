@@ -105,7 +105,7 @@ end
 --- Proposes code, and waits for the outcome.
 ---@param ask raft.upgrade.Ask
 ---@param code string
----@param replaces integer
+---@param replaces integer? default: the version in force
 ---@param given { close_first: boolean?, timeout: number?, limits: table? }
 ---@return true?
 ---@return any result or the error message

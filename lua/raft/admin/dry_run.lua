@@ -1,0 +1,67 @@
+-- SPDX-License-Identifier: MIT
+--
+-- dry_run.lua - tries an upgrade on the state of a running member.
+--
+-- A member on this computer has its log in its directory. Another one sends a
+-- backup, which has the state but no commands.
+
+local backup = require "raft.backup"
+local rehearsal = require "raft.upgrade.rehearsal"
+local request = require "raft.admin.request"
+local shell = require "raft.support.shell"
+local version = require "raft.upgrade.version"
+
+local dry_run = {}
+
+local ANSWER_US = 10 * 1000 * 1000
+
+---@param member raft.Admin
+---@param folder string
+---@param given table
+---@return true?
+---@return any report or the error message
+---@return string? code
+local function on_backup(member, folder, given)
+  local file, dir = folder .. "/backup", folder .. "/member"
+  local ok, message, code = backup.save { to = member.to, tls = member.tls,
+    file = file }
+  if ok then -- this member never starts
+    ok, message, code = backup.restore { file = file, dir = dir, id = 1,
+      members = "1=127.0.0.1:1", name = folder:match "[^/]*$" }
+  end
+  if not ok then
+    return nil, message, code
+  end
+  return rehearsal.run(dir, given)
+end
+
+---@param member raft.Admin
+---@param given table the options of admin:upgrade, checked
+---@return true?
+---@return any report a raft.upgrade.Report, or the error message
+---@return string? code
+function dry_run.run(member, given)
+  local ok, now, code = request.send(member, "version", {}, ANSWER_US)
+  if not ok then
+    return nil, now, code
+  elseif now.number == 0 then
+    return nil, "the log has no version yet: luaraft status --long says why",
+      "unsupported"
+  end
+  given.may_leave_sandbox = version.decode(now.code).sandbox == false
+  if member.dir then
+    return rehearsal.run(member.dir, given)
+  end
+  local is_made, folder = shell.finish "mktemp -d"
+  if not is_made then
+    return nil, folder, "io"
+  end
+  local has_run, result, report, why = pcall(on_backup, member, folder, given)
+  shell.run("rm -r -- %s", folder)
+  if not has_run then
+    error(result, 0)
+  end
+  return result, report, why
+end
+
+return dry_run

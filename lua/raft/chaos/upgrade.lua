@@ -1,0 +1,55 @@
+-- SPDX-License-Identifier: MIT
+--
+-- upgrade.lua - sends an upgrade to a real member from a process of its own, so
+-- that clients and faults continue while members convert. Request and outcome
+-- are files beside the member's directory.
+
+local core = require "raft.core"
+local files = require "raft.machine.files"
+local output = require "raft.support.output"
+local version = require "raft.upgrade.version"
+
+local upgrade = {}
+
+--- Ends the process of a member's last upgrade.
+---@param member MemberProcess
+function upgrade.close(member)
+  if member.upgrader then
+    member.upgrader:close()
+    member.upgrader = nil
+  end
+end
+
+---@param member MemberProcess
+---@param request table { code, close_first, timeout }
+function upgrade.start(member, request)
+  upgrade.close(member)
+  os.remove(member.dir .. ".outcome")
+  assert(output.write(member.dir .. ".upgrade", "own",
+    { version.encode(request) }))
+  member.upgrader = assert(member:run_module("raft.chaos.upgrade", member.dir))
+end
+
+--- The outcome of a member's last upgrade.
+---@param member MemberProcess
+---@return string? code "ok" or an error code; nil: none yet
+---@return string? text
+function upgrade.outcome(member)
+  local outcome = version.decode(member.upgrader
+    and files.read(member.dir .. ".outcome"))
+  return outcome[1], outcome[2]
+end
+
+--- What that process runs.
+---@param dir string of the member
+function upgrade.run(dir)
+  local request = version.decode((files.read(dir .. ".upgrade")))
+  local ok, message, code = version.propose(function(method, params, us)
+    local answer, text, why = core.ask(dir, method, version.encode(params), us)
+    return answer and true, answer or text, why
+  end, request.code, nil, request)
+  assert(output.write(dir .. ".outcome", "own",
+    { version.encode(ok and { "ok" } or { code, message }) }))
+end
+
+return upgrade

@@ -1,0 +1,106 @@
+-- SPDX-License-Identifier: MIT
+--
+-- upgrade.lua - cluster:upgrade: changes the machine's code in a scenario.
+
+local core = require "raft.core"
+local options = require "raft.support.options"
+local scenario_machine = require "raft.scenario.machine"
+local scenario_options = require "raft.scenario.options"
+local user_line = require "raft.support.user_line"
+local version = require "raft.upgrade.version"
+
+local upgrade = {}
+
+local WHERE = "cluster:upgrade"
+local READY_US = 10 * 1000 * 1000 -- until a leader has a version
+
+---@class ScenarioUpgrade
+---@field machine_options any? default: those of the version in force
+---@field close_first boolean?
+---@field timeout string? how long members may convert; default "60s"
+
+local SCHEMA = {
+  close_first = { "boolean" },
+  machine_options = { "any" },
+  timeout = { "duration", default = "60s" },
+}
+
+--- What a cluster knows of its machine.
+---@class ScenarioVersions
+---@field machine table? as scenario_machine.of returns it
+---@field folder string? of the scenario's file
+---@field is_supported boolean the members store versions
+---@field codes table<string, string> all that were proposed, by hash
+
+-- Waits for a leader that has applied a version and the entries of its term.
+---@param cluster Cluster
+---@return table? status
+local function await_version(cluster)
+  local status, first
+  return cluster:wait_until(function()
+    local leader = cluster:leader()
+    status = leader and cluster.handle:status(leader) or {}
+    first = first and first.term == status.term and first or status
+    return (status.machine_version or 0) > 0 and status.applied >= first.last
+  end, ("%dus"):format(READY_US)) and status or nil
+end
+
+---@param cluster Cluster
+---@param path string
+---@param o table checked options
+---@return true?
+---@return any result or the error message
+---@return string? code
+local function propose(cluster, path, o)
+  local versions, status = cluster.versions, await_version(cluster)
+  if not status then
+    return nil, "there is no leader with a version", "no_leader"
+  end
+  local first = assert(versions.machine)
+  local code, message = version.collect({ machine = path,
+    machine_options = o.machine_options, sandbox = first.sandbox }, {
+    code = versions.codes[status.machine_version_hash]
+      or version.encode { options = first.options } })
+  if not code then
+    return nil, message, "machine"
+  end
+  local id, hash = status.id, core.machine_hash(code)
+  versions.codes[hash] = code
+  cluster.handle:upgrade(id, code, o.close_first and "close_first" or "beside",
+    o.timeout)
+  cluster:wait_until(function()
+    status = cluster.handle:status(id)
+    return status.upgrade_code ~= nil or status.state ~= "up"
+  end, ("%.0fus"):format(o.timeout + READY_US))
+  if status.upgrade_code == "ok" and status.machine_version_hash == hash then
+    return true, { number = status.machine_version, hash = hash }
+  elseif status.upgrade_code and status.upgrade_code ~= "ok" then
+    return nil, status.upgrade_text, status.upgrade_code
+  end
+  return nil, "the leader did not answer", "unknown"
+end
+
+--- See Cluster:upgrade.
+---@param cluster Cluster
+---@param name string
+---@param given ScenarioUpgrade?
+---@return true?
+---@return any result or the error message
+---@return string? code
+function upgrade.run(cluster, name, given)
+  local versions = cluster.versions
+  local ok, o = pcall(options.check, WHERE, given, SCHEMA,
+    scenario_options.NO_PLACE)
+  local path, message = scenario_machine.find(name, versions.folder)
+  if not ok or not path then
+    user_line.raise(ok and WHERE .. ": " .. message or tostring(o))
+  elseif not versions.machine then
+    cluster:not_applicable("only machines in Lua can be upgraded")
+  elseif not versions.is_supported then
+    user_line.raise(WHERE .. ": expected a log with versions: add sim_options ="
+      .. " { format = 2 } to the scenario")
+  end
+  return propose(cluster, assert(path), o)
+end
+
+return upgrade

@@ -1,0 +1,162 @@
+-- SPDX-License-Identifier: MIT
+--
+-- luaraft upgrade, lint --replay, and the file that a member is started with.
+
+local Cluster = require "spec.real.cluster"
+local json = require "raft.support.json"
+local ledger = require "spec.real.upgrade.ledger"
+local raft = require "raft"
+local workshop = require "spec.workshop"
+
+describe("a real member", function ()
+  local cluster, client, dir
+
+  before_each(function ()
+    cluster = Cluster.new { count = 1, member = { heartbeat = "5ms",
+      election_timeout = "20ms", election_spread = "1ms" } }
+    client, dir = cluster:client { timeout = "60s" }, cluster:dir_of(1)
+  end)
+
+  after_each(function ()
+    client:close()
+    cluster:close()
+  end)
+
+  local function start(given)
+    cluster:kill(1)
+    cluster:wait_end(1)
+    cluster:start(1, nil, given)
+  end
+
+  local function propose(command)
+    return (select(2, assert(client:propose(command))))
+  end
+
+  local function await_line(pattern)
+    cluster:wait(pattern, function ()
+      return cluster:log_of(1):find(pattern)
+    end)
+  end
+
+  local function assert_refused(code, pattern, given)
+    local _, message, why = ledger.upgrade(cluster, given)
+    assert.equal(code, why, message)
+    assert.matches(pattern, message)
+  end
+
+  it("keeps its version after an upgrade that fails #tsan", function ()
+    local path = ledger.write(cluster, 1)
+    start { machine = path }
+    propose "a"
+    ledger.write(cluster, 2, "error 'not today'")
+    assert.same({ 1, "", "luaraft upgrade: nothing changed, version 1 stays:"
+      .. " ledger.lua:17: not today (member 1) (machine)\n" },
+      { cluster:luaraft("upgrade %s --dir %s --close-first", path, dir) })
+    assert_refused("machine", "^ledger.lua:17: not today",
+      { machine = path, dry_run = true })
+    assert_refused("conflict", "1", { machine = path, replaces = 2 })
+    assert_refused("machine", "version 1 stays", { timeout = "100ms",
+      machine = ledger.write(cluster, 2, "while true do end") })
+    assert_refused("machine", "ledger.lua:17: ",
+      { machine = ledger.write(cluster, 2, ")") })
+    for _, size in ipairs { 2 ^ 20, 2 ^ 23 } do
+      assert_refused("too_large", "largest files: ledger.lua",
+        { machine = ledger.write(cluster, 2, (" "):rep(size)) })
+    end
+    local answer = propose "b"
+    assert.same({ 1, 2 }, { answer[2], answer[4] })
+  end)
+
+  it("runs the version in force, whatever its file is", function ()
+    local path = ledger.write(cluster, 1)
+    start { machine = path }
+    propose "a"
+    start { machine = ledger.write(cluster, 2) }
+    await_line("ledger.lua differs from version 1 %(in force since entry %d+%):"
+      .. " luaraft upgrade %S+/ledger.lua %-%-dir ")
+    assert.equal(1, propose("b")[2])
+    start { machine = path, upgrade = true }
+    ledger.await(cluster, 2)
+    start { machine = ledger.write(cluster, 1), upgrade = true }
+    await_line "differs from version 2 .* it was version 1"
+    start { machine = ledger.write(cluster, 3, ")") }
+    await_line "does not load"
+    assert.equal(2, propose("c")[2])
+  end)
+
+  it("keeps options until an upgrade replaces them", function ()
+    local path = cluster.dir .. "/m.lua"
+    local text = "return { new = function (o) return { migrate = type,"
+      .. " snapshot = type, apply = function () return o end } end }"
+    start { machine = workshop.write(text, path), machine_options = 1 }
+    assert.equal(1, propose())
+    assert.equal(0, (cluster:luaraft("upgrade %s --dir %s --options 2", path,
+      dir)))
+    assert(ledger.upgrade(cluster,
+      { machine = workshop.write(text .. "\n", path) }))
+    start { machine = path, machine_options = 1 }
+    assert.equal(2, propose())
+    local _, report = assert(ledger.upgrade(cluster, { machine = path,
+      machine_options = 3, dry_run = true })) -- replays both upgrades
+    assert.same({ 3, 1, 2, 3 }, { report.version, report.commands,
+      report.differences[1].old.value, report.differences[1].new.value })
+  end)
+
+  it("has a log without a version checked against a file", function ()
+    local path = ledger.write(cluster, 1)
+    start { machine = path, format = 1 }
+    propose "a"
+    assert(raft.admin(dir):snapshot())
+    local function send(method, params)
+      return raft.core.ask(cluster.addresses[1], method,
+        select(2, raft.core.encode(params)), 60e6)
+    end
+    local session = assert(send("open_session", {}))
+    for _, id in ipairs { session, session, session + 99 } do
+      send("propose", { "b", id, 1, 1 })
+    end
+    propose "c"
+    assert(raft.admin(dir):snapshot())
+    for expected = 0, 1 do
+      local code, out, err = cluster:luaraft("lint %s --replay %s --json",
+        path, dir)
+      assert.equal(expected, code, out .. err)
+      assert.equal(2, select(2, json.decode(out)).commands)
+      Cluster.sh("sed -i 's/{ id,/{ 0,/' " .. path)
+    end
+    assert_refused("unsupported", "format", { machine = path })
+  end)
+
+  it("changes the schema of its database", function ()
+    Cluster.sh("cp scripts/machines/sqlite*.lua " .. cluster.dir)
+    local member = { machine = cluster.dir .. "/sqlite.lua", sandbox = false,
+      machine_options = { path = cluster.dir .. "/1.db" } }
+    local page = assert(io.open "docs/upgrade.md")
+    local text = page:read("*a"):match "```lua\n(local SQLite.-)```"
+    local path = cluster.dir .. "/shop.lua"
+    page:close()
+    start(member)
+    propose "CREATE TABLE stock (name)"
+    propose "INSERT INTO stock VALUES ('tea')"
+    -- It has changed the file when it is cancelled.
+    assert_refused("machine", "version 1 stays", { timeout = "300ms",
+      machine = workshop.write(text:gsub("\nend", " while true do"
+        .. " pcall(function () while true do end end) end end"), path) })
+    assert.same({ { name = "tea" } }, propose "SELECT * FROM stock")
+    workshop.write(text, path)
+    assert_refused("invalid", "local", { machine = path,
+      machine_options = member.machine_options })
+    assert_refused("exists", "overwrite", { machine = path, dry_run = true,
+      machine_options = member.machine_options })
+    assert.equal(1, select(2, assert(ledger.upgrade(cluster,
+      { machine = path, dry_run = true, commands = 1 }))).differing)
+    assert(ledger.upgrade(cluster, { machine = path }))
+    os.rename(path, path .. ".away")
+    start(member)
+    assert.equal(1, cluster:exit_code(1))
+    await_line "shop.lua is missing"
+    os.rename(path .. ".away", path)
+    start(member)
+    assert.same({ { name = "tea", price = 0 } }, propose "SELECT * FROM stock")
+  end)
+end)

@@ -1,0 +1,126 @@
+-- SPDX-License-Identifier: MIT
+--
+-- ledger.lua - versions of a machine that stores each answer that it gives,
+-- and clients that keep it busy. A command that is lost, applied twice or
+-- replayed with other code makes the state differ from what clients received.
+
+local assert = require "luassert"
+local raft = require "raft"
+local workshop = require "spec.workshop"
+
+local ledger = {}
+
+-- Each version has its own name for the field with the state.
+local SOURCE = [[
+local M = { version = %d }
+M.__index = M
+local FIELD = "answers " .. M.version
+function M.new() return setmetatable({ [FIELD] = {} }, M) end
+function M:apply(id, entry)
+  local list = self[FIELD]
+  list[#list + 1] = { id, M.version, entry.index, #list + 1 }
+  return list[#list]
+end
+function M:query(first)
+  return { table.unpack(self[FIELD], first, math.min(first + 999,
+    #self[FIELD])) }
+end
+function M:snapshot() return { [FIELD] = self[FIELD] } end
+function M:restore(image) self[FIELD] = assert(image[FIELD]) end
+function M:migrate(image, from)
+  %s
+  self[FIELD] = assert(image["answers " .. from.version])
+end
+return M
+]]
+
+--- Writes a version. @param more code that migrate runs first
+-- @return its path
+function ledger.write(cluster, number, more)
+  return workshop.write(SOURCE:format(number, more or ""),
+    cluster.dir .. "/ledger.lua")
+end
+
+--- Upgrades at the leader, again while the outcome is open.
+-- @return what admin:upgrade returns
+function ledger.upgrade(cluster, given)
+  local ok, result, code
+  cluster:wait("the outcome of an upgrade", function ()
+    ok, result, code = raft.admin(cluster:dir_of((cluster:leader())))
+      :upgrade(given)
+    return ok or not ({ busy = 1, not_leader = 1, no_leader = 1, unknown = 1,
+      unreachable = 1 })[code]
+  end)
+  return ok, result, code
+end
+
+--- Waits until all running members have applied a version.
+function ledger.await(cluster, number)
+  for id in pairs(cluster.pids) do
+    cluster:wait(("version %d on member %d"):format(number, id), function ()
+      return (cluster:status(id) or {}).machine_version == number
+    end)
+  end
+end
+
+local Load = {}
+Load.__index = Load
+
+--- Starts four clients. They run whenever the cluster waits for something.
+function ledger.load(cluster)
+  local self = setmetatable({ cluster = cluster, answers = {}, sent = 0,
+    client = cluster:client { timeout = "60s" } }, Load)
+  function cluster.wait(_, what, fn)
+    return getmetatable(cluster).wait(cluster, what, fn, self.client)
+  end
+  for _ = 1, 4 do
+    self.client:go(function ()
+      while not self.is_over do
+        self.sent = self.sent + 1
+        local ok, answer = self.client:propose(self.sent)
+        self.answers[#self.answers + 1] = ok and answer or nil
+        self.failure = self.failure or not ok and answer or nil
+      end
+    end)
+  end
+  return self
+end
+
+--- Waits for more answers.
+function Load:advance(count)
+  local wanted = #self.answers + count
+  self.cluster:wait("answers", function ()
+    return #self.answers >= wanted
+  end)
+end
+
+--- Stops the clients, and compares their answers with the state.
+-- @param starts the index at which each version begins
+function Load:check(starts)
+  local stored = {}
+  self.is_over = true
+  self.client:run()
+  self.cluster.wait = nil
+  assert.is_nil(self.failure)
+  repeat
+    local _, part = assert(self.client:query(#stored + 1))
+    for _, answer in ipairs(part) do
+      stored[#stored + 1] = answer
+    end
+  until #part == 0
+  self.client:close()
+  assert.equal(self.sent, #stored)
+  for _, answer in ipairs(self.answers) do
+    local number, index = answer[2], answer[3]
+    assert(table.concat(answer, " ") == table.concat(stored[answer[4]], " ")
+      and index > starts[number] and index < (starts[number + 1] or math.huge),
+      "answer " .. table.concat(answer, " "))
+  end
+  local rows = self.cluster:settle()
+  for _, row in ipairs(rows) do
+    assert.same({ #starts, rows[1].state_hash },
+      { row.machine_version, row.state_hash })
+  end
+end
+
+return ledger

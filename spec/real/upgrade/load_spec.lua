@@ -1,0 +1,165 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Upgrades of real members under load: with SIGKILL at random moments, and
+-- from the first released build to this one.
+
+local Cluster = require "spec.real.cluster"
+local helper = require "spec.helper"
+local ledger = require "spec.real.upgrade.ledger"
+local raft = require "raft"
+
+local FIRST_RELEASE = "5fdc1c5"
+local LUA = rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d"
+
+local function restart(cluster, id, more)
+  cluster:kill(id)
+  cluster:wait_end(id)
+  cluster:start(id, nil, more)
+  cluster:wait("member " .. id, function ()
+    return cluster:status(id)
+  end)
+end
+
+-- Each round starts an upgrade, and kills one member or all of them while it is
+-- in progress or just after it. Members restart with the newest file, or none.
+local function upgrade_amid_kills(rounds)
+  local random = helper.random(helper.seed)
+  local cluster = Cluster.new {}
+  finally(function () cluster:close() end)
+  local path, starts = ledger.write(cluster, 1), { 0 }
+  for id = 1, 3 do
+    cluster:start(id, nil, { machine = path })
+  end
+  ledger.await(cluster, 1)
+  local load = ledger.load(cluster)
+  for number = 2, rounds + 1 do
+    load:advance(20)
+    ledger.write(cluster, number, "for _ = 1, 3e6 do end")
+    local leader = cluster:leader()
+    local command = assert(io.popen(("%s upgrade %s --dir %s %s 2>&1; : > %s")
+      :format(Cluster.COMMAND, path, cluster:dir_of(leader),
+        random:boolean() and "--close-first" or "", path .. number)))
+    local is_late = number > 3 and random:one_in(3)
+    cluster:wait("the upgrade", function ()
+      local status = cluster:status(leader) or {}
+      return status.upgrade and not is_late or status.machine_version == number
+        or raft.core.file_look(path .. number)
+    end)
+    local victims = ({ { 1, 2, 3 }, { leader % 3 + 1 }, { leader } })[
+      number % 3 + 1]
+    for _, id in ipairs(victims) do
+      cluster:kill(id)
+    end
+    for _, id in ipairs(victims) do
+      restart(cluster, id, { machine = random:boolean() and path or nil })
+    end
+    command:read "*a"
+    command:close()
+    local _, result = assert(ledger.upgrade(cluster, { machine = path }))
+    assert.equal(number, result.number)
+    starts[number] = result.index
+  end
+  for id = 1, 3 do
+    load:advance(20)
+    restart(cluster, id)
+  end
+  load:check(starts)
+end
+
+describe("upgrades under load with SIGKILL", function ()
+  it("lose and change no answer", function ()
+    upgrade_amid_kills(2)
+  end)
+
+  it("lose and change no answer in 45 rounds #full", function ()
+    upgrade_amid_kills(45)
+  end)
+end)
+
+describe("a cluster of the first release #full #once", function ()
+  local old
+
+  lazy_setup(function ()
+    old = Cluster.folder()
+    local code, out = Cluster.sh(("unset LD_PRELOAD\n"
+      .. "git archive %s | tar -x -C %s && cd %s && cmake -S . -B build/gcc"
+      .. " -G Ninja -DRAFT_LUA=%s -DRAFT_JOINED=ON -DCMAKE_BUILD_TYPE=Debug"
+      .. " && ninja -C build/gcc lua-%s/raft/core.so"):format(FIRST_RELEASE,
+      old, old, LUA, LUA))
+    assert.equal(0, code, out)
+  end)
+
+  lazy_teardown(function ()
+    Cluster.sh("rm -rf " .. old)
+  end)
+
+  -- Makes the directories again with the old build, and starts it.
+  local function start_old(cluster, machine)
+    local at = cluster.addresses
+    cluster.environment = ("cd %s; env -u RAFT_BUILD LUA_PATH='lua/?.lua;"
+      .. "lua/?/init.lua;;' LUA_CPATH='build/gcc/lua-%s/?.so;;' "):format(old,
+      LUA)
+    for id = 1, 3 do
+      local dir = cluster:dir_of(id)
+      assert.equal(0, Cluster.sh(("rm -r %s; %s%s init --id %d --dir %s"
+        .. " --members 1=%s,2=%s,3=%s"):format(dir, cluster.environment,
+        Cluster.COMMAND, id, dir, at[1], at[2], at[3])))
+      cluster:start(id, nil, { machine = machine })
+    end
+    cluster.environment = ""
+    assert.is_nil(select(2, cluster:leader()).machine_version)
+  end
+
+  it("moves to this build under load, then to new code", function ()
+    local cluster = Cluster.new {}
+    finally(function () cluster:close() end)
+    local path, other = ledger.write(cluster, 1), cluster.dir .. "/other.lua"
+    Cluster.sh(("cp %s %s"):format(path, other))
+    start_old(cluster, path)
+    local load = ledger.load(cluster)
+    for _ = 1, 2 do
+      load:advance(300)
+      assert(raft.admin(cluster:dir_of(1)):snapshot())
+    end
+    assert.equal(0, (cluster:luaraft("lint %s --replay %s", path,
+      cluster:dir_of(1))))
+    for id = 1, 3 do
+      restart(cluster, id, { machine = id == 3 and other or path })
+      load:advance(300)
+    end
+    cluster:wait("the leader to name the other file", function ()
+      local status = select(2, cluster:leader())
+      return (status.machine_version_pending or ""):find "member %d.* name"
+    end)
+    assert.equal("unsupported",
+      (select(3, ledger.upgrade(cluster, { machine = path }))))
+    restart(cluster, 3, { machine = path })
+    ledger.await(cluster, 1)
+    ledger.write(cluster, 2)
+    for id = 1, 3 do -- the changed file must not replay anything
+      restart(cluster, id, { machine = path })
+      load:advance(300)
+    end
+    local _, result = assert(ledger.upgrade(cluster, { machine = path }))
+    load:advance(300)
+    load:check { 0, result.index }
+  end)
+
+  it("keeps its raft.kv until that is upgraded", function ()
+    local cluster = Cluster.new {}
+    finally(function () cluster:close() end)
+    start_old(cluster, "raft.kv")
+    local client = cluster:client { timeout = "60s" }
+    for id = 1, 3 do
+      assert(client:propose { "set", id, raft.null })
+      restart(cluster, id, { machine = "raft.kv" })
+    end
+    ledger.await(cluster, 1)
+    assert.same({ true, false }, { client:propose { "cas", 4, raft.null, 1 } })
+    assert.same({ true, 3 }, { client:query { "size" } })
+    assert(ledger.upgrade(cluster, { machine = "raft.kv" }))
+    assert.same({ true, true }, { client:propose { "cas", 4, raft.null, 1 } })
+    assert.same({ true, 1 }, { client:query { "size" } })
+    client:close()
+  end)
+end)
