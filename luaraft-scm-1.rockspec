@@ -158,6 +158,7 @@ build = {
     ["raft.cert.names"] = "lua/raft/cert/names.lua",
     ["raft.chaos"] = "lua/raft/chaos.lua",
     ["raft.chaos.calls"] = "lua/raft/chaos/calls.lua",
+    ["raft.chaos.certificates"] = "lua/raft/chaos/certificates.lua",
     ["raft.chaos.clock"] = "lua/raft/chaos/clock.lua",
     ["raft.chaos.cluster"] = "lua/raft/chaos/cluster.lua",
     ["raft.chaos.directory"] = "lua/raft/chaos/directory.lua",

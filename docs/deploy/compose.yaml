@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: MIT
 #
 # Three members, each a container with a volume and a name of its own.
-# Directories are made by hand, once: docs/deploy.md says how and why.
+# Directories and certificates are made by hand, once: see docs/deploy.md.
 
 x-member: &member
   image: luaraft
   build:
     context: ../..
     dockerfile: docs/deploy/Containerfile
-  command: ["serve", "raft.kv", "--dir", "/data/member", "--insecure", "--log", "json"]
+  command: ["serve", "raft.kv", "--dir", "/data/member", "--tls", "/etc/luaraft/tls", "--log", "json"]
   restart: on-failure
   stop_grace_period: 15s
 
@@ -16,15 +16,15 @@ services:
   member1:
     <<: *member
     hostname: member1
-    volumes: ["data1:/data"]
+    volumes: ["data1:/data", "/etc/luaraft/member1:/etc/luaraft/tls:ro"]
   member2:
     <<: *member
     hostname: member2
-    volumes: ["data2:/data"]
+    volumes: ["data2:/data", "/etc/luaraft/member2:/etc/luaraft/tls:ro"]
   member3:
     <<: *member
     hostname: member3
-    volumes: ["data3:/data"]
+    volumes: ["data3:/data", "/etc/luaraft/member3:/etc/luaraft/tls:ro"]
 
 volumes:
   data1:

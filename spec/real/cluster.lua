@@ -80,7 +80,7 @@ Cluster.COMMAND = LUA .. " scripts/luaraft"
 
 --- Directories of members, none of them started.
 -- @param given { count = 3, host = where they listen, by default an address of
--- their own, member = options of raft.node for all of them,
+-- their own, member = options of raft.node for all of them, tls = true,
 -- modules = "build/bugs/lua-5.4": of which build the processes are }
 function Cluster.new(given)
   local self = setmetatable({
@@ -98,6 +98,15 @@ function Cluster.new(given)
     assert(raft.init { id = id, dir = self:dir_of(id), name = "spec",
       members = self.addresses, limits = self.member.limits })
   end
+  if given.tls then
+    local tls = self.dir .. "/tls"
+    self.member.tls = tls
+    assert(raft.cert.authority { tls = tls, name = "spec" })
+    assert(raft.cert.client { tls = tls, name = "spec", role = "admin" })
+    for id = 1, self.count do
+      assert(raft.cert.member { tls = tls, id = id, hosts = self.host })
+    end
+  end
   self.watcher = self:client { deadline = "1s", session = false }
   return self
 end
@@ -112,7 +121,7 @@ end
 
 --- A client of all members. @param given { deadline = "5s", session = true }
 function Cluster:client(given)
-  local all = {}
+  local all = { tls = self.member.tls }
   for key, value in pairs(given or {}) do
     all[key] = value
   end

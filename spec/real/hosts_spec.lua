@@ -29,7 +29,8 @@ local COMMANDS = {
 local function words_of(id, dir)
   local words = read(COMMANDS[id][1]):match(COMMANDS[id][2])
   return (words:gsub("[\",]+", ""):gsub("/etc/luaraft/machine.lua",
-    "lua/raft/kv.lua"):gsub("%-%-dir [^ ]+", ("--dir %s/%d"):format(dir, id)))
+    "lua/raft/kv.lua"):gsub("%-%-dir [^ ]+", ("--dir %s/%d"):format(dir, id))
+    :gsub("/etc/luaraft/tls", dir .. "/tls" .. id))
 end
 
 -- The nth block of commands of the page, for one host.
@@ -37,7 +38,7 @@ local function block(nth, id, dir)
   for text in read "docs/deploy.md":gmatch "\n```sh\n(.-\n)```" do
     nth = nth - 1
     if nth == 0 then
-      return (text:gsub("^id=1", "id=" .. id)
+      return (text:gsub("^id=1", "id=" .. id):gsub("~/tls", dir .. "/tls")
         :gsub("/var/lib/luaraft/%$id", dir .. "/" .. id))
     end
   end
@@ -81,7 +82,7 @@ describe("docs/deploy.md #once", function ()
     local path = ("%s/%d.sh"):format(dir, id)
     local file = assert(io.open(path, "w"))
     file:write(("luaraft() { %s scripts/luaraft \"$@\"; }\n"):format(LUA),
-      commands)
+      "tls=", dir, "/tls\n", commands)
     file:close()
     return Cluster.sh(("ip netns exec %s-%d sh -e %s"):format(tag, id, path))
   end
@@ -95,7 +96,7 @@ describe("docs/deploy.md #once", function ()
 
   -- What the members say of themselves to one host, by id.
   local function status(id)
-    local _, out = on(id, "luaraft status --json --timeout 2s"
+    local _, out = on(id, "luaraft status --json --timeout 2s --tls $tls"
       .. " --to 10.0.0.1:7101,10.0.0.2:7101,10.0.0.3:7101")
     local rows = {}
     for line in out:gmatch "{[^\n]+}" do
@@ -139,18 +140,20 @@ describe("docs/deploy.md #once", function ()
       return
     end
     build()
+    assert.equal(0, (on(1, block(1, 1, dir))))
     for id = 1, 3 do
-      local code, out = on(id, block(1, id, dir))
+      local code, out = on(id, block(2, id, dir)
+        .. "install -D -t $tls$id $tls/ca.crt $tls/member-$id.*")
       assert.equal(0, code, out)
       local words = words_of(id, dir)
       if id == 1 then
-        code, out = on(1, "luaraft " .. words:gsub(" %-%-insecure", ""))
+        code, out = on(1, "luaraft " .. words:gsub(" %-%-tls %S+", ""))
         assert.equal(1, code)
         assert.matches("insecure", out)
       end
       serve(id, words)
     end
-    local code, out = on(1, block(3, 1, dir))
+    local code, out = on(1, block(4, 1, dir))
     assert.equal(0, code, out)
     local leader = await("a leader", function ()
       for id, row in pairs(status(1)) do
@@ -162,15 +165,15 @@ describe("docs/deploy.md #once", function ()
     local other = leader % 3 + 1
     ip("-n %s-hub link set p%d down", tag, leader)
     assert.equal(0, (on(other, [[
-      luaraft propose --timeout 30s '["set", "x", 2]' \
+      luaraft propose --tls $tls --timeout 30s '["set", "x", 2]' \
         --to 10.0.0.1:7101,10.0.0.2:7101,10.0.0.3:7101]])))
     assert.equal(1, (on(leader, ([[
-      luaraft query --timeout 2s '["get", "x"]' \
+      luaraft query --tls $tls --timeout 2s '["get", "x"]' \
         --to 10.0.0.%d:7101]]):format(leader))))
     ip("-n %s-hub link set p%d up", tag, leader)
     await("the one that was cut off to have it", function ()
       local _, seen = on(leader, ([[
-        luaraft query --read stale '["get", "x"]' \
+        luaraft query --tls $tls --read stale '["get", "x"]' \
           --to 10.0.0.%d:7101]]):format(leader))
       return seen == "2\n"
     end)

@@ -6,6 +6,7 @@
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.helper"
+local raft = require "raft"
 
 local OUTSTANDING = 16
 local BUGS = "build/bugs/lua-5.4"
@@ -43,6 +44,17 @@ local function work(cluster, load, more)
   end, load.client)
 end
 
+-- A member that is down gets a new key, and its old one is revoked. Another
+-- member and the client get new certificates while they run.
+local function exchange_certificates(tls, id)
+  assert(raft.cert.revoke { tls = tls, name = id })
+  assert(os.remove(("%s/member-%d.key"):format(tls, id)))
+  assert(os.remove(("%s/member-%d.crt"):format(tls, id)))
+  assert(raft.cert.member { tls = tls, id = id })
+  assert(raft.cert.member { tls = tls, id = id % 3 + 1, renew = true })
+  assert(raft.cert.client { tls = tls, name = "spec", renew = true })
+end
+
 local function kill_round(cluster, load, draw)
   work(cluster, load, 5 + draw(60))
   local which = draw(4) -- 0: all of them
@@ -56,6 +68,9 @@ local function kill_round(cluster, load, draw)
   end
   for id = first, last do
     cluster:wait_end(id)
+  end
+  if cluster.member.tls then
+    exchange_certificates(cluster.member.tls, first)
   end
   for id = first, last do
     cluster:start(id)
@@ -101,13 +116,12 @@ describe("SIGKILL at random moments under load", function ()
     end
   end)
 
-  it("loses no acknowledged write, and every member starts again", function ()
-    local rounds = helper.full and 100 or 10
+  local function survive(rounds, tls)
     local random = helper.random(helper.seed)
     local function draw(count)
       return random:choose(count)
     end
-    cluster = Cluster.new { member = { machine = "raft.kv",
+    cluster = Cluster.new { tls = tls, member = { machine = "raft.kv",
       hold_unsynced = true, limits = { segment_bytes = 128 * 1024 } } }
     cluster:start_all()
     local load = new_load(cluster)
@@ -122,6 +136,14 @@ describe("SIGKILL at random moments under load", function ()
       assert.equal(rows[1].state_hash, rows[id].state_hash)
     end
     assert.same({}, lost(cluster, load))
+  end
+
+  it("loses no acknowledged write, and every member starts again", function ()
+    survive(helper.full and 100 or 10)
+  end)
+
+  it("loses none with TLS, while certificates are exchanged", function ()
+    survive(helper.full and 100 or 3, true)
   end)
 
   -- Its members are of the build with bugs, which is made for Lua 5.4.

@@ -12,6 +12,7 @@ local core = require "raft.core"
 ---@field addresses string[]
 ---@field now fun(): integer
 ---@field keep integer how many operations are kept
+---@field tls string?
 ---@field kept table[]
 ---@field clients table[]
 ---@field fds integer[]
@@ -27,14 +28,14 @@ local DEADLINE_US = 3 * 1000 * 1000 -- the default of the simulator
 local RETRY_US = 10 * 1000
 
 --- Creates the table of clients.
----@param given { addresses: string[], now: function, keep: integer } keep: how
----  many operations are kept
+---@param given { addresses: string[], now: function, keep: integer,
+---  tls: string? } keep: how many operations are kept
 ---@return Calls
 function chaos_calls.new(given)
   return setmetatable({
     addresses = given.addresses, now = given.now, keep = given.keep,
     clients = {}, fds = {}, ready = {}, kept = {}, last = 0,
-    outstanding = 0, counts = {}, longest = 0,
+    outstanding = 0, counts = {}, longest = 0, tls = given.tls,
   }, Calls)
 end
 
@@ -61,7 +62,7 @@ end
 ---@return integer number
 function Calls:client(has_session, home, only)
   local handle, message = core.client(addresses_for(self, home, only),
-    DEADLINE_US, RETRY_US, has_session, home ~= nil)
+    DEADLINE_US, RETRY_US, has_session, home ~= nil, self.tls)
   if not handle then
     error("a client cannot be made: " .. tostring(message), 0)
   end

@@ -57,7 +57,7 @@ end
 local FAULTS = { "crashes", "kills", "pauses", "resets", "wipes",
   "set_backs", "rots",
   "jumps", "drifts", "slow_disks", "disk_failures", "disk_fulls",
-  "slow_links" }
+  "slow_links", "renewed_certificates" }
 
 local function of_calls(calls)
   local total, others = 0, {}
@@ -213,6 +213,7 @@ local function run_in(io, dir, subject, seed, given)
     duration = given.time and subject.duration
       and ("%.0fus"):format(given.time), port = given.port,
     level = level_of(subject, given), namespaces = given.namespaces or nil,
+    tls = given.tls,
     progress = progress_of(io, subject, seed, subject.duration
       and (given.time or subject.duration)),
     watch = function(handle, result, cluster)

@@ -1,0 +1,59 @@
+-- SPDX-License-Identifier: MIT
+--
+-- certificates.lua - the certificates of a run with TLS. They are renewed in
+-- turn while it runs, so that each fault makes connections with new ones.
+
+local cert = require "raft.cert"
+
+---@class ChaosCertificates
+---@field dir string the folder, for members and clients
+---@field nodes integer
+---@field renewals integer
+---@field due integer time of the next renewal
+local Certificates = {}
+Certificates.__index = Certificates
+
+local certificates = {}
+
+local RENEW_US = 250 * 1000
+local NAME = "chaos" -- of the cluster and its client
+
+---@param ok true?
+---@param message any
+local function check(ok, message)
+  if not ok then
+    error("a certificate cannot be made: " .. message, 0)
+  end
+end
+
+---@param dir string
+---@param nodes integer
+---@return ChaosCertificates
+function certificates.new(dir, nodes)
+  check(cert.authority { tls = dir, name = NAME })
+  check(cert.client { tls = dir, name = NAME, role = "write" })
+  for id = 1, nodes do
+    check(cert.member { tls = dir, id = id })
+  end
+  return setmetatable({ dir = dir, nodes = nodes, renewals = 0,
+    due = RENEW_US }, Certificates)
+end
+
+--- Renews the next certificate if it is time. The pauses grow, because the
+-- folder keeps a copy of each.
+---@param now integer microseconds since the run began
+function Certificates:maybe_renew(now)
+  if now < self.due then
+    return
+  end
+  self.renewals = self.renewals + 1
+  self.due = now + RENEW_US + math.floor(now / 200)
+  local id = self.renewals % (self.nodes + 1)
+  if id == 0 then
+    check(cert.client { tls = self.dir, name = NAME, renew = true })
+  else
+    check(cert.member { tls = self.dir, id = id, renew = true })
+  end
+end
+
+return certificates

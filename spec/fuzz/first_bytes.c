@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: MIT
+**
+** first_bytes.c - libFuzzer target: what a member reads from a stranger.
+**
+** Two bytes choose mode and step. The rest is the name in a certificate; or it
+** arrives in steps on a stream, which tells the protocols apart by the first
+** byte. The same bytes inside TLS must give the same objects, and bytes alone
+** must never give an identity. */
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/panic.h"
+#include "uv/incoming/first_byte.h"
+#include "uv/net/stream.h"
+#include "uv/tls/authority.h"
+
+int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
+
+static struct tls_folder *folder;
+static uv_loop_t loop;
+static uint8_t chunk[REAL_CHUNK_BYTES];
+
+/* ---- certificates ------------------------------------------------------- */
+
+static const char *text_of (struct raft_buffer *buffer, int status) {
+  raft_assert (status == RAFT_OK && raft_buffer_append (buffer, "", 1) == 0);
+  return (const char *)buffer->data;
+}
+
+/* The files are removed at once: a folder keeps what it has read. */
+static void make_folder (void) {
+  static struct raft_buffer made[3];
+  const char *names[] = { "tls.key", "ca.crt", "tls.crt" };
+  struct tls_order order = { .client = { RAFT_ACCESS_MEMBER, "1" },
+                             .seconds = 1000000 };
+  struct tls_authority ca = { 0 };
+  struct tls_receipt receipt;
+  struct raft_detail why;
+  char dir[] = "/tmp/luaraft-fuzz.XXXXXX", paths[3][64];
+  for (int i = 0; i < 3; i++) {
+    raft_buffer_init (&made[i], &raft_memory_plain);
+  }
+  ca.key = order.key = text_of (&made[0], tls_make_key (&made[0], &why));
+  ca.certificates = text_of (
+    &made[1], tls_make_authority ("fuzz", &order, &made[1], &receipt, &why));
+  (void)text_of (&made[2],
+                 tls_authority_issue (&ca, &order, &made[2], &receipt, &why));
+  raft_assert (mkdtemp (dir) != NULL);
+  for (int i = 0; i < 3; i++) {
+    FILE *file;
+    (void)snprintf (paths[i], sizeof paths[i], "%s/%s", dir, names[i]);
+    file = fopen (paths[i], "w");
+    raft_assert (file != NULL && fputs ((char *)made[i].data, file) >= 0);
+    (void)fclose (file);
+  }
+  raft_assert (tls_folder_open (&folder, dir, "fuzz", 1, &why) == RAFT_OK);
+  for (int i = 0; i < 3; i++) {
+    (void)unlink (paths[i]);
+  }
+  (void)rmdir (dir);
+}
+
+static void parse_name (const uint8_t *data, size_t size) {
+  size_t prefix = strlen (TLS_URI_PREFIX);
+  char *given = malloc (prefix + size);
+  struct tls_identity first, second;
+  char uri[TLS_URI_MAX];
+  memcpy (given, TLS_URI_PREFIX, prefix);
+  memcpy (given + prefix, data, size);
+  if (tls_identity_parse (given, prefix + size, &first)) {
+    tls_identity_format (&first, uri);
+    raft_assert (tls_identity_parse (uri, strlen (uri), &second));
+    raft_assert (memcmp (&first, &second, sizeof first) == 0);
+  }
+  free (given);
+}
+
+/* ---- streams ------------------------------------------------------------ */
+
+static void on_data (struct real_stream *stream, const uint8_t *data,
+                     size_t size) {
+  uint64_t *hash = stream->owner;
+  for (size_t i = 0; i < size; i++) {
+    *hash = *hash * 31 + data[i] + 1;
+  }
+}
+
+static void on_plain (struct real_stream *stream, const uint8_t *data,
+                      size_t size) {
+  bool is_http = real_protocol_of (data[0]) == REAL_PROTOCOL_HTTP;
+  stream->on_bytes = is_http ? on_data : NULL;
+  real_stream_deliver (stream, data, size);
+}
+
+static void on_first (struct real_stream *stream) {
+  uint8_t first;
+  if (real_stream_peek (stream, &first)) {
+    if (real_protocol_of (first) == REAL_PROTOCOL_TLS) {
+      stream->tls = tls_session_accept (folder);
+    }
+    stream->on_readable = NULL;
+    real_stream_read (stream);
+  }
+}
+
+static void on_end (struct real_stream *stream, int status) {
+  (void)status;
+  real_stream_close (stream);
+}
+
+static void ignore (struct real_stream *stream) {
+  (void)stream;
+}
+
+static void forbid (struct real_stream *stream) {
+  raft_assert (tls_session_peer (stream->tls) == NULL);
+}
+
+/* Returns a hash of what the receiver was given. */
+static uint64_t transmit (const uint8_t *data, size_t size, size_t step,
+                          bool has_tls) {
+  const struct wire_scan_limits limits = { 2048, 256, 8 };
+  struct real_stream ends[2];
+  uint64_t hashes[2] = { 0, 0 };
+  int pair[2];
+  raft_assert (socketpair (AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+  for (int i = 0; i < 2; i++) {
+    ends[i] = (struct real_stream){ .chunk = chunk, .owner = &hashes[i],
+      .on_bytes = i == 0 ? on_data : on_plain, .on_object = on_data,
+      .on_end = on_end, .closed = ignore };
+    raft_assert (real_stream_init_pipe (&ends[i], &loop) == 0
+                 && uv_pipe_open (&ends[i].pipe, pair[i]) == 0
+                 && real_stream_start (&ends[i]) == 0);
+    real_stream_set_limits (&ends[i], &limits);
+  }
+  ends[1].on_readable = on_first;
+  ends[1].on_secured = has_tls ? NULL : forbid;
+  (void)real_stream_secure (&ends[0], has_tls ? folder : NULL, 1, ignore);
+  real_stream_flush (&ends[0]);
+  while (has_tls && tls_session_state (ends[0].tls) != TLS_STATE_OPEN) {
+    (void)uv_run (&loop, UV_RUN_ONCE);
+  }
+  for (size_t at = 0; at < size; at += step) {
+    (void)real_stream_send_bytes (&ends[0], data + at,
+                                  size - at < step ? size - at : step);
+    real_stream_flush (&ends[0]);
+    (void)uv_run (&loop, UV_RUN_NOWAIT);
+  }
+  real_stream_finish (&ends[0]);
+  (void)uv_run (&loop, UV_RUN_DEFAULT);
+  return hashes[1];
+}
+
+int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
+  if (folder == NULL) {
+    (void)signal (SIGPIPE, SIG_IGN);
+    raft_assert (uv_loop_init (&loop) == 0);
+    make_folder ();
+  }
+  if (size >= 3 && data[0] % 2 == 0) {
+    parse_name (data + 2, size - 2);
+  } else if (size >= 3) {
+    uint64_t plain = transmit (data + 2, size - 2, 1u + data[1], false);
+    if (data[0] == 1 && real_protocol_of (data[2]) != REAL_PROTOCOL_TLS) {
+      raft_assert (plain == transmit (data + 2, size - 2, 1u + data[1], true));
+    }
+  }
+  return 0;
+}

@@ -1,0 +1,133 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Whole clusters: the change to TLS, administration, joining and recovery.
+
+local Site = require "spec.real.tls.site"
+local command_line = require "spec.command_line"
+local raft = require "raft"
+
+describe("a cluster", function ()
+  local site
+
+  before_each(function () site = Site.new(3) end)
+  after_each(function () site:close() end)
+
+  local function await_links()
+    site:wait("all links", function ()
+      return site:status(1).links_up + site:status(2).links_up
+        + site:status(3).links_up == 6
+    end)
+  end
+
+  local function luaraft(format, ...)
+    local words = {}
+    for word in format:format(...):gmatch "%S+" do
+      words[#words + 1] = word
+    end
+    local code, out, err = command_line.run(words)
+    return code .. " " .. out .. err
+  end
+
+  it("changes to TLS member by member, and serves meanwhile #tsan", function ()
+    local function roll(client, options)
+      for id = 1, 3 do
+        site:stop(id)
+        assert(site:start(id, options))
+        await_links()
+        assert(client:propose { "add", "n", 1 })
+      end
+    end
+    for id = 1, 3 do
+      assert(site:start(id, { tls = false }))
+    end
+    local plain, secure = site:client(nil), site:client(site:crt "write")
+    roll(plain, { tls_allow_plain = true })
+    assert(plain:status(1))
+    assert.is_true(site:status(1).plain_connections >= 1)
+    assert.matches("with the role write", (select(2, site:ask(nil, "members"))))
+    plain:close()
+    site:wait("the last plain connection", function ()
+      return site:status(1).plain_connections + site:status(2).plain_connections
+        + site:status(3).plain_connections == 0
+    end)
+    roll(secure, {})
+    assert.same({ true, 6 }, { secure:query { "get", "n" } })
+    assert.equal("denied", (select(3, site:client(nil):propose {})))
+  end)
+
+  it("allows no plain text for a member that has TLS already", function ()
+    for id = 1, 3 do
+      assert(site:start(id, { tls_allow_plain = true }))
+    end
+    await_links()
+    site:outsider { { plain = true, send = site:greeting(2) } }
+    site:traced(1, "of member 2, got plain text")
+  end)
+
+  it("is administered through any member, by the role admin only", function ()
+    local limits = { segment_bytes = 65536, retained_entries = 1 }
+    for id = 1, 3 do
+      assert(site:start(id, { limits = limits }))
+    end
+    local function run(line, role)
+      return site:wait(line, function () -- a slow computer has more elections
+        local out = luaraft("%s --to %s:7199,%s --tls %s", line, site.host,
+          site.addresses[1], site:crt(role or "admin"))
+        local code = out:match "%(([%w_]+)%)\n$"
+        return not (code and ("busy not_leader timeout unknown"):find(code))
+          and out
+      end)
+    end
+    local client = site:client(site:crt "write")
+    for i = 1, 8 do
+      assert(client:propose { "set", "key" .. i, ("x"):rep(50000) })
+    end
+    for _, line in ipairs { "members", "transfer", "step-down", "snapshot",
+      "upgrade raft.kv" } do
+      assert.matches("^1 .*role admin.*%(denied%)", run(line, "write"))
+    end
+    site:wait("a transfer", function ()
+      local id = site:status(1).leader == 2 and 3 or 2
+      return run("transfer --member " .. id) == '0 {"leader":' .. id .. "}\n"
+    end)
+    assert.matches('^0 {"index":', run "snapshot --member 3")
+    assert.is_true(site:status(3).snapshot_index > 0)
+    assert.matches('^0 .*"number":2',
+      run 'upgrade raft.kv --limits {"sessions":99}')
+    assert(client:propose { "set", "x", 1 })
+    assert.matches('^0 {"index":', run "snapshot")
+    assert(raft.cert.member { tls = site.tls, id = 4 })
+    assert.matches("^0 ", luaraft("join --id 4 --dir %s --to %s --tls %s",
+      site:dir_of(4), site.addresses[1], site.tls))
+    assert(site:start(4, { listen = site.host .. ":7104" }))
+    assert.matches("^0 ", run("members --voters 1,2,3,4=" .. site.host
+      .. ":7104"))
+    assert.matches("\n4 [^\n]* voter", run "members")
+    assert.equal("0 true\n", run "step-down")
+  end)
+
+  it("is not recovered while a lost member may still run", function ()
+    local function recover(flags)
+      return luaraft("recover --dir %s --into %s --lost 2,3 --accept-loss %s",
+        site:dir_of(1), site:dir_of(9), flags)
+    end
+    assert(site:start(2))
+    assert.matches("^1 .*cannot tell which member runs.*%-%-tls", recover "")
+    assert.matches("^1 .*it is not lost", recover("--tls " .. site.tls))
+    site:stop(2)
+    assert(site:start(2, { tls = false }))
+    assert.matches("^1 .*it is not lost", recover("--tls " .. site.tls))
+    site:stop(2)
+    assert.matches("^0 ", recover("--tls " .. site.tls))
+    assert(site:start(9))
+    assert(site:client(site:crt "write"):propose { "set", "x", 1 })
+  end)
+
+  it("is named by either --dir or --to", function ()
+    assert.matches("^2 .*got neither", luaraft "members")
+    assert.matches("^2 .*got both", luaraft "step-down --dir d --to a:1")
+    assert.matches("^2 .*%-%-tls needs", luaraft "snapshot --dir d --tls t")
+    assert.matches("^1 .*no member runs",
+      luaraft("transfer --dir %s --to 2", site:dir_of(1)))
+  end)
+end)

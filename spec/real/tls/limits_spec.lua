@@ -1,0 +1,100 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Limits before authentication. Connections of members come from 127.0.0.1,
+-- those of strangers from other loopback addresses.
+
+local Site = require "spec.real.tls.site"
+local raft = require "raft"
+
+local STRANGER = "127.0.0.9"
+local BAD_HELLO = "160301000401000000"
+
+describe("connections that are not authenticated", function ()
+  local site, pipe
+
+  before_each(function () site = Site.new(2) end)
+
+  after_each(function ()
+    if pipe then
+      pipe:close()
+      pipe = nil
+    end
+    site:close()
+  end)
+
+  local function start(limits)
+    limits.segment_bytes, limits.greeting = 65536, limits.greeting or "10min"
+    assert(site:start(1, { limits = limits }))
+  end
+
+  local function await_link()
+    assert(site:start(2))
+    site:wait("a link", function () return site:status(2).links_up == 1 end)
+  end
+
+  it("keep nobody out, if 1,000 never finish a handshake", function ()
+    start { unauthenticated_bytes = "16MiB", address_connections = 20 }
+    local attempts = {}
+    for i = 1, 10 do
+      attempts[i] = { stall = 100, source = "127.0.1." .. i }
+    end
+    pipe = site:occupy(attempts)
+    site:traced(1, "(limit address_connections)")
+    await_link()
+    assert(site:client(site:crt "write"):propose { "set", "x", 1 })
+    assert(raft.admin(site:dir_of(1)):members())
+    local status = site:status(1)
+    assert.is_true(status.unauthenticated_connections <= 10 * 20)
+    assert.is_true(status.unauthenticated_bytes <= 16 * 2 ^ 20)
+    assert.is_true(status.denied >= 800)
+    assert.is_true(select(2, site.logs[1]:gsub("server.denied", "")) < 500)
+  end)
+
+  it("are closed before those from the address of a member", function ()
+    start { unauthenticated_bytes = "1MiB", address_connections = 1 }
+    pipe = site:occupy { { stall = 3, source = site.host },
+      { stall = 1, source = "127.0.1.1" }, { stall = 1, source = "127.0.1.2" } }
+    site:wait("the limit", function ()
+      return site.logs[1]:find "limit unauthenticated_bytes"
+    end)
+    assert.is_nil((site.logs[1]:find("from " .. site.host, 1, true)))
+  end)
+
+  it("leave descriptors for members and the local socket", function ()
+    start { connections = 1 }
+    pipe = site:occupy { { stall = 100, source = STRANGER } }
+    site:traced(1, "(limit connections)")
+    await_link()
+    assert(raft.admin(site:dir_of(1)):members())
+    assert(site:client(site:crt "read"):status(1)) -- has the only place now
+    assert.is_nil((site:ask(site:crt "read", "status")))
+    assert(site:ask(site:crt "admin", "members"))
+  end)
+
+  it("have a time limit", function ()
+    start { greeting = "1ms" }
+    pipe = site:occupy { { stall = 4, source = STRANGER } }
+    site:traced(1, "within 1 ms (limit greeting)")
+    site:wait("all to be closed", function ()
+      return site:status(1).sockets == 0
+    end)
+    assert.equal(0, site:status(1).unauthenticated_bytes)
+  end)
+
+  it("have limits on bytes and failures, but members still connect", function ()
+    start { address_failures = 2 }
+    await_link()
+    local bad = { plain = true, send = BAD_HELLO, source = STRANGER }
+    local as_member = { plain = true, send = BAD_HELLO }
+    local good = { crt = site:crt "read", source = STRANGER }
+    local got = site:outsider { bad, good, bad, good, as_member, as_member,
+      { send = "db00100000", ["repeat"] = 10000 } } -- a string of 1 MiB begins
+    assert.matches("cluster_name", got[2])
+    assert.same({ "closed", "closed" }, { got[4], got[7] })
+    site:traced(1, STRANGER .. ": too many failed handshakes")
+    site:traced(1, "within 32768 bytes (limit greeting_bytes)")
+    assert.is_true(site:status(1).handshakes_failed >= 4)
+    site:stop(2)
+    await_link()
+  end)
+end)
