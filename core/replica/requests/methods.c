@@ -362,14 +362,14 @@ static void serve_backup (struct replica *replica,
   }
 }
 
-/* ---- who joins -------------------------------------------------------- */
+/* ---- joining members -------------------------------------------------- */
 
 static void serve_first_entry (struct replica *replica,
                                struct service_request *request) {
   replica_answer_first_entry (replica, &request->caller);
 }
 
-/* ---- the door --------------------------------------------------------- */
+/* ---- dispatch --------------------------------------------------------- */
 
 struct service_method {
   const char *name;
