@@ -130,3 +130,23 @@ describe("a backup", function ()
     assert.equal(2, (old:luaraft("backup %s", file)))
   end)
 end)
+
+describe("a backup with TLS", function ()
+  it("needs the role backup", function ()
+    local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
+    finally(function () cluster:close() end)
+    local tls = cluster.dir .. "/tls"
+    for _, words in ipairs { "authority --name spec",
+      "member 1 --host " .. cluster.host, "client nightly --role backup",
+      "client shop --role write" } do
+      assert.equal(0, (cluster:luaraft("cert %s --tls %s", words, tls)))
+    end
+    cluster:start(1, nil, { tls = tls })
+    local function save(name)
+      return cluster:luaraft("backup --to %s --tls %s/client-%s.crt %s/saved",
+        cluster.addresses[1], tls, name, cluster.dir)
+    end
+    cluster:wait("a backup", function () return save "nightly" == 0 end)
+    assert.matches("backup or admin.*%(denied%)", (select(3, save "shop")))
+  end)
+end)

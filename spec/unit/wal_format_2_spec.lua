@@ -3,6 +3,7 @@
 -- wal_format_2_spec - compact entries, and the record that holds a run of them.
 
 local desk = require "spec.wal_desk"
+local members = require "spec.desk"
 local probe = require "raft.probe"
 
 local function compact(index, term, payload)
@@ -74,6 +75,26 @@ describe("wal: entries of both formats in one batch", function ()
     assert.same({ "ok", final }, { log:read(1, 8) })
     for index, entry in ipairs(final) do
       assert.same({ "ok", { entry } }, { log:read(index, 1) })
+    end
+  end)
+end)
+
+describe("a command of a session, in a batch of 44", function ()
+  it("takes at most 60 more bytes on disk, whatever its size", function ()
+    local made = members.new({}, 2)
+    local client = members.client(made, 1, 1, ("a long name "):rep(5))
+    local session, sequence = client:open_session(), 100000
+    for size = 32, 44 do -- the padding differs
+      local before = client:ask("status", {}).result.synced_bytes
+      for i = 1, 44 do
+        client:send("propose", { ("x"):rep(size), session, sequence + i,
+          sequence + 1 })
+      end
+      sequence = sequence + 44
+      made:settle()
+      local bytes = client:ask("status", {}).result.synced_bytes - before
+      local beyond = bytes / 44 - (size + 2)
+      assert.is_true(beyond > 22 and beyond <= 60, beyond)
     end
   end)
 end)

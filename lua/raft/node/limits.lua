@@ -95,6 +95,7 @@ function bounds.limits(where, given, level)
     schema[name] = UNITS[limit.unit] or COUNT
   end
   schema.entry_bytes = ENTRY
+  schema.key_expire = { "microseconds", min = 1, max = 30 * 24 * HOUR }
   local read, limits = options.check(where .. ": limits", given, schema,
     level), {}
   for _, limit in ipairs(core.limits) do

@@ -1,0 +1,47 @@
+-- SPDX-License-Identifier: MIT
+--
+-- formats.lua - bytes on disk for each put beyond its command, in both formats
+--
+-- They include the heads of entry, record and batch, and the padding of a batch
+-- to a whole sector.
+
+local core = require "raft.core"
+local raft = require "raft"
+
+local ADDRESS = "127.85.1.1:7101"
+local COMMAND = { "set", "key", ("v"):rep(100) }
+local ROUNDS = 1500
+
+local function measure(format, width)
+  local dir = ("%s/format-%d-%d"):format(arg[1], format, width)
+  assert(raft.init { id = 1, dir = dir, members = { ADDRESS } })
+  local node = assert(raft.node { dir = dir, machine = "raft.kv",
+    format = format })
+  local client = assert(raft.client { ADDRESS })
+  assert(client:propose(COMMAND))
+  local before, left = node:status(), ROUNDS * width
+  local function put(ok, message)
+    assert(ok, message)
+    if left > 0 then
+      left = left - 1
+      client:propose(COMMAND, {}, put)
+    end
+  end
+  for _ = 1, width do
+    put(true)
+  end
+  client:run()
+  local after = node:status()
+  local count = after.last - before.last
+  print(("format %d, %3d under way: %5.1f entries a batch, %5.1f bytes"):format(
+    format, width, count / (after.syncs - before.syncs),
+    (after.synced_bytes - before.synced_bytes) / count
+      - #select(2, core.encode(COMMAND))))
+  client:close()
+  node:close()
+end
+
+for _, width in ipairs { 1, 64, 256 } do
+  measure(1, width)
+  measure(2, width)
+end
