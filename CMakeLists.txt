@@ -218,6 +218,7 @@ set (sim_sources
   core/sim/check/members.c
   core/sim/check/sample.c
   core/sim/check/state.c
+  core/sim/check/versions.c
   core/sim/check/vote.c
   core/sim/client/client.c
   core/sim/client/workload.c
@@ -232,8 +233,10 @@ set (sim_sources
   core/sim/faults/operator.c
   core/sim/faults/partial_heal.c
   core/sim/faults/set_back.c
+  core/sim/faults/upgrade.c
   core/sim/member/admin_request.c
   core/sim/member/clock_drift.c
+  core/sim/member/editions.c
   core/sim/member/machine.c
   core/sim/member/member.c
   core/sim/member/register.c

@@ -169,3 +169,5 @@
 ---@field lie fun(self, id: integer, state: string?)
 ---@field set fun(self, name: string, value: any)
 ---@field set_back function
+---@field upgrade fun(self, id: integer, code: string, way: string?, us: any)
+---@field short_memory fun(self, id: integer, which: string?)

@@ -37,6 +37,8 @@ static const char *const KEEPS[]
 static const char *const ROTS[] = { "flip", "short", "gone", NULL };
 static const char *const PARTS[] = { "disk", "machine", NULL };
 static const char *const LIES[] = { "off", "on", NULL };
+static const char *const WAYS[] = { "beside", "close_first", NULL };
+static const char *const SHORTAGES[] = { "off", "copy", "any", NULL };
 
 static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
   [SIM_ACTION_START] = { "start", "m", NULL, 1 },
@@ -67,6 +69,8 @@ static const struct signature SIGNATURES[SIM_ACTION_KINDS] = {
   [SIM_ACTION_SET] = { "set", "tv", NULL, 2 },
   [SIM_ACTION_SETTLE] = { "settle", "", NULL, 0 },
   [SIM_ACTION_SET_BACK] = { "set_back", "mv", NULL, 2 },
+  [SIM_ACTION_UPGRADE] = { "upgrade", "mthv", WAYS, 2 },
+  [SIM_ACTION_SHORT_MEMORY] = { "short_memory", "mh", SHORTAGES, 1 },
 };
 
 /* ---- reading actions --------------------------------------------------- */

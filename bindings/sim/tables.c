@@ -193,6 +193,11 @@ void binding_sim_push_status (lua_State *L, struct simulation *sim,
     field_set_string (L, "code", raft_error_name (member->stop_status));
     field_set_string (L, "detail", member->stop_detail.text);
   }
+  if (member->machine.has_upgrade_answer) {
+    field_set_string (L, "upgrade_code",
+                      raft_error_name (member->machine.upgrade_status));
+    field_set_string (L, "upgrade_text", member->machine.upgrade_text.text);
+  }
   if (!sim_member_is_up (member) || simulation_has_ended (sim)) {
     return;
   }
@@ -208,6 +213,8 @@ void binding_sim_push_status (lua_State *L, struct simulation *sim,
   field_set_number (L, "log_base", status.raft.base);
   field_set_number (L, "snapshot_index", status.snapshot);
   field_set_number (L, "features_agreed", status.features_agreed);
+  field_set_number (L, "machine_version", status.machine_version);
+  field_set_bits (L, "machine_version_hash", status.machine_version_hash);
   field_set_number (L, "sessions", status.sessions);
   field_set_number (L, "pending_proposals", status.pending_proposals);
   field_set_number (L, "pending_reads", status.pending_reads);

@@ -90,6 +90,7 @@ struct replica_status {
   uint64_t snapshots_taken;      /* since the process started */
   uint64_t features_agreed;      /* in use (members/features.c) */
   uint64_t machine_version;      /* in force; 0: the log has none yet */
+  uint64_t machine_version_hash;
   uint64_t sessions;
   uint64_t session_bytes;
   uint64_t pending_proposals;

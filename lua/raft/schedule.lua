@@ -60,6 +60,8 @@
 --   set_members M, VOTERS [, LEARNERS]    an admin request to M; 0: the leader
 --   transfer M [, TO]                     the same, for another leader
 --   snapshot M                            the same, for a snapshot
+--   upgrade M, CODE [, "beside" | "close_first" [, US]]  the same, with timeout
+--   short_memory M, "off" | "copy" | "any"  which conversions lack memory
 --   lie M, "on" | "off"                   syncs do nothing; no disk may do that
 --   invoke CLIENT, "write" | "read" | "stale" | "lease" | "follower"
 --     | "bounded", COMMAND [, deadline = US, max_age = US]  "bounded" is a

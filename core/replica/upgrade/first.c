@@ -228,8 +228,11 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 
 /* ---- pending work ------------------------------------------------------ */
 
+/* Clients expect to wait for a few election timeouts, but not for more. */
 static raft_time hold_end (const struct replica *replica) {
-  return replica->upgrade->first.since + EXPECT_US;
+  raft_time hold = 3 * replica->options.election_us;
+  return replica->upgrade->first.since
+         + (hold != 0 && hold < EXPECT_US ? hold : EXPECT_US);
 }
 
 bool replica_first_version_holds (const struct replica *replica) {

@@ -108,6 +108,7 @@ void replica_admin_version (struct replica *replica,
 void replica_upgrade_get_status (const struct replica *replica,
                                  struct replica_status *status) {
   status->machine_version = replica->upgrade->versions.current.number;
+  status->machine_version_hash = replica->upgrade->versions.current.code.hash;
   status->ordered = status->ordered || replica_is_upgrading (replica);
 }
 

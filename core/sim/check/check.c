@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "raft/membership.h"
+#include "sim/check/versions.h"
 #include "sim/member/clock_drift.h"
 #include "sim/net/net.h"
 
@@ -38,6 +39,7 @@ void sim_checks_free (struct sim_checks *checks) {
   free (checks->applied);
   sim_check_states_free (checks->states);
   free (checks->hashes);
+  sim_check_versions_free (checks->versions);
   free (checks->requested);
   sim_map_free (&checks->payloads);
   sim_map_free (&checks->latest_versions);
@@ -249,6 +251,10 @@ void sim_check_trace (struct simulation *sim, struct sim_member *member,
     }
   } else if (trace->kind == RAFT_TRACE_TRANSFER) {
     own->transferring = 0;
+  } else if (trace->kind == RAFT_TRACE_VERSION) {
+    sim->counters.versions += trace->fields[0] > sim->counters.versions;
+  } else if (trace->kind == RAFT_TRACE_UPGRADE_REFUSED) {
+    sim->counters.upgrades_refused++;
   } else if (trace->kind == RAFT_TRACE_CONFIGURE) {
     sim->counters.configurations++;
   } else if (trace->kind == RAFT_TRACE_ROLE) {
@@ -309,15 +315,20 @@ static void check_order (struct simulation *sim, struct sim_member *member,
 static void check_bounds (struct simulation *sim, struct sim_member *member,
                           const struct raft_status *status) {
   const struct sim_counters *counters = &sim->counters;
-  /* with features, a new leader may append one more entry */
-  uint64_t features = sim->options.features;
+  /* A new leader may also agree on features and write version 1. An upgrade
+  ** has two entries, and each entry may be followed by a snapshot's mark. */
+  bool is_format_2 = sim->options.format >= 2;
+  uint64_t most = 1 + counters->requests + counters->configurations
+                  + counters->leaders * (sim->options.features != 0 ? 2 : 1);
+  if (is_format_2) {
+    most = 2 * (most + 2 * counters->leaders + 2 * counters->orders);
+  }
   if (member->arena.bytes > sim->options.memory_bytes) {
     sim_violate (sim, "memory", "member %llu holds %llu bytes",
                  (unsigned long long)member->id,
                  (unsigned long long)member->arena.bytes);
   }
-  if (status->last > 1 + counters->requests + counters->configurations
-                       + counters->leaders * (features != 0 ? 2 : 1)) {
+  if (status->last > most) {
     sim_violate (sim, "growth",
                  "the log of member %llu has %llu entries after %llu "
                  "requests",

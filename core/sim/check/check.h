@@ -59,6 +59,7 @@
 **   must_halt            a member that has lost necessary data refuses to start
 **                        and names the damaged file
 **   liveness             after the faults the cluster converges and answers
+** versions.h lists the checks of machine versions.
 **
 ** With option checks = 2 the checks own_term and changes (of leaders) are
 ** skipped. A violation of these rules is then found by its consequences. */
@@ -219,6 +220,7 @@ struct sim_checks {
   struct check_known_version *known_versions; /* in order of time */
   size_t known_version_count;
   size_t known_version_capacity;
+  struct check_versions *versions;  /* versions.h */
   uint64_t agreed; /* features that any member has switched on */
   raft_id used;                     /* highest id in any configuration */
 };

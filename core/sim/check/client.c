@@ -17,6 +17,8 @@
 
 #include "base/checksum.h"
 #include "sim/check/internal.h"
+#include "sim/check/versions.h"
+#include "sim/faults/upgrade.h"
 #include "wire/value.h"
 
 typedef unsigned long long number;
@@ -209,10 +211,14 @@ void sim_check_done (struct simulation *sim, struct sim_client *client,
       += operation->kind == SIM_WRITE && operation->status == RAFT_OK;
   } else if (operation->status == RAFT_OK
              || operation->status == RAFT_EAPPLY_FAILED) {
+    struct sim_operation plain = *operation;
+    if (operation->status == RAFT_OK && sim_has_editions (sim)) {
+      sim_check_version_answer (sim, &plain);
+    }
     if (operation->kind != SIM_WRITE) {
-      check_read (sim, operation);
+      check_read (sim, &plain);
     } else if (operation->status == RAFT_OK) {
-      check_written (sim, operation);
+      check_written (sim, &plain);
     }
   } else if (operation->kind == SIM_WRITE
              && (operation->is_refused

@@ -10,6 +10,7 @@
 #include "base/checksum.h"
 #include "raft/membership.h"
 #include "sim/check/internal.h"
+#include "sim/check/versions.h"
 
 typedef unsigned long long number;
 
@@ -87,6 +88,7 @@ static void check_matching (struct simulation *sim,
   if (known == NULL) {
     check_format (sim, member, index);
     add_variant (sim->checks, index, entry, previous);
+    sim_check_version_entry (sim, member, index);
     return;
   }
   if (known->sum == 0) {

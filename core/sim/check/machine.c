@@ -4,6 +4,7 @@
 
 #include "base/checksum.h"
 #include "sim/check/internal.h"
+#include "sim/check/versions.h"
 #include "sim/trace/value_text.h"
 
 typedef unsigned long long number;
@@ -164,6 +165,7 @@ void sim_check_hash (struct simulation *sim, struct sim_member *member) {
                                 && !own->has_agreed;
   own->has_agreed = own->has_agreed || status.features_agreed != 0;
   checks->agreed |= status.features_agreed;
+  sim_check_version_status (sim, member, &status);
   hash = status.result_hash | 1;
   checks->hashes
     = sim_check_grow (checks->hashes, &checks->hash_capacity,

@@ -10,6 +10,7 @@
 #include "sim/check/check.h"
 #include "sim/faults/loss_limit.h"
 #include "sim/faults/set_back.h"
+#include "sim/faults/upgrade.h"
 #include "sim/member/clock_drift.h"
 #include "sim/member/member.h"
 #include "sim/schedule/action.h"
@@ -374,6 +375,10 @@ static void begin_member (struct sim_nemesis *nemesis,
     case SIM_FAULT_memory_death:
       fail_memory (nemesis, member);
       break;
+    case SIM_FAULT_short_memory:
+      sim_shortage_set (member, true);
+      restart_later (nemesis, fault, member);
+      break;
     case SIM_FAULT_wipe:
       wipe (nemesis, member);
       break;
@@ -423,6 +428,9 @@ static void begin (struct sim_nemesis *nemesis, enum sim_fault fault) {
     case SIM_FAULT_reset:
       reset (nemesis);
       break;
+    case SIM_FAULT_upgrade:
+      sim_upgrade_draw (nemesis->sim);
+      break;
     case SIM_FAULT_change:
       sim_nemesis_change (nemesis);
       break;
@@ -468,6 +476,9 @@ static void end_member (struct sim_nemesis *nemesis, enum sim_fault fault,
       break;
     case SIM_FAULT_lying_sync:
       lie (nemesis, member, false);
+      break;
+    case SIM_FAULT_short_memory:
+      sim_shortage_set (member, false);
       break;
     default: /* restarts a member that is down; one that still runs continues */
       if (member->arena.fail_at != 0) {

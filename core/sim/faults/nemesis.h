@@ -18,7 +18,8 @@
   X(one_way) X(deaf) X(client_cut) X(pause) X(reset) X(disk_failure)        \
   X(disk_slow) X(disk_full) X(machine_death) X(memory_death) X(wipe) X(rot) \
   X(jump) X(drift) X(client_reset) X(slow_link) X(lost_entry) X(lying_sync) \
-  X(change) X(transfer) X(set_back) X(slow_network) X(disk_slow_all)
+  X(change) X(transfer) X(set_back) X(slow_network) X(disk_slow_all)        \
+  X(upgrade) X(short_memory)
 
 enum sim_fault {
   SIM_FAULT_NEXT = 0, /* draws the next fault */

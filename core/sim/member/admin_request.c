@@ -6,8 +6,11 @@
 
 #include <string.h>
 
+#include "sim/member/editions.h"
 #include "wire/rpc.h"
 #include "wire/value.h"
+
+#define ORDER_ID 1 /* of all requests except upgrades, which have higher ones */
 
 static struct raft_buffer begin (void) {
   struct raft_buffer bytes;
@@ -19,8 +22,10 @@ static void request_admin (struct sim_member *member, const char *method,
                            struct raft_buffer *params) {
   struct wire_view view = { params->data, params->size };
   struct raft_buffer request = begin ();
+  uint32_t id = strcmp (method, "upgrade") == 0 ? member->machine.upgrade_id
+                                                : ORDER_ID;
   if (sim_member_is_up (member) && !member->is_paused
-      && wire_rpc_request (&request, 1, method, view) == RAFT_OK) {
+      && wire_rpc_request (&request, id, method, view) == RAFT_OK) {
     member->sim->counters.orders++;
     (void)replica_on_admin (member->replica, SIM_OPERATOR, request.data,
                             request.size);
@@ -77,4 +82,41 @@ void sim_admin_snapshot (struct sim_member *member) {
   int status = wire_value_array (&params, 0);
   raft_assert (status == RAFT_OK);
   request_admin (member, "snapshot", &params);
+}
+
+void sim_admin_upgrade (struct sim_member *member,
+                        const struct sim_action *action) {
+  struct wire_view given = { action->bytes, action->size };
+  struct raft_buffer params = begin (), code = begin ();
+  int status = member->sim->provider == NULL
+                 ? sim_edition_encode (&code, given)
+                 : raft_buffer_append (&code, given.data, given.size);
+  status |= wire_value_array (&params, 1);
+  status |= wire_value_map (&params, action->value > 0 ? 3 : 2);
+  status |= wire_value_string (&params, "close_first", 11);
+  status |= wire_value_boolean (&params, action->how == 1);
+  status |= wire_value_string (&params, "code", 4);
+  status |= wire_value_binary (&params, code.data, code.size);
+  if (action->value > 0) {
+    status |= wire_value_string (&params, "timeout_us", 10);
+    status |= wire_value_unsigned (&params, action->value);
+  }
+  raft_assert (status == RAFT_OK);
+  raft_buffer_free (&code);
+  member->machine.upgrade_id
+    = ORDER_ID + 1 + (uint32_t)member->sim->counters.orders;
+  member->machine.has_upgrade_answer = false;
+  request_admin (member, "upgrade", &params);
+}
+
+void sim_admin_on_answer (struct sim_member *member,
+                          const struct wire_rpc *answer) {
+  struct sim_machine *machine = &member->machine;
+  member->sim->counters.orders_done += answer->error == RAFT_OK;
+  if (answer->id == machine->upgrade_id) {
+    machine->has_upgrade_answer = true;
+    machine->upgrade_status = raft_fail (
+      &machine->upgrade_text, answer->error, "%.*s", (int)answer->message.size,
+      answer->message.size > 0 ? (const char *)answer->message.data : "");
+  }
 }

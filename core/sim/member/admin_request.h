@@ -22,6 +22,11 @@ void sim_admin_set_members (struct sim_member *member, uint32_t voters,
 void sim_admin_transfer (struct sim_member *member, raft_id to);
 /* Asks for a snapshot of the state machine. */
 void sim_admin_snapshot (struct sim_member *member);
+/* The action's bytes are encoded code, or the name of an edition. */
+void sim_admin_upgrade (struct sim_member *member,
+                        const struct sim_action *action);
+void sim_admin_on_answer (struct sim_member *member,
+                          const struct wire_rpc *answer);
 
 RAFT_HIDDEN_END
 

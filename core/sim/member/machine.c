@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "sim/check/check.h"
+#include "sim/check/versions.h"
+#include "sim/faults/upgrade.h"
 #include "sim/member/member.h"
 
 /* Pending requests are linked through their field 'world', which the runtime
@@ -68,9 +70,15 @@ int sim_machine_start (struct sim_machine *machine) {
   raft_assert (machine->machine == NULL && machine->first == NULL);
   machine->busy_until = 0;
   machine->dies_in = 0;
-  machine->machine = provider == NULL
-                       ? sim_register_new ()
-                       : provider->make (provider, machine->member->id);
+  machine->lacks_file = false;
+  if (provider != NULL) {
+    machine->machine = provider->make (provider, machine->member->id);
+  } else if (sim_has_editions (machine->member->sim)) {
+    machine->machine = sim_editions_new (machine->member->id,
+                                         sim_upgrade_file (machine->member));
+  } else {
+    machine->machine = sim_register_new ();
+  }
   return machine->machine == NULL ? RAFT_ENOMEM : RAFT_OK;
 }
 
@@ -93,12 +101,30 @@ static bool runs_out_of_memory (struct sim_machine *machine,
   return dies;
 }
 
+/* Each pending request keeps one event, whichever comes first. */
+static void step_later (struct sim_member *member, uint64_t number) {
+  struct simulation *sim = member->sim;
+  struct sim_event *event = sim_event_new (&sim->queue, SIM_EVENT_MACHINE);
+  event->target = (uint32_t)member->id;
+  event->process = member->process;
+  event->tag = number;
+  sim_queue_push (&sim->queue, event, sim->now + 10 * RAFT_MILLISECOND);
+}
+
 void sim_machine_step (struct sim_machine *machine, uint64_t number) {
   struct sim_subject subject = { number };
   struct sim_member *member = machine->member;
   struct simulation *sim = member->sim;
   struct machine_request *request = machine->first;
   raft_assert (request != NULL && machine->machine != NULL);
+  if (sim_upgrade_goes_on (member, request)) {
+    step_later (member, number);
+    return;
+  }
+  sim_check_version_request (sim, member, request);
+  if (simulation_has_ended (sim)) {
+    return;
+  }
   machine->first = next_of (request);
   request->runtime_data = NULL;
   if (request->operation != MACHINE_CLOSE
@@ -108,6 +134,8 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
     request->status = RAFT_ENOMEM;
     (void)snprintf (request->message, sizeof request->message,
                     "out of memory");
+  } else if (sim_upgrade_lacks_memory (member, request)) {
+    request->status = RAFT_ENOMEM;
   } else if (sim->options.checks > 0) {
     sim_check_perform (sim, member, request);
   } else {

@@ -25,6 +25,13 @@ struct sim_machine {
   struct machine_request *last;
   raft_time busy_until;
   uint64_t dies_in; /* the Nth request from now on fails; 0: none */
+  unsigned shortage; /* enum sim_shortage; outlasts the process */
+  bool lacks_file;   /* of version 1, so the process may stop */
+  /* The answer to the last request for an upgrade (admin_request.c). */
+  uint32_t upgrade_id;
+  bool has_upgrade_answer;
+  int upgrade_status;
+  struct raft_detail upgrade_text;
 };
 
 struct sim_command {

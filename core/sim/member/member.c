@@ -339,6 +339,10 @@ static bool is_outdated (const struct sim_member *member) {
          &&  sim_member_lacks_features (member);
 }
 
+static bool lacks_file (const struct sim_member *member) {
+  return member->machine.lacks_file && member->stop_status == RAFT_EMACHINE;
+}
+
 static void on_process_stopped (struct sim_member *member) {
   struct simulation *sim = member->sim;
   sim->counters.stops++;
@@ -348,7 +352,8 @@ static void on_process_stopped (struct sim_member *member) {
   sim->counters.set_backs_refused += member->stop_status == RAFT_EROLLED_BACK;
   member->has_left |= member->stop_status == RAFT_EREMOVED;
   sim_loss_check_start (sim, member, member->stop_status);
-  if (!member->is_excused && !member->has_left && !is_outdated (member)) {
+  if (!member->is_excused && !member->has_left && !is_outdated (member)
+      && !lacks_file (member)) {
     sim_violate (sim, "stopped", "member %llu stopped without a fault: "
                  "%s: %s", (unsigned long long)member->id,
                  raft_error_name (member->stop_status),

@@ -33,6 +33,7 @@ struct registers {
   size_t count;
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;
+  uint64_t image_hash; /* the digest when the snapshot began */
 };
 
 /* ---- the hash table ---------------------------------------------------- */
@@ -226,6 +227,7 @@ static int take_image (struct registers *all) {
   int status = RAFT_OK;
   raft_buffer_free (&all->image);
   all->image_at = 0;
+  all->image_hash = digest (all);
   for (size_t i = 0; i < all->capacity && status == RAFT_OK; i++) {
     if (all->slots[i].version != 0) {
       status = put_slot (&all->image, &all->slots[i]);
@@ -243,6 +245,8 @@ static void pull_piece (struct registers *all,
   request->status = raft_buffer_append (
     &request->bytes, all->image.data + all->image_at, size);
   all->image_at += size;
+  request->hash = all->image_hash;
+  request->state.evidence = MACHINE_EVIDENCE_STRONG;
 }
 
 static bool get_bytes (struct registers *all, struct wire_view *view) {

@@ -10,6 +10,7 @@
 #include "base/checksum.h"
 #include "sim/check/check.h"
 #include "sim/faults/set_back.h"
+#include "sim/member/admin_request.h"
 #include "sim/member/member.h"
 #include "sim/net/link.h"
 #include "sim/trace/trace.h"
@@ -238,7 +239,7 @@ static void net_reply (struct port_net *port, uint64_t connection,
   struct wire_rpc rpc;
   if (connection == SIM_OPERATOR
       && wire_rpc_decode (message.data, message.size, &rpc) == RAFT_OK) {
-    member->sim->counters.orders_done += rpc.error == RAFT_OK;
+    sim_admin_on_answer (member, &rpc);
   }
   sim_connection_reply (member->sim->net, connection, message.data,
                         message.size);

@@ -169,6 +169,12 @@ static void act_on_member (struct sim_member *member,
     case SIM_ACTION_SNAPSHOT:
       sim_admin_snapshot (member);
       break;
+    case SIM_ACTION_UPGRADE:
+      sim_admin_upgrade (member, action);
+      break;
+    case SIM_ACTION_SHORT_MEMORY:
+      member->machine.shortage = action->how;
+      break;
     case SIM_ACTION_DRIFT:
       if (action->value <= SIM_DRIFT_MAX) {
         sim_member_drift (member, action->how == 1, action->value);
@@ -199,7 +205,8 @@ static void set (struct simulation *sim, const struct sim_action *action) {
 static struct sim_member *target_member (struct simulation *sim,
                                          const struct sim_action *action) {
   bool is_admin_request = action->kind == SIM_ACTION_MEMBERS
-                  || action->kind == SIM_ACTION_TRANSFER;
+                          || action->kind == SIM_ACTION_UPGRADE
+                          || action->kind == SIM_ACTION_TRANSFER;
   return is_admin_request && action->target == 0
            ? simulation_leader (sim)
            : simulation_member (sim, action->target);

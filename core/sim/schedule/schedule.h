@@ -23,7 +23,8 @@
   X(JUMP, "jump") X(DRIFT, "drift") X(SLOW_LINK, "slow_link")             \
   X(LIE, "lie") X(MEMBERS, "set_members") X(TRANSFER, "transfer")         \
   X(SNAPSHOT, "snapshot") X(INVOKE, "invoke") X(SET, "set")               \
-  X(SETTLE, "settle") X(SET_BACK, "set_back")
+  X(SETTLE, "settle") X(SET_BACK, "set_back") X(UPGRADE, "upgrade")       \
+  X(SHORT_MEMORY, "short_memory")
 
 enum sim_action_kind {
   SIM_ACTION_NONE = 0,
@@ -39,8 +40,8 @@ struct sim_action {
   raft_time time;      /* since the start of the run */
   uint32_t after; /* number of events of that microsecond that come first */
   enum sim_action_kind kind;
-  /* member or client, from 1. For MEMBERS and TRANSFER 0 stands for the
-  ** current leader */
+  /* member or client, from 1. For MEMBERS, TRANSFER and UPGRADE 0 stands for
+  ** the current leader */
   uint32_t target;
   /* sets of members: bit i is member i, bit 0 all clients. For MEMBERS 'from'
   ** has the voters and 'to' the learners */
@@ -48,13 +49,13 @@ struct sim_action {
   uint32_t to;
   /* by kind: enum sim_keep, sim_rot or sim_operation_kind. FAIL: 1 the state
   ** machine, else the disk. JUMP: 1 backwards. DRIFT: 1 slower. LIE: 1 begins,
-  ** 0 ends */
+  ** 0 ends. UPGRADE: 1 closes first. SHORT_MEMORY: enum sim_shortage */
   unsigned how;
   /* by kind: microseconds, bytes, the Nth request, the number of a file, or
   ** the value of an option */
   uint64_t value;
   uint64_t more; /* by kind: a count, a position in a file, or a deadline */
-  /* a command, or the name of an option; owned by the schedule */
+  /* a command, code, or the name of an option; owned by the schedule */
   uint8_t *bytes;
   size_t size;
 };

@@ -68,6 +68,9 @@ local KINDS = {
   changes = { function(value)
     return type(value) == "table" and is_set(value, 0, 65535)
   end, "a list of whole numbers" },
+  code = { function(value)
+    return type(value) == "string"
+  end, "encoded code, or the name of an edition" },
   command = { function()
     return true -- schedule.lua encodes it
   end, "a command" },
@@ -88,6 +91,8 @@ KINDS.keep = word "some nothing everything contents"
 KINDS.rot = word "flip short gone"
 KINDS.part = word "disk machine"
 KINDS.lie = word "on off"
+KINDS.way = word "beside close_first"
+KINDS.shortage = word "off copy any"
 KINDS.call = word "write read stale lease follower bounded"
 
 local function option_names()
@@ -133,6 +138,7 @@ local ACTIONS, ACTION_NAMES = shapes {
   start = "member", kill = "member", pause = "member", resume = "member",
   wipe = "member", set_back = "member number", snapshot = "member",
   crash = "member ?keep",
+  upgrade = "leader code ?way ?number", short_memory = "member ?shortage",
   cut = "side side", mend = "side side", partition = "side side",
   join = "side side", reset = "side side", slow_link = "side side ?number",
   heal = "", settle = "", rot = "member rot file=?number place=?number",

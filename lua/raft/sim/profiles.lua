@@ -271,6 +271,19 @@ profiles.members = changing { obey = 1, heal = "some" }
 --- The same, with members that have different priorities as leaders.
 profiles.priorities = changing { priorities = 1 }
 
+--- Upgrades between machines whose answers differ, amid every other fault.
+--- Runs are short, with quick elections.
+profiles.upgrades = changing {
+  format = 2, editions = 1, upgrade = 50, short_memory = 8, uses = 1,
+  spares = 2, clients = 3, stale_reads = 200, operation_us = 30 * MS,
+  duration_us = 2500 * MS, calm_us = 200 * MS, redial_us = 20 * MS,
+  heartbeat_us = 25 * MS, election_us = 100 * MS, election_spread_us = 80 * MS,
+  fault_us = 35 * MS, fault_length_us = 250 * MS, inspect_disk = 0,
+  slow_apply = 30, slow_apply_us = 60 * MS, slow_sync_us = 60 * MS,
+  tail_us = 100 * MS, change = 4, transfer = 2, disk_full = 1, older = 0,
+  disk_failure = 1, machine_death = 1, rot = 1, wipe = 1, jump = 1,
+}
+
 --- Other faults, limits and times for each seed (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
@@ -280,7 +293,7 @@ profiles.names = {
   "contested", "contested_five", "reads", "leases", "handovers",
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
-  "full_disks", "set_backs", "slow", "extremes",
+  "full_disks", "set_backs", "upgrades", "slow", "extremes",
 }
 
 return profiles

@@ -94,7 +94,7 @@ local function draw_members(generator, options)
 end
 
 -- Features that only some clusters use: other kinds of reads, leases,
--- priorities, limits in bytes, and members of older versions.
+-- priorities, limits in bytes, members of older versions, and upgrades.
 local function draw_uses(generator, options)
   if generator:number(2) == 1 then
     options.follower_reads = 50 * generator:number(6)
@@ -118,6 +118,13 @@ local function draw_uses(generator, options)
   end
   if generator:number(4) == 1 then
     options.features, options.older = 32, 2 * (generator:number(511) - 1)
+  end
+  if generator:number(8) == 1 then
+    options.renamed = generator:number(3)
+  end
+  if generator:number(2) == 1 then
+    options.format, options.editions = 2, 1
+    options.upgrade, options.short_memory = generator:number(12), 1
   end
 end
 

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT
+**
+** upgrade.c - random upgrades, and what goes wrong around them. */
+
+#include "sim/faults/upgrade.h"
+
+#include <stdio.h>
+
+#include "sim/member/member.h"
+#include "sim/schedule/action.h"
+
+static uint64_t draw (struct simulation *sim, uint64_t bound) {
+  return sim_draw (sim, SIM_DECISION_FAULT, 0, bound);
+}
+
+bool sim_has_editions (const struct simulation *sim) {
+  return sim->provider == NULL && sim->options.editions != 0
+         && sim->options.format >= 2;
+}
+
+/* Once version 1 is committed the file must not matter, so it changes with
+** each start. A member without one may stop, if its snapshot is older. So may
+** a renamed one that is removed, and then still receives version 1. */
+enum sim_edition sim_upgrade_file (struct sim_member *member) {
+  struct simulation *sim = member->sim;
+  uint64_t turn = (member->process + member->id) % 3;
+  if (sim->counters.versions == 0 || member->is_wiped || member->is_damaged) {
+    member->machine.lacks_file
+      = member->process == 1 && sim->options.renamed == member->id;
+    return member->machine.lacks_file ? SIM_EDITION_RENAMED : SIM_EDITION_FIRST;
+  }
+  if (turn == 0 && !sim->is_settling) {
+    member->machine.lacks_file = true;
+    return SIM_EDITION_NONE;
+  }
+  return turn == 1 ? SIM_EDITION_THIRD : SIM_EDITION_FIRST;
+}
+
+/* A single voter has no other state to compare its conversion with. */
+void sim_upgrade_draw (struct simulation *sim) {
+  struct sim_member *leader = simulation_leader (sim);
+  struct sim_action action = { .kind = SIM_ACTION_UPGRADE };
+  enum sim_edition edition;
+  struct raft_status status;
+  char name[16];
+  if (leader == NULL || !sim_has_editions (sim)) {
+    return;
+  }
+  raft_get_status (replica_raft (leader->replica), &status);
+  edition = (enum sim_edition)draw (
+    sim, draw (sim, 2) == 0 ? SIM_EDITION_THIRD + 1
+         : status.configuration->voters.count > 1 ? SIM_EDITION_UNSTEADY + 1
+                                                  : SIM_EDITION_ENDLESS + 1);
+  action.size = (size_t)snprintf (name, sizeof name, "%s",
+                                  sim_edition_name (edition));
+  action.bytes = (uint8_t *)name;
+  action.target = (uint32_t)leader->id;
+  action.how = draw (sim, 4) == 0;
+  action.value = 1 + draw (sim, sim->options.fault_length_us + 1);
+  sim_act (sim, &action);
+}
+
+void sim_shortage_set (struct sim_member *member, bool is_on) {
+  struct simulation *sim = member->sim;
+  struct sim_action action = { .kind = SIM_ACTION_SHORT_MEMORY,
+                               .target = (uint32_t)member->id };
+  if (is_on) {
+    action.how = draw (sim, 2) == 0 ? SIM_SHORT_COPY : SIM_SHORT_ANY;
+  }
+  sim_act (sim, &action);
+  if (!is_on && member->replica == NULL) {
+    sim_act_on (sim, SIM_ACTION_START, member->id);
+  }
+}
+
+bool sim_upgrade_goes_on (const struct sim_member *member,
+                          const struct machine_request *request) {
+  struct wire_view code = { request->version.code, request->version.code_size };
+  return request->operation == MACHINE_PREPARE && !request->is_cancelled
+         && sim_has_editions (member->sim)
+         && sim_edition_of (code) == SIM_EDITION_ENDLESS;
+}
+
+bool sim_upgrade_lacks_memory (struct sim_member *member,
+                               const struct machine_request *request) {
+  struct machine *machine = member->machine.machine;
+  if (request->operation != MACHINE_PREPARE || member->sim->is_settling
+      || member->machine.shortage
+           < (request->closes_first ? SIM_SHORT_ANY : SIM_SHORT_COPY)) {
+    return false;
+  }
+  if (request->closes_first) {
+    struct machine_request close = { .operation = MACHINE_CLOSE };
+    machine->perform (machine, &close);
+    member->is_excused = true;
+  }
+  member->sim->counters.shortages++;
+  return true;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT
+**
+** upgrade.h - random upgrades, and what goes wrong around them: files that
+** change, conversions without memory or without an end. */
+
+#ifndef RAFT_SIM_FAULTS_UPGRADE_H
+#define RAFT_SIM_FAULTS_UPGRADE_H
+
+#include "sim/member/editions.h"
+#include "sim/simulation.h"
+
+/* For which conversions a member lacks memory. */
+enum sim_shortage {
+  SIM_SHORT_OFF,
+  SIM_SHORT_COPY, /* those beside the old state */
+  SIM_SHORT_ANY
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Whether the members run the machine of sim/member/editions.h. */
+bool sim_has_editions (const struct simulation *sim);
+/* The file with which the member's process starts. */
+enum sim_edition sim_upgrade_file (struct sim_member *member);
+
+/* Asks the leader for a random upgrade. */
+void sim_upgrade_draw (struct simulation *sim);
+/* Begins a random shortage of memory, or ends it and restarts the member. */
+void sim_shortage_set (struct sim_member *member, bool is_on);
+
+/* Whether the machine is still busy with this request. */
+bool sim_upgrade_goes_on (const struct sim_member *member,
+                          const struct machine_request *request);
+/* Whether this is a conversion that the member lacks memory for. One that
+** closes first has lost the old state then. */
+bool sim_upgrade_lacks_memory (struct sim_member *member,
+                               const struct machine_request *request);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: MIT
+**
+** editions.c - the register machine with versions. It also asserts that the
+** member keeps the order of requests that port/machine.h promises. */
+
+#include "sim/member/editions.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/bytes.h"
+#include "base/checksum.h"
+#include "base/panic.h"
+#include "sim/member/machine.h"
+#include "wire/machine_version.h"
+#include "wire/value.h"
+
+#define LINEAGE_BYTES 8 /* at the start of a snapshot */
+
+struct instance {
+  uint64_t version; /* 0: closed */
+  enum sim_edition edition;
+  uint64_t lineage;
+};
+
+struct editions {
+  struct machine machine;
+  struct machine *registers;
+  raft_id member;
+  enum sim_edition file;
+  struct instance running;
+  struct instance prepared;
+  bool is_frozen;
+  uint8_t image[LINEAGE_BYTES];
+  size_t image_at;
+};
+
+/* ---- code -------------------------------------------------------------- */
+
+const char *sim_edition_name (enum sim_edition edition) {
+  static const char *const names[SIM_EDITION_NONE]
+    = { "first",  "second",  "third",    "in_place",
+        "raises", "endless", "unsteady", "renamed" };
+  return names[edition];
+}
+
+int sim_edition_encode (struct raft_buffer *out, struct wire_view name) {
+  int status = wire_value_map (out, 1);
+  status |= wire_value_string (out, "name", 4);
+  return status | wire_value_string (out, name.data, name.size);
+}
+
+static struct wire_view name_of (enum sim_edition edition) {
+  const char *name = sim_edition_name (edition);
+  return (struct wire_view){ (const uint8_t *)name, strlen (name) };
+}
+
+enum sim_edition sim_edition_of (struct wire_view bytes) {
+  struct wire_code code;
+  if (wire_code_decode (bytes, &code) != RAFT_OK) {
+    return SIM_EDITION_NONE;
+  }
+  for (enum sim_edition i = 0; i < SIM_EDITION_NONE; i++) {
+    struct wire_view name = name_of (i);
+    if (wire_key_compare (name.data, name.size, code.name.data, code.name.size)
+        == 0) {
+      return i == SIM_EDITION_RENAMED ? SIM_EDITION_FIRST : i;
+    }
+  }
+  return SIM_EDITION_NONE;
+}
+
+static struct instance instance_of (const struct machine_version *version) {
+  struct wire_view code = { version->code, version->code_size };
+  return (struct instance){ version->number, sim_edition_of (code), 0 };
+}
+
+/* ---- requests ---------------------------------------------------------- */
+
+static void pass_on (struct editions *self, struct machine_request *request) {
+  self->registers->perform (self->registers, request);
+}
+
+static void perform_open (struct editions *self,
+                          struct machine_request *request) {
+  struct machine_request clear = { .operation = MACHINE_RESTORE };
+  raft_assert (!self->is_frozen);
+  pass_on (self, &clear);
+  pass_on (self, request);
+  self->running.version = self->prepared.version = 0;
+  if (request->version.number != 0) {
+    self->running = instance_of (&request->version);
+  } else if (self->file == SIM_EDITION_NONE) {
+    request->status = RAFT_ENOT_FOUND;
+  } else {
+    self->running = (struct instance){
+      1, self->file == SIM_EDITION_RENAMED ? SIM_EDITION_FIRST : self->file, 0
+    };
+    request->status = sim_edition_encode (&request->bytes,
+                                          name_of (self->file));
+    request->status |= sim_edition_encode (&request->bytes,
+                                           name_of (SIM_EDITION_SECOND));
+  }
+}
+
+static void perform_entries (struct editions *self,
+                             struct machine_request *request) {
+  const struct machine_entry *entries = request->entries;
+  struct machine_result *results = request->results;
+  struct raft_buffer *out = &request->bytes;
+  size_t count = request->entry_count;
+  request->entry_count = 1;
+  for (size_t i = 0; i < count && request->status == RAFT_OK; i++) {
+    size_t offset = out->size;
+    int status = wire_value_array (out, 4);
+    status |= wire_value_unsigned (out, self->running.version);
+    status |= wire_value_unsigned (out, self->running.edition);
+    status |= wire_value_unsigned (out, self->running.lineage);
+    request->entries = &entries[i];
+    request->results = &results[i];
+    pass_on (self, request);
+    request->status |= status;
+    if (results[i].status == RAFT_OK) {
+      results[i].offset = offset;
+      results[i].size = out->size - offset;
+    }
+  }
+  request->entries = entries;
+  request->results = results;
+  request->entry_count = count;
+}
+
+static uint64_t hash_of (struct editions *self, const struct instance *state) {
+  struct machine_request request = { .operation = MACHINE_DIGEST };
+  pass_on (self, &request);
+  return request.hash ^ raft_mix (state->lineage);
+}
+
+static void perform_prepare (struct editions *self,
+                             struct machine_request *request) {
+  struct instance next = instance_of (&request->version);
+  uint64_t salt = request->entries[0].random + request->entries[0].time;
+  raft_assert (!self->is_frozen && self->prepared.version == 0);
+  if (next.edition == SIM_EDITION_IN_PLACE && !request->closes_first) {
+    request->status = RAFT_EBUSY;
+    return;
+  }
+  salt += next.edition == SIM_EDITION_UNSTEADY ? self->member : 0;
+  next.lineage = (uint32_t)raft_mix (raft_mix (self->running.lineage + salt)
+                                     + self->running.edition);
+  if (request->closes_first) {
+    self->running.version = 0;
+  }
+  if (request->is_cancelled) {
+    request->status = RAFT_ECANCELLED;
+  } else if (next.edition == SIM_EDITION_RAISES
+             || next.edition == SIM_EDITION_NONE) {
+    request->status = RAFT_EAPPLY_FAILED;
+    (void)snprintf (request->message, sizeof request->message,
+                    "migrate has raised an error");
+  } else {
+    self->prepared = next;
+    request->hash = hash_of (self, &next);
+  }
+}
+
+/* ---- snapshots --------------------------------------------------------- */
+
+static void perform_pull (struct editions *self,
+                          struct machine_request *request) {
+  if (self->image_at == 0) {
+    self->image_at = LINEAGE_BYTES;
+    request->status = raft_buffer_append (&request->bytes, self->image,
+                                          LINEAGE_BYTES);
+    return;
+  }
+  pass_on (self, request);
+  self->is_frozen = request->bytes.size > 0;
+  request->hash ^= raft_mix (raft_load_u64 (self->image));
+}
+
+static void perform_push (struct editions *self,
+                          struct machine_request *request) {
+  const struct machine_entry *piece = request->entries;
+  struct machine_entry rest = *piece;
+  while (self->image_at < LINEAGE_BYTES && rest.payload_size > 0) {
+    self->image[self->image_at++] = *rest.payload++;
+    rest.payload_size--;
+  }
+  self->running.lineage = raft_load_u64 (self->image);
+  request->entries = &rest;
+  pass_on (self, request);
+  request->entries = piece;
+}
+
+static void perform_running (struct editions *self,
+                             struct machine_request *request) {
+  enum machine_operation operation = request->operation;
+  if (self->running.version == 0) {
+    raft_assert (operation == MACHINE_DIGEST); /* of a check */
+    request->status = RAFT_EMACHINE;
+    return;
+  }
+  raft_assert (self->prepared.version == 0 || operation == MACHINE_QUERY
+               || operation == MACHINE_DIGEST);
+  switch (operation) {
+    case MACHINE_APPLY:
+    case MACHINE_QUERY: perform_entries (self, request); break;
+    case MACHINE_DIGEST: request->hash = hash_of (self, &self->running); break;
+    case MACHINE_PREPARE: perform_prepare (self, request); break;
+    case MACHINE_PULL: perform_pull (self, request); break;
+    case MACHINE_PUSH: perform_push (self, request); break;
+    default:
+      raft_store_u64 (self->image, self->running.lineage);
+      self->image_at = 0;
+      self->is_frozen = operation == MACHINE_SNAPSHOT;
+      pass_on (self, request);
+      break;
+  }
+}
+
+static void perform (struct machine *machine, struct machine_request *request) {
+  struct editions *self = (struct editions *)(void *)machine;
+  request->status = RAFT_OK;
+  switch (request->operation) {
+    case MACHINE_OPEN: perform_open (self, request); break;
+    case MACHINE_SWITCH:
+      raft_assert (self->prepared.version != 0);
+      self->running = self->prepared;
+      self->prepared.version = 0;
+      request->hash = 1; /* as the registers say when they are opened */
+      break;
+    case MACHINE_DISCARD: self->prepared.version = 0; break;
+    case MACHINE_CLOSE: self->running.version = 0; break;
+    default: perform_running (self, request); break;
+  }
+}
+
+static void release (struct machine *machine) {
+  struct editions *self = (struct editions *)(void *)machine;
+  self->registers->free (self->registers);
+  free (self);
+}
+
+struct machine *sim_editions_new (raft_id member, enum sim_edition file) {
+  struct editions *self = calloc (1, sizeof *self);
+  if (self == NULL || (self->registers = sim_register_new ()) == NULL) {
+    free (self);
+    return NULL;
+  }
+  self->machine.perform = perform;
+  self->machine.free = release;
+  self->member = member;
+  self->file = file;
+  return &self->machine;
+}
