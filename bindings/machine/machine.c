@@ -395,6 +395,7 @@ struct lua_machine *machine_state_new (
   }
   raft_buffer_init (&self->image, &raft_memory_plain);
   raft_buffer_init (&self->code, &raft_memory_plain);
+  raft_buffer_init (&self->label, &raft_memory_plain);
   self->given = options;
   self->options = *options;
   self->active = active;
@@ -411,6 +412,7 @@ void machine_state_free (struct lua_machine *self) {
     close_state (self);
     freelocale (self->locale);
     raft_buffer_free (&self->code);
+    raft_buffer_free (&self->label);
     free (self);
   }
 }

@@ -138,11 +138,9 @@ static void push_from (lua_State *L, const struct lua_machine *from) {
   field_set_number (L, "number", version.number);
   field_push_hex (L, version.hash);
   lua_setfield (L, -2, "hash");
-  if (binding_value_decode (L, version.code, version.code_size, &detail)
+  if (binding_value_decode (L, from->label.data, from->label.size, &detail)
       == RAFT_OK) {
-    lua_getfield (L, -1, "version");
-    lua_setfield (L, -3, "version");
-    lua_pop (L, 1);
+    lua_setfield (L, -2, "version");
   }
 }
 

@@ -119,6 +119,9 @@ static void keep_version (lua_State *L, struct machine_job *job) {
   const char *text = read_text (L, "sources", &size);
   request->hash = self->source_hash = raft_checksum (text, size, 0);
   self->number = request->version.number != 0 ? request->version.number : 1;
+  self->label.size = 0;
+  text = read_text (L, "label", &size);
+  append (self, &self->label, text, size);
   if (request->version.number == 0) {
     self->code.size = 0;
     text = read_text (L, "code", &size);

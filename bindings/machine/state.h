@@ -42,6 +42,7 @@ struct lua_machine {
   /* the same, but 'sandbox' is that of the version */
   struct binding_machine_options options;
   struct raft_buffer code; /* of the version (wire/machine_version.h) */
+  struct raft_buffer label; /* the field 'version' of its table, encoded */
   uint64_t number;        /* of the version */
   uint64_t source_hash;   /* what members of earlier builds compare */
   bool has_files;         /* it stores its state itself: see opened() */

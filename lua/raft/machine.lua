@@ -270,6 +270,7 @@ end
 ---@field code string? the file as an encoded version
 ---@field renewed string? the same for a new cluster
 ---@field sandbox boolean
+---@field label string the field 'version' of the machine's table, encoded
 ---@field has_files boolean the machine stores its state itself
 ---@field has_migrate boolean
 
@@ -316,6 +317,8 @@ function machine.open(host, options)
   local plain = not loader.origin.sandbox and require "raft.machine.plain"
   local opened = { sandbox = not plain, sources = all_sources(
     plain and { [""] = loader.sources[""] } or loader.sources) }
+  local is_value, label = host.encode(rawget(class, "version"))
+  opened.label = is_value and label or select(2, host.encode(nil))
   local given = options.options
   if options.code and plain then
     given = plain.merged_options(class, options.code.options, given)
@@ -327,9 +330,9 @@ function machine.open(host, options)
       plain.add_late_sources(loader)
       shared = plain.shared_options(class, given)
     end
-    opened.code = code.describe(loader, class, shared)
+    opened.code = code.describe(loader, shared)
     opened.renewed = options.unversioned
-      and code.describe(loader, class, shared, true) or nil
+      and code.describe(loader, shared, true) or nil
   end
   if options.commands or options.describes then
     class = generator_of(class)

@@ -20,7 +20,6 @@ local string_match = string.match
 ---@field options any the options that all members share
 ---@field sandbox boolean
 ---@field semantics integer see semantics.lua
----@field version string|number|nil the field 'version' of the machine's table
 
 --- The sources of a machine that is being loaded.
 ---@class raft.machine.Origin
@@ -140,12 +139,11 @@ end
 
 --- Describes a machine that was loaded from its files.
 ---@param loader raft.machine.Loader
----@param class table what the machine's file returned
 ---@param options any the options that all members share
 ---@param is_renewed boolean? with the newest raft.kv and semantics in place of
 --- the first
 ---@return string bytes an encoded raft.machine.Code
-function code.describe(loader, class, options, is_renewed)
+function code.describe(loader, options, is_renewed)
   local origin, sources = loader.origin, {}
   for name, text in next, loader.sources do
     if is_renewed and (name == "raft.kv" or name == "")
@@ -154,13 +152,10 @@ function code.describe(loader, class, options, is_renewed)
     end
     sources[name] = origin.sandbox and text or loader.host.hash(text)
   end
-  local version = rawget(class, "version")
   local ok, bytes = loader.host.encode {
     name = origin.name, module = origin.module, sources = sources,
     options = options, sandbox = origin.sandbox,
     semantics = is_renewed and semantics.NEWEST or origin.semantics,
-    version = (type(version) == "number" or type(version) == "string")
-      and version or nil,
   }
   return ok and bytes or error("machine: " .. bytes, 0)
 end

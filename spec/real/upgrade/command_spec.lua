@@ -84,6 +84,28 @@ describe("a real member", function ()
     assert.equal(2, propose("c")[2])
   end)
 
+  it("of a new cluster begins with the newest raft.kv", function ()
+    start { machine = "raft.kv" }
+    assert.is_true(propose { "cas", "x", raft.null, 1 })
+    local _, result = assert(ledger.upgrade(cluster, { machine = "raft.kv" }))
+    assert.same({ 1, false }, { result.number, result.changed })
+  end)
+
+  it("is upgraded over the network, after a dry run on a backup", function ()
+    local tls = cluster.dir .. "/tls"
+    for _, words in ipairs { "authority", "member 1 --host " .. cluster.host,
+      "client operator --role admin" } do
+      assert.equal(0, cluster:luaraft("cert %s --tls %s", words, tls))
+    end
+    start { machine = ledger.write(cluster, 1), tls = tls }
+    await_line "replica.version"
+    local admin = raft.admin { to = cluster.addresses, tls = tls }
+    local path = ledger.write(cluster, 2)
+    local _, report = assert(admin:upgrade { machine = path, dry_run = true })
+    assert.same({ 1, 0 }, { report.version, report.commands })
+    assert.equal(2, select(2, assert(admin:upgrade { machine = path })).number)
+  end)
+
   it("keeps options until an upgrade replaces them", function ()
     local path = cluster.dir .. "/m.lua"
     local text = "return { new = function (o) return { migrate = type,"
