@@ -290,6 +290,7 @@ set (uv_sources
   core/uv/net/dialer.c
   core/uv/net/failure.c
   core/uv/net/link.c
+  core/uv/net/link_dial.c
   core/uv/net/listener.c
   core/uv/net/receive.c
   core/uv/net/stream.c

@@ -612,6 +612,7 @@ build = {
         "core/uv/net/dialer.c",
         "core/uv/net/failure.c",
         "core/uv/net/link.c",
+        "core/uv/net/link_dial.c",
         "core/uv/net/listener.c",
         "core/uv/net/receive.c",
         "core/uv/net/stream.c",

@@ -356,6 +356,7 @@ static void on_iteration_end (uv_prepare_t *prepare) {
 static void on_sweep (uv_timer_t *timer) {
   real_security_refresh (timer->data);
   real_disk_measure (&((struct real_server *)timer->data)->disk);
+  real_links_sweep (timer->data);
   real_connections_sweep (timer->data);
 }
 

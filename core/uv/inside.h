@@ -158,6 +158,8 @@ void real_engine_run (void *server);
 /* ---- link.c ------------------------------------------------------------- */
 void real_link_init_port (struct port_net *net);
 void real_links_flush (struct real_server *server);
+/* Closes the links to members whose certificate is no longer valid. */
+void real_links_sweep (struct real_server *server);
 void real_links_close (struct real_server *server);
 /* Returns whether a member has another host than 'host', with an address that
 ** is not loopback. */

@@ -34,6 +34,7 @@ local SEGMENT_BYTES = 512 * 1024
 ---@field keep_traces integer? how many records are kept; default: 200000
 ---@field namespaces boolean? true: each member has a network namespace; needs
 --- root
+---@field tls boolean? members and clients use TLS, with changing certificates
 ---@field modules string? the package.cpath of members of another build
 ---@field watch function? see RunOptions of lua/raft/scenario.lua
 ---@field progress fun(result: SimResult)? called five times a second with what
@@ -53,6 +54,7 @@ local RUN = {
   port = { "whole", min = 1, max = 65000 },
   progress = { "function" },
   seed = { "whole" },
+  tls = { "boolean" },
   watch = { "function" },
 }
 
@@ -182,7 +184,9 @@ local function maker(asked, own)
     if asked.namespaces then
       own.hosts = chaos_hosts.new { nodes = flat.members, dir = asked.dir }
     end
-    if given.read.driver then
+    if given.read.driver and asked.tls then
+      not_applicable("other services do not take luaraft's certificates")
+    elseif given.read.driver then
       local service = new_service(asked, given, own.hosts)
       service.progress = asked.progress
       return service, {}
@@ -195,7 +199,7 @@ local function maker(asked, own)
     local handle = chaos_cluster.new {
       dir = asked.dir, nodes = nodes, seed = flat.seed,
       addresses = addresses_of(nodes, asked.port, own.hosts),
-      hosts = own.hosts,
+      hosts = own.hosts, tls = asked.tls,
       member = member_of(flat, machine, asked), modules = asked.modules,
       keeps_copies = (flat.set_back or 0) > 0,
       keep_traces = asked.keep_traces,

@@ -75,8 +75,8 @@ describe("luaraft", function()
       { { "propose", "--to", "a:1", "apples" },
         "put JSON between single quotes: '[\"apples\", 3]'" },
       { { "status" }, "missing option '--to'; see luaraft status --help" },
-      { { "members", "--at", "a:1" },
-        "unknown option '--at'; see luaraft members --help" },
+      { { "members", "--listen", "a:1" },
+        "unknown option '--listen'; see luaraft members --help" },
       { { "status", "--to", "a" }, "--to: expected an address" },
     }
     check_refused(cases)

@@ -101,8 +101,12 @@ static void call_garbage (struct real_server *server, void *argument) {
 static void on_end (struct real_stream *stream, int status) {
   struct real_connection *connection = stream->owner;
   const char *problem = real_stream_problem (stream);
-  if (problem != NULL) {
+  if (problem != NULL && tls_session_state (stream->tls) > TLS_STATE_OPEN) {
     incoming_note_failure (connection, problem);
+  } else if (problem != NULL) {
+    /* Not counted against the address: honest clients give up, too, when this
+    ** member has paused. */
+    incoming_deny (connection, problem);
   } else if (status == UV_EPROTO && connection->role == ROLE_MEMBER
              && !connection->is_detached) {
     real_server_enter (connection->server, call_garbage, connection);

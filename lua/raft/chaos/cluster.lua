@@ -10,6 +10,7 @@
 -- violation.
 
 local calls = require "raft.chaos.calls"
+local certificates = require "raft.chaos.certificates"
 local chaos_process = require "raft.chaos.process"
 local core = require "raft.core"
 local random = require "raft.support.random"
@@ -31,6 +32,7 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field slow_links table
 ---@field generator raft.support.Random
 ---@field hosts Hosts?
+---@field certificates ChaosCertificates?
 local RealCluster = {}
 
 for _, part in ipairs { real_clock, faults, quiet_phase } do
@@ -98,6 +100,10 @@ end
 function RealCluster:listen(wait_us)
   if self.hosts then
     self.hosts:flush()
+  end
+  if self.certificates then
+    self.certificates:maybe_renew(self:now())
+    self.counts.renewed_certificates = self.certificates.renewals
   end
   return self.calls:run_once(wait_us)
 end
@@ -211,6 +217,7 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field seed integer
 ---@field addresses string[]
 ---@field member table options of raft.node
+---@field tls boolean?
 ---@field keep_traces integer
 ---@field modules string? the package.cpath of another build
 ---@field hosts Hosts?
@@ -229,6 +236,10 @@ function chaos_cluster.new(given)
   for _, name in ipairs(COUNTS) do
     self.counts[name] = 0
   end
+  if given.tls then
+    self.certificates = certificates.new(given.dir .. "/tls", given.nodes)
+    given.member.tls = self.certificates.dir
+  end
   for id = 1, given.nodes do
     self.members[id] = chaos_process.new { id = id, dir = given.dir,
       options = given.member, modules = given.modules,
@@ -238,6 +249,7 @@ function chaos_cluster.new(given)
     make_directory(self, self.members[id])
   end
   self.calls = calls.new { addresses = given.addresses, keep = 200000,
+    tls = given.member.tls,
     now = function()
       return self:now()
     end }

@@ -64,6 +64,21 @@ describe("a cluster", function ()
     site:traced(1, "of member 2, got plain text")
   end)
 
+  it("neither sends to nor hears a member that was revoked", function ()
+    assert(site:start(1))
+    assert(site:start(2, { tls = site:bundle("thief", site:crt(2)) }))
+    local function await(count)
+      site:wait(count .. " links each way", function ()
+        local status = site:status(1)
+        return status.links_up == count and status.tls_connections == count
+      end)
+    end
+    await(1)
+    assert(raft.cert.revoke { tls = site.tls, name = 2 })
+    await(0)
+    site:traced(1, "subject CN=2,OU=member,O=spec: expected a valid cert")
+  end)
+
   it("is administered through any member, by the role admin only", function ()
     local limits = { segment_bytes = 65536, retained_entries = 1 }
     for id = 1, 3 do
@@ -102,6 +117,7 @@ describe("a cluster", function ()
     assert(site:start(4, { listen = site.host .. ":7104" }))
     assert.matches("^0 ", run("members --voters 1,2,3,4=" .. site.host
       .. ":7104"))
+    site:traced(4, "from=", "raft.install") -- a snapshot, over TLS
     assert.matches("\n4 [^\n]* voter", run "members")
     assert.equal("0 true\n", run "step-down")
   end)

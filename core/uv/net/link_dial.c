@@ -1,0 +1,387 @@
+/* SPDX-License-Identifier: MIT
+**
+** link_dial.c - connects to another member: address, TLS, greetings.
+**
+** After a failure there is a pause before the next attempt, which grows up to
+** BACKOFF_MOST_US. If the other member connects to us, it is running, and we
+** connect to it immediately.
+**
+** A refused connection is reported separately: if the connection was closed
+** before, this proves that the remote process has ended, and an election can
+** start early (vote.c).
+**
+** A member that was away, or has just joined, may have a configuration with old
+** addresses. So after an attempt at the configured address failed, the next one
+** is at the address that the other member sent in its own greeting.
+**
+** The member also learns why an attempt failed, for its log and its status. */
+
+#include <stdlib.h>
+
+#include "uv/net/failure.h"
+#include "uv/net/link.h"
+#include "wire/greeting.h"
+
+/* After a link that was up for a while. */
+#define BACKOFF_SOON_US (2 * RAFT_MILLISECOND)
+#define BACKOFF_MOST_US RAFT_SECOND
+/* A link that fails sooner does not reset the pause. */
+#define LIVED_US (300 * RAFT_MILLISECOND)
+#define BULK_IDLE_MS ((uint64_t)10000) /* then an idle link is closed */
+#define DIAL_MS 2000 /* from connecting to the other side's greeting */
+
+static void dial (struct real_link *link);
+
+static const char *address_of (const struct real_link *link) {
+  return link->uses_greeted ? link->greeted : link->address;
+}
+
+/* Chooses the address of the next attempt. */
+static void choose_next (struct real_link *link) {
+  link->uses_greeted = !link->uses_greeted && link->greeted[0] != '\0';
+  if (!link->uses_greeted) {
+    link->lookup.choice++; /* the next address of the name */
+  }
+}
+
+/* ---- end of an attempt -------------------------------------------------- */
+
+static void give_up_dial (struct real_link *link) {
+  real_lookup_cancel (&link->lookup);
+  if (link->dial != NULL) {
+    link->dial->link = NULL;
+    real_stream_close (&link->dial->stream);
+    link->dial = NULL;
+  }
+}
+
+static void on_redial (uv_timer_t *timer) {
+  struct real_link *link = timer->data;
+  dial (link);
+}
+
+static void wait (struct real_link *link) {
+  struct port_clock *clock = &link->server->clock;
+  raft_time pause = link->backoff_us / 2
+                    + clock->random (clock) % link->backoff_us;
+  link->state = LINK_WAITING;
+  link->backoff_us *= 2;
+  if (link->backoff_us > BACKOFF_MOST_US) {
+    link->backoff_us = BACKOFF_MOST_US;
+  }
+  (void)uv_timer_start (&link->timer, on_redial,
+                        pause / RAFT_MILLISECOND + 1, 0);
+}
+
+static void count_up (struct real_link *link, uint64_t change) {
+  if (link->is_bulk) {
+    link->server->bulk_up += change;
+  } else {
+    link->server->links_up += change;
+  }
+}
+
+void real_link_disconnect (struct real_link *link) {
+  if (link->state == LINK_UP) {
+    count_up (link, (uint64_t)-1);
+  }
+  link->state = LINK_WAITING;
+  give_up_dial (link);
+}
+
+struct down_call {
+  const struct real_link *link;
+  enum net_down why;
+  bool was_up;
+};
+
+static void call_down (struct real_server *server, void *argument) {
+  const struct down_call *call = argument;
+  const struct real_link *link = call->link;
+  replica_on_link_down (server->replica, link->member, call->why);
+  if (!call->was_up) {
+    replica_on_unreachable (server->replica, link->member, link->address,
+                            link->obstacle);
+  }
+}
+
+void real_link_go_down (struct real_link *link, enum net_down why) {
+  struct down_call call = { link, why, link->state == LINK_UP };
+  link->falls_back = false;
+  if (link->state != LINK_UP) {
+    choose_next (link);
+  }
+  if (link->is_bulk) {
+    if (!link->is_closing) {
+      real_link_close (link); /* opened again when there is more to send */
+    }
+    return;
+  }
+  if (link->state == LINK_UP) {
+    count_up (link, (uint64_t)-1);
+    if (real_server_now (link->server) - link->up_since >= LIVED_US) {
+      link->backoff_us = why == NET_DOWN_ENDED ? BACKOFF_SOON_US
+                                               : BACKOFF_FIRST_US;
+    }
+  }
+  give_up_dial (link);
+  if (!link->is_closing) {
+    wait (link);
+    real_server_enter (link->server, call_down, &call);
+  }
+}
+
+/* The connection failed with a libuv error. */
+static void fail_with (struct real_link *link, int status) {
+  link->obstacle = real_failure_reason (status);
+  real_link_go_down (link, real_failure_kind (status));
+}
+
+static void deny_link (struct real_link *link, const char *problem,
+                       enum net_down why) {
+  real_security_deny (link->server, "to %s: %s", address_of (link), problem);
+  link->obstacle = RAFT_REASON_TLS;
+  real_link_go_down (link, why);
+}
+
+void real_link_check (struct real_link *link) {
+  struct raft_detail why;
+  if (link->dial != NULL && link->dial->stream.tls != NULL
+      && tls_session_check (link->dial->stream.tls, &why) != RAFT_OK) {
+    deny_link (link, why.text, NET_DOWN_SILENT);
+  }
+}
+
+/* ---- greetings ---------------------------------------------------------- */
+
+struct greeting_call {
+  struct real_link *link;
+  const uint8_t *data;
+  size_t size;
+  int status;
+};
+
+static void on_idle (uv_timer_t *timer) {
+  struct real_link *link = timer->data;
+  if (real_server_now (link->server) - link->used
+      >= BULK_IDLE_MS * RAFT_MILLISECOND) {
+    real_link_close (link);
+  }
+}
+
+/* Handles the other side's greeting or refusal. */
+static void call_check_greeting (struct real_server *server, void *argument) {
+  struct greeting_call *call = argument;
+  struct real_link *link = call->link;
+  struct replica_origin origin = { link->member, address_of (link) };
+  struct wire_greeting greeting;
+  struct wire_refusal refusal;
+  struct wire_rpc rpc;
+  call->status = wire_rpc_decode (call->data, call->size, &rpc);
+  if (call->status == RAFT_OK && wire_rpc_is_refusal (&rpc)) {
+    call->status = wire_refusal_decode (rpc.params, &refusal);
+    if (call->status == RAFT_OK) {
+      call->status = refusal.code;
+      replica_on_refused (server->replica, &origin, &refusal);
+    }
+    return;
+  }
+  if (link->state == LINK_UP) {
+    call->status = RAFT_EMALFORMED; /* nothing else may be received on a link */
+    return;
+  }
+  if (call->status == RAFT_OK) {
+    call->status = wire_greeting_decode (rpc.params, &greeting, NULL);
+  }
+  if (call->status == RAFT_OK) {
+    call->status = replica_check_greeting (server->replica, &greeting, &origin,
+                                           &refusal);
+  }
+  if (call->status == RAFT_OK) {
+    link->state = LINK_UP;
+    link->up_since = real_server_now (server);
+    count_up (link, 1);
+    if (link->is_bulk) {
+      (void)uv_timer_start (&link->timer, on_idle, BULK_IDLE_MS,
+                            BULK_IDLE_MS);
+    } else {
+      replica_on_link_up (server->replica, greeting.member,
+                          greeting.incarnation);
+      replica_on_round_trip (server->replica, greeting.member,
+                             link->up_since - link->greeted_at);
+    }
+  }
+}
+
+static void on_object (struct real_stream *stream, const uint8_t *data,
+                       size_t size) {
+  struct real_link *link = stream->owner;
+  struct greeting_call call = { .link = link, .data = data, .size = size,
+                                .status = RAFT_ECLOSED };
+  (void)uv_timer_stop (&link->timer);
+  real_server_enter (link->server, call_check_greeting, &call);
+  if (call.status != RAFT_OK) {
+    link->obstacle = call.status == RAFT_EWRONG_CLUSTER
+                       ? RAFT_REASON_WRONG_CLUSTER
+                     : call.status == RAFT_EMALFORMED
+                       ? RAFT_REASON_NO_GREETING
+                       : RAFT_REASON_REFUSED;
+    real_link_go_down (link, NET_DOWN_ENDED);
+  }
+}
+
+static void call_greet (struct real_server *server, void *argument) {
+  struct real_stream *stream = argument;
+  struct real_link *link = stream->owner;
+  struct wire_greeting greeting;
+  struct raft_buffer bytes;
+  raft_buffer_init (&bytes, &raft_memory_plain);
+  replica_greeting (server->replica, RAFT_ID_NONE, &greeting);
+  greeting.bulk = link->is_bulk;
+  link->greeted_at = real_server_now (server);
+  if (wire_greeting_encode (&bytes, &greeting) == RAFT_OK) {
+    (void)real_stream_send_bytes (stream, bytes.data, bytes.size);
+  }
+  raft_buffer_free (&bytes);
+}
+
+static void greet (struct real_stream *stream) {
+  const struct real_link *link = stream->owner;
+  real_server_enter (link->server, call_greet, stream);
+}
+
+/* A member without TLS closes the connection without a word. A failed handshake
+** is never a reason to use plain text. */
+static void on_end (struct real_stream *stream, int status) {
+  struct real_link *link = stream->owner;
+  const char *problem = real_stream_problem (stream);
+  if (problem == NULL) {
+    fail_with (link, status);
+  } else if (stream->received == 0
+             && real_security_allows_plain (link->server, link->member)) {
+    give_up_dial (link);
+    link->falls_back = true;
+    real_link_dial_soon (link);
+  } else {
+    deny_link (link, problem, real_failure_kind (status));
+  }
+}
+
+static void on_connected (uv_connect_t *connect, int status) {
+  struct link_dial *attempt = connect->data;
+  struct wire_scan_limits limits = { WIRE_GREETING_MAX, 256, 8 };
+  if (attempt->link == NULL) {
+    return; /* abandoned, and already being closed */
+  }
+  if (status == 0) {
+    real_stream_set_limits (&attempt->stream, &limits);
+    status = real_stream_start (&attempt->stream);
+  }
+  if (status == 0) {
+    const struct real_link *link = attempt->link;
+    status = real_stream_secure (
+      &attempt->stream, link->falls_back ? NULL : link->server->security.folder,
+      link->member, greet);
+  }
+  if (status != 0) {
+    fail_with (attempt->link, status);
+    return;
+  }
+  real_stream_flush (&attempt->stream);
+}
+
+/* ---- connecting --------------------------------------------------------- */
+
+static void on_dial_closed (struct real_stream *stream) {
+  free (stream);
+}
+
+static void on_silence (uv_timer_t *timer) {
+  real_link_go_down (timer->data, NET_DOWN_SILENT);
+}
+
+static void connect_to (struct real_link *link,
+                        const struct sockaddr_storage *where) {
+  struct link_dial *attempt = calloc (1, sizeof *attempt);
+  struct real_server *server = link->server;
+  int status = UV_ENOMEM;
+  if (attempt == NULL) {
+    real_link_go_down (link, NET_DOWN_SILENT);
+    return;
+  }
+  attempt->stream.chunk = server->chunk;
+  attempt->stream.writes = &server->writes;
+  attempt->stream.is_broken = &server->is_broken;
+  attempt->stream.owner = link;
+  attempt->stream.on_object = on_object;
+  attempt->stream.on_end = on_end;
+  attempt->stream.closed = on_dial_closed;
+  attempt->link = link;
+  attempt->connect.data = attempt;
+  if (real_stream_init (&attempt->stream, &server->loop) != 0) {
+    free (attempt);
+    real_link_go_down (link, NET_DOWN_SILENT);
+    return;
+  }
+  real_admission_note_member (&server->admission, real_host_of (where));
+  link->dial = attempt;
+  link->state = LINK_DIALLING;
+  status = uv_tcp_connect (&attempt->connect, &attempt->stream.tcp,
+                           (const struct sockaddr *)where, on_connected);
+  if (status != 0) {
+    fail_with (link, status);
+    return;
+  }
+  (void)uv_timer_start (&link->timer, on_silence, DIAL_MS, 0);
+}
+
+/* With a simulated partition, pretends to connect until the timeout. Returns
+** false if there is none. */
+static bool wait_in_vain (struct real_link *link) {
+  if (real_faults_can_reach (link->server, link->member)) {
+    return false;
+  }
+  link->state = LINK_DIALLING;
+  (void)uv_timer_start (&link->timer, on_silence, DIAL_MS, 0);
+  return true;
+}
+
+static void on_found (struct real_lookup *lookup, int status) {
+  struct real_link *link = lookup->owner;
+  if (status != 0) {
+    link->obstacle = RAFT_REASON_NO_NAME;
+    real_link_go_down (link, NET_DOWN_SILENT);
+  } else {
+    connect_to (link, &lookup->found);
+  }
+}
+
+static void dial (struct real_link *link) {
+  struct sockaddr_storage where;
+  struct real_address address;
+  link->obstacle = RAFT_REASON_NO_RESPONSE;
+  if (wait_in_vain (link)) {
+    return;
+  }
+  if (!real_security_is_ready (link->server)) {
+    link->backoff_us = BACKOFF_FIRST_US;
+    wait (link);
+  } else if (real_address_parse (address_of (link), &address, NULL)
+             != RAFT_OK) {
+    real_link_go_down (link, NET_DOWN_SILENT);
+  } else if (real_address_numeric (&address, &where)) {
+    connect_to (link, &where);
+  } else {
+    link->state = LINK_LOOKING;
+    link->lookup.owner = link;
+    link->lookup.done = on_found;
+    if (real_lookup_start (&link->lookup, &link->server->loop, &address)
+        != 0) {
+      real_link_go_down (link, NET_DOWN_SILENT);
+    }
+  }
+}
+
+void real_link_dial_soon (struct real_link *link) {
+  (void)uv_timer_start (&link->timer, on_redial, 0, 0);
+}

@@ -1,0 +1,63 @@
+-- SPDX-License-Identifier: MIT
+--
+-- TLS with processes: the commands of docs/secure.md, and luaraft chaos.
+
+local Cluster = require "spec.real.cluster"
+local Runs = require "spec.real.chaos_runs"
+local Site = require "spec.real.tls.site"
+local helper = require "spec.helper"
+
+-- The page runs in a folder of its own, so paths of modules become absolute.
+local PROLOGUE = [[
+set -e
+root=$PWD
+absolute() { echo "$1" | sed -E "s,(^|;)([^/;]),\1$root/\2,g"; }
+export LUA_PATH=$(absolute "$LUA_PATH") LUA_CPATH=$(absolute "$LUA_CPATH")
+cd "$(dirname "$0")"
+shopt -s expand_aliases
+alias luaraft="%s"
+trap 'kill -KILL $(jobs -p); wait' EXIT
+]]
+
+describe("TLS #once", function ()
+  local runs
+
+  before_each(function () runs = Runs.new() end)
+  after_each(function () runs:close() end)
+
+  it("is set up by the commands of docs/secure.md", function ()
+    local script = PROLOGUE:format((Cluster.COMMAND:gsub(" ", " $root/")))
+    for block in Site.read "docs/secure.md":gmatch "\n```sh\n(.-\n)```" do
+      script = script .. block
+    end
+    Site.write(runs.dir .. "/page", (script:gsub("127.0.0.1", Cluster.host())))
+    local code, out = Cluster.sh(("bash %s/page 2> %s/log"):format(
+      runs.dir, runs.dir))
+    assert.equal(0, code, out .. runs:read "log")
+    assert.matches("voter +leader\n.*certificate expires 2.*\nlocked out\n3\n$",
+      out)
+    assert.matches("client%-intern.crt: [^\n]* was revoked", runs:read "log")
+  end)
+
+  it("holds in luaraft chaos, while certificates are renewed", function ()
+    local path = runs:scenario("tls", ([[
+      return raft.scenario { members = 3, machine = "raft.kv",
+        run = function (cluster)
+          local client = cluster:client()
+          for i = 1, %d do
+            assert(client:propose({ "add", "n", 1 }, { timeout = "60s" }))
+            local leader = cluster:await_leader()
+            cluster:kill(leader)
+            cluster:start(leader)
+            local n = client:query({ "get", "n" }, { timeout = "60s" })
+            assert(n == i)
+          end
+          cluster:wait_until(function ()
+            return (cluster:status(1).tls_connections or 0) >= 2
+          end)
+        end }]]):format(helper.full and 30 or 1))
+    local code, out = runs:run(path .. " --tls")
+    assert.equal(0, code, out)
+    assert.matches("renewed certificates %d", out)
+  end)
+end)
