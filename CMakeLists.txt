@@ -78,6 +78,7 @@ set (wire_sources
   core/wire/refusal.c
   core/wire/rpc.c
   core/wire/scan.c
+  core/wire/state_hash.c
   core/wire/upgrade.c
   core/wire/value.c
   core/wire/version.c
@@ -156,7 +157,9 @@ set (replica_sources
   core/replica/requests/sender.c
   core/replica/snapshot/backup.c
   core/replica/snapshot/choose.c
+  core/replica/snapshot/compare.c
   core/replica/snapshot/install.c
+  core/replica/snapshot/mark.c
   core/replica/snapshot/rate_limit.c
   core/replica/snapshot/receive.c
   core/replica/snapshot/request.c

@@ -347,7 +347,11 @@ static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   if (wire_entry_decode (body, size, &entry) != RAFT_OK) {
     return;
   }
-  field_set_word (L, "kind", &entry_words, entry.kind);
+  if (entry.kind == RAFT_ENTRY_SNAPSHOT) {
+    field_set_string (L, "kind", "snapshot");
+  } else {
+    field_set_word (L, "kind", &entry_words, entry.kind);
+  }
   field_set_number (L, "index", entry.index);
   field_set_number (L, "term", entry.term);
   field_set_number (L, "time", entry.time);

@@ -67,7 +67,8 @@ enum raft_trace_level {
   X(WARNING, "server.warning", WARN, "why:s")                                 \
   X(DENIED, "server.denied", WARN, "why:s") \
   X(VERSION, "replica.version", INFO, "number:n index:n hash:x")              \
-  X(UPGRADE_REFUSED, "replica.upgrade_refused", INFO, "index:n why:s")
+  X(UPGRADE_REFUSED, "replica.upgrade_refused", INFO, "index:n why:s") \
+  X(STATE_DIFFERS, "replica.state_differs", WARN, "peer:m index:n certain:b")
 
 /* Events of the simulator itself. They are not part of the trace hash, which
 ** covers the member events that result from them. Each simulated message has a

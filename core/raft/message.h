@@ -21,7 +21,8 @@ enum raft_entry_kind {
   RAFT_ENTRY_SESSION_CLOSE = 5,
   RAFT_ENTRY_AGREED = 6,       /* features enabled from here on */
   RAFT_ENTRY_VERSION = 7,      /* proposes code for the state machine */
-  RAFT_ENTRY_SWITCH = 8        /* whether that code applies from here on */
+  RAFT_ENTRY_SWITCH = 8,       /* whether that code applies from here on */
+  RAFT_ENTRY_SNAPSHOT = 128    /* members take a snapshot here, and compare */
 };
 /* Members may skip unknown kinds from here on. */
 #define RAFT_ENTRY_MUST_UNDERSTAND 128

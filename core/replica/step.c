@@ -173,6 +173,8 @@ static int on_message (struct replica *replica, raft_id from,
     replica_on_result_hash (replica, from, &message.result_hash);
   } else if (message.is_upgrade) {
     replica_on_upgrade_report (replica, from, &message.upgrade);
+  } else if (message.is_state_hash) {
+    replica_on_state_hash (replica, from, &message.state_hash);
   } else if (message.is_snapshot) {
     replica_on_snapshot (replica, from, &message.snapshot);
   } else if (message.is_snapshot_result) {

@@ -24,6 +24,7 @@
 **   SNAPSHOT_WANTED        index
 **   POSITION               none
 **   UPGRADE                see upgrade.h
+**   STATE_HASH             see state_hash.h
 **   PROBE                  is_answer, sent, sync_us, backlog_us, round_trip_us,
 **                          wall
 **
@@ -38,6 +39,7 @@
 #include "base/slice.h"
 #include "raft/raft.h"
 #include "wire/rpc.h"
+#include "wire/state_hash.h"
 #include "wire/upgrade.h"
 #include "wire/version.h"
 
@@ -52,6 +54,7 @@ enum wire_message_kind {
   WIRE_MESSAGE_SNAPSHOT_REQUEST = 67,
   WIRE_MESSAGE_POSITION = 68, /* [kind, term]: only the position counts */
   WIRE_MESSAGE_UPGRADE = 69,
+  WIRE_MESSAGE_STATE_HASH = 70,
   WIRE_MESSAGE_PROBE = 71
 };
 
@@ -123,6 +126,8 @@ struct wire_message {
   bool is_position;
   bool is_probe;
   bool is_upgrade;
+  bool is_state_hash;
+  struct wire_state_hash state_hash;
   struct wire_upgrade_report upgrade;
   struct wire_probe probe;
   struct wire_snapshot snapshot; /* its data points into the received bytes */

@@ -452,6 +452,8 @@ static int read_fields (struct message_reader *reader, uint64_t kind,
       return read_snapshot_request (reader);
     case WIRE_MESSAGE_PROBE:
       return wire_probe_read (&reader->cursor, reader->message, reader->detail);
+    case WIRE_MESSAGE_STATE_HASH:
+      return wire_state_read (&reader->cursor, reader->message, reader->detail);
     case WIRE_MESSAGE_UPGRADE:
       return wire_upgrade_read (&reader->cursor, reader->message,
                                 reader->detail);
@@ -476,6 +478,7 @@ static uint32_t body_fields (uint64_t kind) {
     case RAFT_MESSAGE_TIMEOUT_NOW: return 2;
     case WIRE_MESSAGE_UPGRADE:
     case WIRE_MESSAGE_SNAPSHOT: return 9;
+    case WIRE_MESSAGE_STATE_HASH: return WIRE_STATE_HASH_FIELDS;
     case WIRE_MESSAGE_SNAPSHOT_RESULT: return 6;
     case WIRE_MESSAGE_SNAPSHOT_REQUEST: return 3;
     default: return VOTE_FIELDS;

@@ -326,6 +326,22 @@ int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
   return status;
 }
 
+int wire_state_hash_encode (struct raft_buffer *out, uint64_t group,
+                            raft_id from, raft_id to,
+                            const struct wire_state_hash *hash) {
+  struct message_frame frame = { out, 0, 0, group, from, to };
+  const uint64_t numbers[] = { WIRE_MESSAGE_STATE_HASH, hash->term, hash->index,
+                               hash->hash, hash->code, hash->evidence };
+  int status = frame_begin (&frame, 0);
+  if (status == RAFT_OK) {
+    put (wire_value_array (out, WIRE_STATE_HASH_FIELDS));
+    put_all (&frame, numbers, WIRE_STATE_HASH_FIELDS - 1);
+    put (wire_value_boolean (out, hash->differs));
+    frame_end (&frame);
+  }
+  return status;
+}
+
 int wire_position_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to, raft_term term) {
   struct message_frame frame = { out, 0, 0, group, from, to };

@@ -67,7 +67,7 @@ bool wire_version_supports_message (const struct wire_version *version,
   if (kind == RAFT_MESSAGE_READ || kind == RAFT_MESSAGE_READ_RESULT) {
     return (version->features & WIRE_FEATURE_READ) != 0;
   }
-  if (kind == WIRE_MESSAGE_UPGRADE) {
+  if (kind == WIRE_MESSAGE_UPGRADE || kind == WIRE_MESSAGE_STATE_HASH) {
     return (version->features & WIRE_FEATURE_FORMAT_2) != 0;
   }
   if (kind == WIRE_MESSAGE_PROBE) {

@@ -32,7 +32,8 @@ static const uint8_t apply_nil[1] = { 0xc0 };
 /* Code and limits may change with such an entry. */
 static bool is_own_batch (struct raft_slice entry) {
   uint8_t kind = wire_entry_kind (entry.data);
-  return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH;
+  return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH
+         || kind == RAFT_ENTRY_SNAPSHOT;
 }
 
 /* The end (exclusive) of the batch that begins at 'first'. */
@@ -125,6 +126,8 @@ static bool plan_one (struct replica *replica, raft_index index,
   } else if (entry.kind == RAFT_ENTRY_VERSION
              || entry.kind == RAFT_ENTRY_SWITCH) {
     return replica_versions_apply (replica, &entry);
+  } else if (entry.kind == RAFT_ENTRY_SNAPSHOT) {
+    replica_on_mark (replica, index);
   } else if (entry.kind != RAFT_ENTRY_NOOP
              && entry.kind != RAFT_ENTRY_CONFIGURATION
              && entry.kind < RAFT_ENTRY_MUST_UNDERSTAND) {

@@ -34,17 +34,22 @@ static void send_point (struct replica *replica, raft_id to,
   replica_message_send (replica, to, NET_NORMAL, status);
 }
 
-static void stop_diverged (struct replica *replica,
-                           const struct digest_difference *difference) {
+void replica_stop_diverged (struct replica *replica, raft_index first,
+                            raft_index last, const char *why) {
   struct raft_event event;
-  struct raft_detail why;
-  replica_trace (replica, RAFT_TRACE_DIVERGED, replica->identity.member,
-                 difference->lo, difference->hi);
+  replica_trace (replica, RAFT_TRACE_DIVERGED, replica->identity.member, first,
+                 last);
   if (replica->role == RAFT_LEADER) {
     memset (&event, 0, sizeof event);
     event.kind = RAFT_EVENT_STEP_DOWN;
     (void)replica_step (replica, &event); /* the member stops in any case */
   }
+  replica_stop (replica, RAFT_EDIVERGED, why);
+}
+
+static void stop_diverged (struct replica *replica,
+                           const struct digest_difference *difference) {
+  struct raft_detail why;
   if (difference->lo == difference->hi) {
     raft_fail (&why, RAFT_EDIVERGED,
                "the result of entry %llu differs from "
@@ -59,7 +64,7 @@ static void stop_diverged (struct replica *replica,
                (unsigned long long)difference->lo,
                (unsigned long long)difference->hi);
   }
-  replica_stop (replica, RAFT_EDIVERGED, why.text);
+  replica_stop_diverged (replica, difference->lo, difference->hi, why.text);
 }
 
 /* The hash of a majority is known. */

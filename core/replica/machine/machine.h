@@ -118,6 +118,10 @@ void replica_request_done (struct machine_request *request);
 void replica_report_hashes (struct replica *replica);
 void replica_on_result_hash (struct replica *replica, raft_id from,
                              const struct wire_result_hash *hash);
+/* Stops this member, which differs from a majority since one of the entries
+** from 'first' to 'last'. A leader steps down first. */
+void replica_stop_diverged (struct replica *replica, raft_index first,
+                            raft_index last, const char *why);
 /* Results differ between members, and no majority agrees. */
 bool replica_is_diverged (const struct replica *replica);
 

@@ -220,6 +220,8 @@ static size_t append_one (struct replica *replica,
                       raft_slice_of (replica->requests->batch, offset, size));
   if (entry.kind == RAFT_ENTRY_AGREED) {
     replica_features_appended (replica, &entry);
+  } else if (entry.kind == RAFT_ENTRY_SNAPSHOT) {
+    replica_mark_appended (replica);
   }
   if (entry.kind == RAFT_ENTRY_COMMAND && entry.session != 0) {
     replica_commands_add (&replica->requests->commands, entry.session,

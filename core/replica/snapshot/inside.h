@@ -15,6 +15,7 @@
 #include "replica/replica.h"
 #include "replica/requests/requests.h"
 #include "replica/snapshot/backup.h"
+#include "replica/snapshot/compare.h"
 #include "replica/snapshot/rate_limit.h"
 #include "replica/snapshot/snapshot.h"
 #include "session/contents.h"
@@ -33,7 +34,7 @@ enum replica_take_state {
                      applied */
   TAKE_MACHINE,   /* the machine starts a snapshot, or returns a part */
   TAKE_WRITING,   /* the disk writes a part */
-  TAKE_PAUSING,   /* waiting for the rate limit */
+  TAKE_PAUSING,   /* waiting for the rate limit, or for a child process */
   TAKE_NAMING,    /* the file gets its last bytes and its name */
   TAKE_CANCELLING,/* the file is deleted */
   TAKE_DROPPING,  /* ... and the machine drops its snapshot */
@@ -57,6 +58,8 @@ struct replica_take {
   uint64_t log_bytes;       /* of entries applied since the last snapshot */
   struct replica_rate_limit rate; /* of writing */
   uint64_t taken;           /* since the process started */
+  uint64_t forked;          /* of those begun: by a child process */
+  raft_time pull_at;        /* no part is requested before this time */
   struct wal_snapshot_writer writer;
   struct machine_request request;
   bool may_continue;            /* this loop iteration may encode or free
@@ -203,6 +206,8 @@ struct replica_snapshots {
   struct replica_opening opening;
   struct replica_restore restore;
   struct replica_take take;
+  struct replica_marks marks;
+  struct replica_compare compare;
   struct replica_send sends[REPLICA_PEERS_MAX];
   uint32_t send_count;      /* not free */
   struct replica_rate_limit send_rate; /* of all of them together */

@@ -345,6 +345,9 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   }
   if (result->outcome == WIRE_SNAPSHOT_INSTALLED) {
     replica->snapshots->sent++;
+    if (replica_is_diverged (replica)) {
+      replica_report_hashes (replica); /* the follower has our results now */
+    }
     send->status = RAFT_OK;
     close_file (send);
   } else if (result->outcome == WIRE_SNAPSHOT_REFUSED) {

@@ -34,7 +34,9 @@ void replica_snapshots_free (struct replica *replica) {
 }
 
 bool replica_process_snapshots (struct replica *replica) {
-  bool (*const parts[]) (struct replica *) = { replica_process_take,
+  bool (*const parts[]) (struct replica *) = { replica_process_marks,
+                                               replica_process_take,
+                                               replica_process_compare,
                                                replica_process_receive,
                                                replica_process_install,
                                                replica_process_backups,
@@ -54,12 +56,15 @@ void replica_snapshots_on_time (struct replica *replica) {
 }
 
 raft_time replica_snapshots_deadline (const struct replica *replica) {
-  raft_time take = replica_take_deadline (replica);
-  raft_time sends = replica_backups_deadline (
-    replica, replica_sends_deadline (replica));
-  raft_time receive = replica_receive_deadline (replica);
-  raft_time first = take < sends ? take : sends;
-  return first < receive ? first : receive;
+  const raft_time times[]
+    = { replica_take_deadline (replica), replica_sends_deadline (replica),
+        replica_receive_deadline (replica), replica_marks_deadline (replica),
+        replica_compare_deadline (replica) };
+  raft_time first = RAFT_TIME_MAX;
+  for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
+    first = times[i] < first ? times[i] : first;
+  }
+  return first;
 }
 
 bool replica_snapshots_close (struct replica *replica) {
@@ -74,6 +79,7 @@ bool replica_snapshots_close (struct replica *replica) {
 
 void replica_snapshots_on_applied (struct replica *replica, uint64_t bytes) {
   replica->snapshots->take.log_bytes += bytes;
+  replica->snapshots->marks.bytes += bytes;
 }
 
 raft_index replica_snapshot_index (const struct replica *replica) {
@@ -106,6 +112,8 @@ void replica_snapshots_map (const struct replica *replica,
     map_number (map, "snapshot_age_us", age);
   }
   map_number (map, "snapshots_taken", snapshots->take.taken);
+  map_number (map, "snapshots_forked", snapshots->take.forked);
+  replica_compare_map (replica, map);
   map_number (map, "snapshots_sent", snapshots->sent);
   map_number (map, "snapshots_installed", snapshots->receive.installed);
   map_boolean (map, "takes_snapshots", !snapshots->take.has_no_method);

@@ -55,7 +55,8 @@ raft_index replica_opening_chosen (const struct replica *replica);
 const char *replica_opening_error (const struct replica *replica);
 
 /* ---- take.c, request.c ------------------------------------------------ */
-/* The session table is being encoded: no entry may be applied. */
+/* A snapshot is to begin at the applied index, or its session table is being
+** encoded: no entry may be applied. */
 bool replica_is_encoding (const struct replica *replica);
 /* A snapshot is being taken. */
 bool replica_is_taking (const struct replica *replica);
@@ -85,6 +86,16 @@ void replica_backup_begin (struct replica *replica,
 void replica_backup_read (struct replica *replica,
                           const struct replica_caller *caller,
                           struct wire_view params);
+
+/* ---- mark.c, compare.c ------------------------------------------------ */
+/* This leader has appended an entry of kind SNAPSHOT. */
+void replica_mark_appended (struct replica *replica);
+/* Such an entry is being applied, as the last of its batch. */
+void replica_on_mark (struct replica *replica, raft_index index);
+/* The same for another entry, after which a snapshot is required. */
+void replica_snapshot_compare_at (struct replica *replica, raft_index index);
+void replica_on_state_hash (struct replica *replica, raft_id from,
+                            const struct wire_state_hash *hash);
 
 /* ---- send.c ----------------------------------------------------------- */
 /* Sends 'member' a snapshot that covers at least index 'least'. */

@@ -20,6 +20,8 @@
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
+#define CHILD_POLL_US (2 * RAFT_MILLISECOND)
+
 /* ---- requests ---------------------------------------------------------- */
 
 static void answered (struct replica *replica, int status) {
@@ -98,18 +100,21 @@ static void give_up (struct replica *replica) {
   }
   replica_trace_text (replica, RAFT_TRACE_SNAPSHOT_FAILED, take->index,
                       (uint64_t)(int64_t)take->failed, why);
-  replica_take_failed (replica, take->failed, why);
+  if (!take->request.state.should_retry) {
+    replica_take_failed (replica, take->failed, why);
+  }
   finish (replica);
+  take->is_asked = take->request.state.should_retry;
 }
 
 /* ---- beginning --------------------------------------------------------- */
 
 static bool is_due (const struct replica *replica) {
   const struct replica_take *take = &replica->snapshots->take;
-  return take->is_asked
+  return take->is_asked || replica_mark_is_due (replica)
          || (!take->has_no_method
-             && take->log_bytes
-                  >= replica->options.limits.snapshot_bytes);
+             && take->log_bytes >= replica->options.limits.snapshot_bytes
+             && take->log_bytes >= replica_marks_threshold (replica));
 }
 
 /* Uses the configuration at the applied index, because a later one may be
@@ -149,7 +154,17 @@ static void put_head (struct replica *replica) {
 }
 
 bool replica_is_encoding (const struct replica *replica) {
-  return replica->snapshots->take.state == TAKE_ENCODING;
+  return replica->snapshots->take.state == TAKE_ENCODING
+         || replica_mark_is_due (replica);
+}
+
+/* Lets entries continue that wait for a snapshot to begin. True: some did. */
+static bool pass_mark (struct replica *replica) {
+  bool is_marked = replica_mark_is_due (replica);
+  if (is_marked) {
+    replica_mark_clear (replica);
+  }
+  return is_marked;
 }
 
 /* Out of memory: encoding starts again later. The session table keeps what is
@@ -174,6 +189,12 @@ static bool process_encoding (struct replica *replica) {
   take->index = replica_applied (replica);
   take->log_bytes = 0;
   take->failed = RAFT_OK;
+  memset (&take->request.state, 0, sizeof take->request.state);
+  /* After a start, a machine with files may be ahead of the applied index. */
+  take->request.state.is_compared
+    = replica_mark_is_due (replica)
+      && replica_machine_needs (replica, take->index + 1);
+  pass_mark (replica);
   ask_machine (replica, MACHINE_SNAPSHOT, TAKE_MACHINE);
   return true;
 }
@@ -186,10 +207,12 @@ static bool begin (struct replica *replica) {
     take->is_asked = false; /* the newest snapshot has this state already */
     replica_take_failed (replica, RAFT_EEXISTS, NULL);
     take->log_bytes = 0;
+    pass_mark (replica);
     return true;
   }
   if (!put_meta (replica, &meta)) {
-    return false;
+    take->is_asked = take->is_asked || replica_mark_is_due (replica);
+    return pass_mark (replica);
   }
   if (replica_meta_encode (&take->meta, &meta, replica_sessions (replica))
       != RAFT_OK) {
@@ -204,8 +227,13 @@ static bool begin (struct replica *replica) {
 
 /* ---- step by step ------------------------------------------------------ */
 
+static raft_time next_pull (const struct replica_take *take) {
+  raft_time allowed = replica_rate_next (&take->rate);
+  return allowed > take->pull_at ? allowed : take->pull_at;
+}
+
 static bool is_too_soon (const struct replica *replica) {
-  return replica->now < replica_rate_next (&replica->snapshots->take.rate);
+  return replica->now < next_pull (&replica->snapshots->take);
 }
 
 /* Gets the next part, or waits for the rate limit. */
@@ -227,7 +255,7 @@ static bool process_pausing (struct replica *replica) {
 
 raft_time replica_take_deadline (const struct replica *replica) {
   const struct replica_take *take = &replica->snapshots->take;
-  return take->state == TAKE_PAUSING ? replica_rate_next (&take->rate)
+  return take->state == TAKE_PAUSING ? next_pull (take)
          : take->state == TAKE_ENCODING || take->state == TAKE_FREEING
            ? replica->now
            : RAFT_TIME_MAX;
@@ -286,15 +314,26 @@ static void machine_refuses (struct replica *replica) {
 
 static void process_machine (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
+  const struct machine_state_request *state = &take->request.state;
   if (take->status != RAFT_OK) {
     machine_refuses (replica);
   } else if (take->request.operation == MACHINE_SNAPSHOT) {
+    take->forked += state->is_forked;
     take->state = TAKE_WRITING;
     take->is_busy = true;
     wal_snapshot_begin (&take->writer);
   } else if (take->request.bytes.size > 0) {
     add (replica, take->request.bytes.data, take->request.bytes.size);
+  } else if (state->progress != MACHINE_AT_END) {
+    if (state->progress == MACHINE_WAITING) {
+      take->pull_at = replica->now + CHILD_POLL_US;
+    }
+    want_piece (replica);
   } else {
+    if (state->is_compared && state->evidence != MACHINE_EVIDENCE_NONE) {
+      replica_compare_own (replica, take->index, take->request.hash,
+                           state->evidence);
+    }
     take->state = TAKE_NAMING;
     take->is_busy = true;
     wal_snapshot_end (&take->writer);

@@ -116,7 +116,7 @@ static bool activate (struct replica *replica, struct wire_view payload,
   replica_trace (replica, RAFT_TRACE_VERSION, versions->current.number, index,
                  versions->current.code.hash);
   if (replaced.number != 0 || replica_last_command (replica) != 0) {
-    (void)replica_snapshot (replica);
+    replica_snapshot_compare_at (replica, index);
   }
   return true;
 }

@@ -35,6 +35,7 @@ static void perform (void *owner, void *job) {
   struct real_apply *apply = owner;
   struct machine_request *request = job;
   uint64_t started = uv_hrtime ();
+  request->state.in_background = true;
   apply->machine->perform (apply->machine, request);
   if (request->operation == MACHINE_APPLY) {
     apply->batch_us = (uv_hrtime () - started) / 1000;

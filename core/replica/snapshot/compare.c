@@ -1,0 +1,257 @@
+/* SPDX-License-Identifier: MIT
+**
+** compare.c - finds members whose states differ.
+**
+** Each member sends the state hash of its last marked snapshot (mark.c) to all
+** others, repeats that every second, and decides for itself. So neither a lost
+** message nor a change of the leader loses a comparison.
+**
+** Rule: a member stops only if a majority of the voters has one other hash,
+**       from the same code, and all these hashes and its own are strong
+**       evidence (port/state.h). Any other difference is only reported.
+** Rule: hashes are not stored. A member that differed and has restarted learns
+**       that from the others, and asks the leader for another mark: it then
+**       stops again, or the report ends. */
+
+#include <string.h>
+
+#include "replica/inside.h"
+#include "replica/snapshot/inside.h"
+#include "replica/status_map.h"
+
+#define REPEAT_US RAFT_SECOND
+/* Between the decision to stop and the stop, so that the own hash leaves. */
+#define STOP_US (20 * RAFT_MILLISECOND)
+#define REQUESTS_MAX 5 /* each costs all members a snapshot */
+
+/* ---- hashes of members ------------------------------------------------- */
+
+static bool is_current (const struct replica *replica,
+                        const struct compare_member *member) {
+  return member->id != 0 && replica_is_member (replica, member->id);
+}
+
+/* Finds or makes the slot of another member of the configuration. */
+static struct compare_member *slot_of (struct replica *replica, raft_id id) {
+  struct compare_member *others = replica->snapshots->compare.others;
+  size_t i;
+  for (i = 0; i < COMPARE_MEMBERS; i++) {
+    if (others[i].id == id) {
+      return &others[i];
+    }
+  }
+  for (i = 0; is_current (replica, &others[i]); i++) {
+    raft_assert (i + 1 < COMPARE_MEMBERS);
+  }
+  memset (&others[i], 0, sizeof others[i]);
+  others[i].id = id;
+  return &others[i];
+}
+
+static void store (struct compare_member *member,
+                   const struct wire_state_hash *hash) {
+  if (hash->index != member->hashes[0].index) {
+    memmove (member->hashes + 1, member->hashes,
+             (COMPARE_KEPT - 1) * sizeof *hash);
+  }
+  member->hashes[0] = *hash;
+}
+
+static const struct wire_state_hash *hash_at (
+  const struct compare_member *member, raft_index index) {
+  for (size_t i = 0; i < COMPARE_KEPT; i++) {
+    if (member->hashes[i].index == index) {
+      return &member->hashes[i];
+    }
+  }
+  return NULL;
+}
+
+/* ---- deciding ---------------------------------------------------------- */
+
+/* Whether a difference from the own hash would prove different states. */
+static bool is_proof (const struct wire_state_hash *own,
+                      const struct wire_state_hash *other) {
+  return own->evidence == MACHINE_EVIDENCE_STRONG
+         && other->evidence == MACHINE_EVIDENCE_STRONG
+         && own->code == other->code;
+}
+
+/* Whether a majority has 'hash' at the index of 'own'. */
+static bool has_majority (struct replica *replica,
+                          const struct wire_state_hash *own, uint64_t hash) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  uint32_t count = 0;
+  for (uint32_t i = 0; i < voters->count; i++) {
+    const struct wire_state_hash *one
+      = voters->ids[i] == replica->identity.member
+          ? own : hash_at (slot_of (replica, voters->ids[i]), own->index);
+    count += one != NULL && one->hash == hash
+             && (hash == own->hash || is_proof (own, one));
+  }
+  return count > voters->count / 2;
+}
+
+static void compare_with (struct replica *replica,
+                          const struct wire_state_hash *own,
+                          struct compare_member *member) {
+  struct replica_compare *compare = &replica->snapshots->compare;
+  const struct wire_state_hash *other = hash_at (member, own->index);
+  bool differed = member->differs;
+  if (other == NULL || own->index < member->compared) {
+    return;
+  }
+  member->compared = own->index;
+  member->differs = other->hash != own->hash;
+  if (member->differs && !differed) {
+    replica_trace (replica, RAFT_TRACE_STATE_DIFFERS, member->id, own->index,
+                   is_proof (own, other));
+  }
+  if (member->differs && compare->outvoted == 0 && own->index > compare->agreed
+      && has_majority (replica, own, other->hash)) {
+    compare->outvoted = own->index;
+    compare->send_at = replica->now + STOP_US;
+  }
+}
+
+static void decide (struct replica *replica, raft_index index) {
+  struct replica_compare *compare = &replica->snapshots->compare;
+  const struct wire_state_hash *own = hash_at (&compare->own, index);
+  if (own == NULL || compare->outvoted != 0) {
+    return;
+  }
+  if (index > compare->agreed && has_majority (replica, own, own->hash)) {
+    compare->agreed = index;
+  }
+  for (size_t i = 0; i < COMPARE_MEMBERS; i++) {
+    if (is_current (replica, &compare->others[i])) {
+      compare_with (replica, own, &compare->others[i]);
+    }
+  }
+}
+
+static void stop (struct replica *replica) {
+  const struct replica_compare *compare = &replica->snapshots->compare;
+  struct raft_detail why;
+  raft_fail (&why, RAFT_EDIVERGED,
+             "the state differs from that of a majority, since one of the "
+             "entries %llu to %llu: start this member once with luaraft serve "
+             "--replace-state, and check the machine with luaraft lint",
+             (unsigned long long)compare->agreed + 1,
+             (unsigned long long)compare->outvoted);
+  replica_stop_diverged (replica, compare->agreed + 1, compare->outvoted,
+                         why.text);
+}
+
+/* ---- messages ---------------------------------------------------------- */
+
+static void send (struct replica *replica, raft_id to,
+                  struct wire_state_hash hash) {
+  if (replica_peer_can_read (replica, to, WIRE_MESSAGE_STATE_HASH)) {
+    hash.term = replica->term;
+    hash.differs = hash.index != 0 && slot_of (replica, to)->differs;
+    replica_message_send (
+      replica, to, NET_NORMAL,
+      wire_state_hash_encode (replica_message_begin (replica),
+                              replica->options.group, replica->identity.member,
+                              to, &hash));
+  }
+}
+
+static void send_to_all (struct replica *replica) {
+  const struct wire_configuration *value = replica_configuration (replica);
+  struct replica_compare *compare = &replica->snapshots->compare;
+  if (compare->outvoted == 0) {
+    compare->send_at = replica->now + REPEAT_US;
+  }
+  for (uint32_t i = 0; i < value->member_count; i++) {
+    if (value->members[i].id != replica->identity.member) {
+      send (replica, value->members[i].id, compare->own.hashes[0]);
+    }
+  }
+}
+
+/* Another member knows a difference, and its newest hash is that of 'index'. */
+static void maybe_request_mark (struct replica *replica, raft_index index) {
+  struct replica_snapshots *snapshots = replica->snapshots;
+  struct replica_compare *compare = &snapshots->compare;
+  if (compare->own.hashes[0].index >= index || replica_applied (replica) < index
+      || snapshots->awaited > 0 || snapshots->take.state != TAKE_IDLE
+      || replica->leader == RAFT_ID_NONE || compare->requests == REQUESTS_MAX
+      || replica->now < compare->request_at) {
+    return;
+  }
+  compare->requests++;
+  compare->request_at = replica->now + (REPEAT_US << compare->requests);
+  if (replica->role == RAFT_LEADER) {
+    replica_mark_want (replica);
+  } else {
+    send (replica, replica->leader, (struct wire_state_hash){ .index = 0 });
+  }
+}
+
+void replica_on_state_hash (struct replica *replica, raft_id from,
+                            const struct wire_state_hash *hash) {
+  if (!replica_is_member (replica, from)) {
+    return;
+  }
+  if (hash->index == 0) {
+    replica_mark_want (replica);
+    return;
+  }
+  store (slot_of (replica, from), hash);
+  decide (replica, hash->index);
+  if (hash->differs) {
+    maybe_request_mark (replica, hash->index);
+  }
+}
+
+/* ---- this member ------------------------------------------------------- */
+
+void replica_compare_own (struct replica *replica, raft_index index,
+                          uint64_t hash, enum machine_evidence evidence) {
+  struct wire_state_hash own = { .index = index, .hash = hash,
+                                 .code = replica_machine_hash (replica),
+                                 .evidence = evidence };
+  store (&replica->snapshots->compare.own, &own);
+  decide (replica, index);
+  send_to_all (replica);
+}
+
+void replica_compare_reset (struct replica *replica) {
+  memset (&replica->snapshots->compare, 0, sizeof replica->snapshots->compare);
+}
+
+raft_time replica_compare_deadline (const struct replica *replica) {
+  const struct replica_compare *compare = &replica->snapshots->compare;
+  return compare->own.hashes[0].index != 0 ? compare->send_at : RAFT_TIME_MAX;
+}
+
+bool replica_process_compare (struct replica *replica) {
+  if (replica->now < replica_compare_deadline (replica)) {
+    return false;
+  }
+  if (replica->snapshots->compare.outvoted != 0) {
+    stop (replica);
+  } else {
+    send_to_all (replica);
+  }
+  return false;
+}
+
+void replica_compare_map (const struct replica *replica,
+                          struct status_map *map) {
+  const struct replica_compare *compare = &replica->snapshots->compare;
+  uint64_t ids[COMPARE_MEMBERS];
+  uint32_t count = 0;
+  for (size_t i = 0; i < COMPARE_MEMBERS; i++) {
+    const struct compare_member *member = &compare->others[i];
+    if (member->differs && is_current (replica, member)) {
+      ids[count++] = member->id;
+    }
+  }
+  map_number (map, "state_compared_index", compare->agreed);
+  if (count > 0) {
+    map_numbers (map, "state_differs_from", ids, count);
+  }
+}

@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: MIT
+**
+** mark.c - makes all members take their snapshots at the same indexes.
+**
+** When a snapshot is due, the leader appends an empty entry of kind SNAPSHOT,
+** a mark. Each member begins a snapshot right after applying it. Counting
+** bytes on each member would not do: limits, restarts and the snapshots that
+** operators request differ between members.
+**
+** Rule: commands do not wait for a mark. A member that is still busy with
+**       another snapshot skips it.
+** Rule: compaction does not depend on marks. Without one a member takes its
+**       snapshot alone, somewhat later; with a full disk, on time. */
+
+#include "replica/inside.h"
+#include "replica/snapshot/inside.h"
+
+#define MARK_AGAIN_US RAFT_SECOND /* after a proposal that was refused */
+
+static bool uses_marks (const struct replica *replica) {
+  return replica_format (replica) == 2
+         && replica_configuration (replica)->member_count > 1
+         && !replica->snapshots->take.has_no_method;
+}
+
+/* Not a multiple of the limit: a member that has skipped one mark would then
+** be busy at all later ones. */
+uint64_t replica_marks_threshold (const struct replica *replica) {
+  uint64_t limit = replica->options.limits.snapshot_bytes;
+  return uses_marks (replica) && !replica_is_full (replica)
+           ? limit + limit / 4 * 3 : limit;
+}
+
+/* ---- the leader -------------------------------------------------------- */
+
+static bool has_to_propose (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  const struct replica_marks *marks = &snapshots->marks;
+  return (marks->is_wanted
+          || marks->bytes >= replica->options.limits.snapshot_bytes)
+         && replica->role == RAFT_LEADER && marks->term != replica->term
+         && snapshots->take.state == TAKE_IDLE && marks->due == 0
+         && uses_marks (replica) && !replica_upgrade_holds (replica);
+}
+
+void replica_mark_want (struct replica *replica) {
+  replica->snapshots->marks.is_wanted = true;
+}
+
+void replica_mark_appended (struct replica *replica) {
+  replica->snapshots->marks.term = replica->term;
+  replica->snapshots->marks.again_at = 0;
+}
+
+raft_time replica_marks_deadline (const struct replica *replica) {
+  return has_to_propose (replica) ? replica->snapshots->marks.again_at
+                                  : RAFT_TIME_MAX;
+}
+
+/* ---- all members ------------------------------------------------------- */
+
+void replica_on_mark (struct replica *replica, raft_index index) {
+  struct replica_marks *marks = &replica->snapshots->marks;
+  marks->due = index;
+  marks->is_required = false;
+  marks->is_wanted = false;
+  marks->term = 0;
+}
+
+void replica_snapshot_compare_at (struct replica *replica, raft_index index) {
+  replica->snapshots->marks.due = index;
+  replica->snapshots->marks.is_required = true;
+}
+
+bool replica_mark_is_due (const struct replica *replica) {
+  raft_index due = replica->snapshots->marks.due;
+  return due != 0 && due == replica_applied (replica);
+}
+
+void replica_mark_clear (struct replica *replica) {
+  replica->snapshots->marks.due = 0;
+  replica->snapshots->marks.bytes = 0;
+}
+
+/* Installations and upgrades wait for entries to be applied, so entries must
+** never wait for them. */
+static bool has_to_skip (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  enum replica_take_state state = snapshots->take.state;
+  return snapshots->receive.state != RECEIVE_IDLE
+         || snapshots->take.has_no_method
+         || !replica_upgrade_allows_snapshot (replica)
+         || (state != TAKE_IDLE && state != TAKE_ENCODING
+             && !snapshots->marks.is_required);
+}
+
+bool replica_process_marks (struct replica *replica) {
+  struct replica_marks *marks = &replica->snapshots->marks;
+  if (marks->due != 0 && marks->due <= replica_applied (replica)
+      && (!replica_mark_is_due (replica) || has_to_skip (replica))) {
+    if (marks->is_required && !replica->snapshots->take.has_no_method) {
+      replica->snapshots->take.is_asked = true;
+    }
+    replica_mark_clear (replica);
+    return true;
+  }
+  if (has_to_propose (replica) && replica->now >= marks->again_at) {
+    marks->again_at = replica->now + MARK_AGAIN_US;
+    (void)replica_propose (replica, RAFT_ENTRY_SNAPSHOT, NULL, 0);
+  }
+  return false;
+}

@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT
+**
+** state_hash.h - the message with which members compare their states:
+**
+**   [70, term, index, hash, code, evidence, differs] */
+
+#ifndef RAFT_WIRE_STATE_HASH_H
+#define RAFT_WIRE_STATE_HASH_H
+
+#include "wire/value.h"
+
+#define WIRE_STATE_HASH_FIELDS 7
+
+struct wire_message;
+
+struct wire_state_hash {
+  raft_term term;
+  raft_index index;  /* 0: no hash; asks the leader for another comparison */
+  uint64_t hash;     /* of the sender's state after that entry */
+  uint64_t code;     /* hash of the machine's code */
+  uint64_t evidence; /* enum machine_evidence */
+  bool differs;      /* the receiver's state differed when last compared */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Appends the complete notification (message_encode.c). Errors: RAFT_ENOMEM. */
+int wire_state_hash_encode (struct raft_buffer *out, uint64_t group,
+                            raft_id from, raft_id to,
+                            const struct wire_state_hash *hash);
+/* For wire_message_decode: reads the fields after the term.
+** Errors: RAFT_EMALFORMED. */
+int wire_state_read (struct wire_cursor *cursor, struct wire_message *message,
+                     struct raft_detail *detail);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,86 @@
+-- SPDX-License-Identifier: MIT
+--
+-- snapshots.lua [KEYS] - the longest wait of a client beside large snapshots.
+--
+-- Three members of raft.kv get a million keys. One of them is killed at first,
+-- so that it needs a snapshot later. After the keys are written, the client
+-- keeps one put under way all the time.
+
+local Cluster = require("cluster")
+local load = require("lib.load")
+local shell = require("raft.support.shell")
+
+local now = Cluster.now
+
+local KEYS = assert(tonumber(arg[2] or 1000000), "expected a number of keys")
+local WRITERS = 64
+local IDLE_SECONDS = 3
+local LIMIT_SECONDS = 600 -- of one phase
+
+local cluster = load.cluster { dir = arg[1] }
+local client = cluster:client("60s")
+local sent = 0
+
+-- Keeps puts under way until is_done returns true, and prints their waits.
+local function phase(name, outstanding, is_done)
+  local started, waits = now(), {}
+  for _ = 1, outstanding do
+    local sent_at
+    local function put(ok, message)
+      assert(ok, message)
+      waits[#waits + 1] = sent_at and now() - sent_at
+      assert(now() < started + LIMIT_SECONDS, "no end of the phase " .. name)
+      if not (sent_at and is_done(now() - started)) then
+        sent, sent_at = sent + 1, now()
+        client:propose({ "set", ("key-%08d"):format(sent % KEYS), sent }, put)
+      end
+    end
+    put(true)
+  end
+  client:run()
+  print(("  %-22s %8.1f %9d %8.1f %11.1f"):format(name, now() - started, #waits,
+    load.percentile(waits, 0.99) * 1000, load.percentile(waits, 1) * 1000))
+  io.flush()
+end
+
+-- A number of the last status of a member.
+local function status(id, key)
+  cluster:poll()
+  return (cluster.rows[id] or {})[key] or 0
+end
+
+local leader = cluster:wait_leader()
+local follower, absent = leader % 3 + 1, (leader + 1) % 3 + 1
+cluster:settle()
+cluster:kill(absent)
+
+print(("waits of a client of raft.kv with %d keys, 3 members"):format(KEYS))
+print("  while keys are          seconds      puts   p99 ms  longest ms")
+phase("written, " .. WRITERS .. " at a time", WRITERS, function()
+  return sent >= KEYS
+end)
+phase("only changed", 1, function(seconds)
+  cluster:poll()
+  return seconds > IDLE_SECONDS
+end)
+
+local last = status(leader, "applied")
+for _, id in ipairs { leader, follower } do -- repeated while a member is busy
+  assert(shell.run("for try in $(seq 60); do lua5.4 scripts/luaraft snapshot"
+    .. " --dir %s/%d && break; sleep 1; done > /dev/null 2>&1 &", arg[1], id))
+end
+phase("saved", 1, function()
+  return math.min(status(leader, "snapshot_index"),
+    status(follower, "snapshot_index")) >= last
+end)
+
+cluster:start(absent)
+phase("sent and installed", 1, function()
+  return status(absent, "applied") >= last
+end)
+print(("  snapshot of %.1f MiB; the leader took %d, %d of them forked;"
+  .. " %d installed"):format(status(leader, "snapshot_bytes") / 2 ^ 20,
+  status(leader, "snapshots_taken"), status(leader, "snapshots_forked"),
+  status(absent, "snapshots_installed")))
+client:close()
+cluster:stop()
