@@ -65,6 +65,7 @@ struct replica_options {
   uint64_t hash_interval;       /* entries between two comparisons of the
                                    result hash; 0: 256 */
   struct wire_version version;  /* protocol 0: that of this build */
+  bool replaces_state;          /* start from a leader's snapshot */
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;

@@ -456,6 +456,7 @@ static void fill_options (struct real_server *server,
   options->election_spread_us = given->election_spread_us;
   options->check_quorum_us = given->check_quorum_us;
   options->limits = given->limits;
+  options->replaces_state = given->replaces_state;
   options->mixed_vm = given->mixed_vm;
   options->version = wire_version_of_format (given->format);
   options->owner = server;

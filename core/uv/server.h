@@ -38,6 +38,7 @@ struct real_server_options {
   bool hold_unsynced;      /* killing the process loses unsynced data */
   bool is_controlled;      /* read fault commands from standard input */
   bool mixed_vm;
+  bool replaces_state;
   uint64_t format;         /* the newest stored format to announce: 1 or 2 */
   raft_time heartbeat_us;  /* 0: the engine's default */
   raft_time election_us;

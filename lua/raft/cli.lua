@@ -104,7 +104,18 @@ function commands.init(raft, console, given)
   return cli.OK
 end
 
-function commands.serve(raft, console, given)
+-- The command line of this process, with the flag that replaces the state.
+local function replace_hint(words)
+  local typed = {}
+  for _, word in ipairs(words) do
+    typed[#typed + 1] = word ~= "--replace-state"
+      and require("raft.support.shell").typed(word) or nil
+  end
+  return ("If the machine takes snapshots, this gets the leader's state:\n"
+    .. "  luaraft %s --replace-state\n"):format(table.concat(typed, " "))
+end
+
+function commands.serve(raft, console, given, words)
   if given.upgrade and not given.machine then
     console.err("luaraft: serve: --upgrade needs the machine's file\n")
     return cli.USAGE
@@ -128,6 +139,7 @@ function commands.serve(raft, console, given)
     election_timeout = timings.election_timeout,
     election_spread = timings.election_spread,
     check_quorum = timings.check_quorum,
+    replace_state = given.replace_state or nil,
     on_log = log.writer(given.log, console.err),
   }
   if not node then
@@ -143,7 +155,11 @@ function commands.serve(raft, console, given)
   local ok
   ok, message, code = node:run()
   if not ok then
-    return failed(console, "serve", message, code)
+    local exit_code = failed(console, "serve", message, code)
+    if code == "diverged" then
+      console.err(replace_hint(words))
+    end
+    return exit_code
   end
   return cli.OK
 end
@@ -329,7 +345,7 @@ function cli.run(words, raft, given_console)
       limits.set_time_limit(command)
       prints.replace((given.json or given.trace == "json") and console.err)
     end
-    return commands[command](raft, console, given)
+    return commands[command](raft, console, given, words)
   end, function(message)
     return limits.is_interrupt(message) and INTERRUPT
       or debug.traceback("luaraft: internal error: " .. tostring(message))

@@ -75,6 +75,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- "info" (default), "debug" or "wire"
 ---@field format integer? 1 keeps the cluster at stored format 1, which older
 --- builds can read; default 2
+---@field replace_state boolean? discards the machine's state, and gets that of
+--- the leader
 ---@field mixed_vm boolean? allows members that run on different Lua versions
 ---@field hold_unsynced boolean? for tests of power loss
 ---@field bug string? in a build with bugs: the bug to switch on
@@ -110,6 +112,7 @@ local NODE = {
   mixed_vm = { "boolean", inner = true },
   on_log = { "function" },
   options = { alias = "machine_options" },
+  replace_state = { "boolean" },
   sandbox = { "boolean", default = true },
   upgrade = { "boolean" },
 }
@@ -162,6 +165,7 @@ function node.start(given)
     is_controlled = o.is_controlled, http = http_options,
     levels = LEVELS[level], limits = limits,
     listen = o.listen, mixed_vm = o.mixed_vm,
+    replace_state = o.replace_state,
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
       memory = o.memory, instructions = o.instructions, unversioned = true,

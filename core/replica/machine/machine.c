@@ -204,7 +204,8 @@ void replica_machine_expire_excess (struct replica *replica) {
 /* ---- starting from a snapshot ------------------------------------------ */
 
 bool replica_machine_needs (const struct replica *replica, raft_index index) {
-  return replica->machine->held_index < index;
+  return replica->machine->held_index < index
+         || replica->options.replaces_state;
 }
 
 void replica_machine_was_reset (struct replica *replica) {

@@ -105,13 +105,34 @@ static void await (struct replica *replica) {
                  replica_recovered (replica)->last_index, 0);
 }
 
+/* The own snapshots stay until the leader's is installed. That one must not be
+** older, or the next start would choose an own one. */
+static bool await_replacement (struct replica *replica) {
+  raft_index newest = replica->snapshots->opening.newest;
+  if (!can_await (replica)) {
+    replica_stop (replica, RAFT_EINVALID, "the state cannot be replaced: this "
+                  "member knows no other voter that could send one");
+    return false;
+  }
+  await (replica);
+  if (replica->snapshots->awaited <= newest) {
+    replica->snapshots->awaited = newest > 0 ? newest : 1;
+  }
+  return true;
+}
+
 static void go_on (struct replica *replica) {
   const struct replica_opening *opening = &replica->snapshots->opening;
   if (!replica_log_exists (replica)) {
     open_log (replica);
     return;
   }
-  if (!opening->is_chosen && replica_recovered (replica)->base_index > 0) {
+  if (replica->options.replaces_state) {
+    if (!await_replacement (replica)) {
+      return;
+    }
+  } else if (!opening->is_chosen
+             && replica_recovered (replica)->base_index > 0) {
     if (!can_await (replica)) {
       begins_too_late (replica);
       return;
@@ -223,7 +244,7 @@ static void on_head (struct wal_snapshot_reader *reader, int status,
 static void next_snapshot (struct replica *replica) {
   struct replica_opening *opening = &replica->snapshots->opening;
   struct wal_snapshot_reader *reader = &opening->reader;
-  if (opening->count == 0) {
+  if (opening->count == 0 || replica->options.replaces_state) {
     go_on (replica);
     return;
   }

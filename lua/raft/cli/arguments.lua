@@ -76,6 +76,8 @@ local function add_serve(parser)
     :args(1):argname("FORM"):convert(named("--log", one_of(FORMS)))
     :default("text")
   command:flag("--no-sandbox", "Run the machine with all of Lua's libraries.")
+  command:flag("--replace-state", "Discard the machine's state, and get that of"
+    .. " the leader.")
   command:option("--machine-options", "Argument for the machine's new(), as"
     .. " JSON."):hidden_name("--options")
     :args(1):argname("JSON"):convert(named("--machine-options", whole_json))

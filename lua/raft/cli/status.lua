@@ -136,6 +136,10 @@ local function trouble_text(row)
       words[#words + 1] = pair[2]
     end
   end
+  for _, id in ipairs(row.state_differs_from or {}) do
+    words[#words + 1] = ("the state differs from that of member %.0f")
+      :format(id)
+  end
   for _, peer in ipairs(row.members) do
     if peer.unreachable then
       words[#words + 1] = ("cannot reach member %.0f at %s: %s"):format(
