@@ -96,16 +96,25 @@ int replica_keys_reserve (struct session_table *table,
 
 /* ---- commands ---------------------------------------------------------- */
 
+/* Usually the key follows the one added before it. After the time for keys was
+** shortened, those with the longer time must not delay its removal. */
+static void insert (struct session_keys *keys, struct session_key *key) {
+  struct session_key **place
+    = keys->added != NULL && keys->added->expires <= key->expires
+        ? &keys->added->next : &keys->oldest;
+  while (*place != NULL && (*place)->expires <= key->expires) {
+    place = &(*place)->next;
+  }
+  key->next = *place;
+  *place = key;
+  keys->added = key;
+}
+
 struct session_record *replica_keys_add (struct session_table *table) {
   struct session_keys *keys = &table->keys;
   struct session_key *key = take_spare (keys);
   replica_slots_add (&keys->slots, &key->record.link);
-  if (keys->oldest == NULL) {
-    keys->oldest = key;
-  } else {
-    keys->newest->next = key;
-  }
-  keys->newest = key;
+  insert (keys, key);
   keys->count++;
   keys->bytes += SESSION_KEY_BYTES + text_size (key);
   return &key->record;
@@ -153,6 +162,7 @@ void replica_keys_sweep (struct session_table *table, raft_time time) {
          && keys->oldest->expires <= time; i++) {
     struct session_key *key = keys->oldest;
     keys->oldest = key->next;
+    keys->added = keys->added == key ? NULL : keys->added;
     keys->count--;
     keys->bytes -= SESSION_KEY_BYTES + text_size (key) + key->record.size;
     replica_slots_remove (&keys->slots, &key->record.link);

@@ -79,11 +79,11 @@ struct session {
   uint8_t owner[WIRE_ENTRY_TEXT_MAX]; /* name of the client that opened it */
 };
 
-/* The idempotency keys (keys.h), in the order of their first commands. */
+/* The idempotency keys (keys.h), in the order in which they expire. */
 struct session_keys {
   struct session_slots slots;
   struct session_key *oldest;
-  struct session_key *newest;
+  struct session_key *added; /* last; NULL: it was freed */
   struct session_key *spare; /* reserved for the batch, in log order */
   struct session_key *spare_last;
   uint64_t count;

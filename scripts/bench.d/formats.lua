@@ -19,7 +19,8 @@ local function measure(format, width)
     format = format })
   local client = assert(raft.client { ADDRESS })
   assert(client:propose(COMMAND))
-  local before, left = node:status(), ROUNDS * width
+  local _, before = assert(node:status())
+  local left = ROUNDS * width
   local function put(ok, message)
     assert(ok, message)
     if left > 0 then
@@ -31,7 +32,7 @@ local function measure(format, width)
     put(true)
   end
   client:run()
-  local after = node:status()
+  local _, after = assert(node:status())
   local count = after.last - before.last
   print(("format %d, %3d under way: %5.1f entries a batch, %5.1f bytes"):format(
     format, width, count / (after.syncs - before.syncs),
