@@ -164,6 +164,7 @@ end
 ---@param question any[]
 ---@return any
 function KV:query(question)
+  ---@type function
   local fn = type(question) == "table" and questions[question[1]]
     or unknown("question", question)
   return fn(self, question[2], question[3])

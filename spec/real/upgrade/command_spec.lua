@@ -93,7 +93,8 @@ describe("a real member", function ()
 
   it("is upgraded over the network, after a dry run on a backup", function ()
     local tls = cluster.dir .. "/tls"
-    for _, words in ipairs { "authority", "member 1 --host " .. cluster.host,
+    for _, words in ipairs { "authority --name spec",
+      "member 1 --host " .. cluster.host,
       "client operator --role admin" } do
       assert.equal(0, cluster:luaraft("cert %s --tls %s", words, tls))
     end

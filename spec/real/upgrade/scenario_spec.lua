@@ -1,0 +1,34 @@
+-- SPDX-License-Identifier: MIT
+--
+-- cluster:upgrade, with simulated and with real members.
+
+local Cluster = require "spec.real.cluster"
+local raft = require "raft"
+
+local STORY = "spec/fixture/upgrade/story.lua"
+
+local function luaraft(arguments)
+  local code, out = Cluster.sh(Cluster.COMMAND .. " " .. arguments)
+  assert.equal(0, code, out)
+end
+
+describe("a scenario that upgrades", function ()
+  it("runs in the simulator, and from its recorded schedule", function ()
+    local dir = Cluster.folder()
+    finally(function () Cluster.sh("rm -r " .. dir) end)
+    luaraft(("sim %s --twice"):format(STORY))
+    luaraft(("sim %s --record %s/again.lua"):format(STORY, dir))
+    luaraft(("sim %s/again.lua"):format(dir))
+  end)
+
+  it("runs on real processes", function ()
+    luaraft("chaos " .. STORY)
+  end)
+
+  it("is told the option that it needs", function ()
+    local scenario = raft.scenario { run = function (cluster)
+      cluster:upgrade "raft.kv"
+    end }
+    assert.matches("format = 2", scenario:run().violation.text)
+  end)
+end)
