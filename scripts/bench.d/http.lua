@@ -82,7 +82,7 @@ for _, connections in ipairs(CONNECTIONS) do
       connections, { theirs })
     plain[round] = run_luaraft(connections)
     -- More would fill the table of keys (the limit key_bytes).
-    keyed[round] = connections == 64 and round <= 3
+    keyed[round] = connections == 64 and round == 1
       and run_luaraft(connections, tostring(round)) or nil
   end
   print(("%-30s per second   p99 ms  this / etcd"):format(
