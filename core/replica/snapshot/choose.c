@@ -89,8 +89,9 @@ static void begins_too_late (struct replica *replica) {
 ** known. An empty log must have the term of its last entry. */
 static bool can_await (const struct replica *replica) {
   const struct wal_recovered *log = replica_recovered (replica);
+  raft_index committed = log->base_index > 0 ? log->base_index : 1;
   return replica_has_other_voters (replica)
-         && replica_configuration_is_known (replica, log->base_index)
+         && replica_configuration_is_known (replica, committed)
          && (log->last_index > log->base_index || log->base_term != 0)
          && wire_version_supports_message (replica_version (replica),
                                            WIRE_MESSAGE_SNAPSHOT_REQUEST);

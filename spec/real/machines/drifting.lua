@@ -1,0 +1,34 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A machine whose state a spec can spoil on one member: the query "drift"
+-- changes it. No result of a command shows that. Restoring drops the field
+-- 'deleted', which the command "delete" sets.
+
+local Drifting = {}
+Drifting.__index = Drifting
+
+function Drifting.new()
+  return setmetatable({ state = { count = 0, drift = 0 } }, Drifting)
+end
+
+function Drifting:apply(command)
+  self.state.count = self.state.count + 1
+  self.state.deleted = self.state.deleted or command == "delete" or nil
+end
+
+function Drifting:query(question)
+  if question == "drift" then
+    self.state.drift = self.state.drift + 1
+  end
+  return self.state.drift
+end
+
+function Drifting:snapshot()
+  return self.state
+end
+
+function Drifting:restore(state)
+  self.state, state.deleted = state, nil
+end
+
+return Drifting

@@ -1,0 +1,130 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Real members take snapshots at the same indexes and compare their states.
+
+local Cluster = require "spec.real.cluster"
+
+local MACHINE = "spec/real/machines/drifting.lua"
+
+describe("real: states of members", function()
+  local cluster, client
+
+  local function await(id, what, holds)
+    return cluster:wait(("member %d: %s"):format(id, what), function()
+      local status = cluster:status(id)
+      return status and holds(status) and status
+    end)
+  end
+
+  -- Makes snapshots due until 'holds' is true: a busy member skips one.
+  local function write_until(what, holds)
+    cluster:wait(what, function()
+      return holds() or not assert(client:propose(("x"):rep(1000)))
+    end)
+  end
+
+  local function differing(id)
+    return #((cluster:status(id) or {}).state_differs_from or {})
+  end
+
+  local function ask(id, question)
+    local own = assert(require "raft".client { cluster.addresses[id] })
+    local _, answer = assert(own:query(question, { read = "stale" }))
+    own:close()
+    return answer
+  end
+
+  local function restart(id, more)
+    cluster:kill(id)
+    cluster:wait_end(id)
+    cluster:start(id, nil, more)
+  end
+
+  local function await_agreement()
+    local last = select(2, cluster:leader()).last
+    write_until("equal states at one index", function()
+      for id = 1, 3 do
+        local status = cluster:status(id)
+        if not status or status.state_compared_index <= last
+           or status.state_differs_from then
+          return false
+        end
+      end
+      return true
+    end)
+  end
+
+  before_each(function()
+    cluster = Cluster.new { member = { machine = MACHINE,
+      limits = { snapshot_bytes = "8KiB" } } }
+    cluster:start_all()
+    client = cluster:client { timeout = "60s" }
+    await_agreement()
+  end)
+
+  after_each(function()
+    client:close()
+    cluster:close()
+  end)
+
+  it("stop the minority, until its state is replaced", function()
+    local wrong, status = cluster:leader()
+    assert.equal(1, ask(wrong, "drift"))
+    write_until("the leader to stop", function()
+      return not cluster:is_running(wrong)
+    end)
+    assert.equal(1, cluster:exit_code(wrong))
+    local first, last = cluster:log_of(wrong):match("the state differs from"
+      .. " that of a majority, since one of the entries (%d+) to (%d+): start"
+      .. " this member once with luaraft serve %-%-replace%-state")
+    assert.is_true(tonumber(first) > status.state_compared_index)
+    assert.is_true(tonumber(last) >= status.last)
+
+    local code, _, err = cluster:luaraft("serve %s --dir %s", MACHINE,
+      cluster:dir_of(wrong)) -- without further commands, it stops again
+    assert.equal(1, code)
+    assert.matches("the state differs from that of a majority", err)
+
+    local command = assert(err:match "\n  luaraft (serve [^\n]*)")
+    local _, pid = Cluster.sh(("timeout 120 %s %s > /dev/null 2>&1 & echo $!")
+      :format(Cluster.COMMAND, command))
+    cluster.pids[wrong] = pid:match "%d+"
+    await_agreement()
+    cluster:kill(wrong, "TERM")
+    cluster:wait_end(wrong)
+    cluster:start(wrong)
+    await_agreement()
+    assert.equal(0, ask(wrong, "value"))
+  end)
+
+  it("are only reported without a majority, or without proof", function()
+    local leader = cluster:leader()
+    local second, third = leader % 3 + 1, (leader + 1) % 3 + 1
+    cluster:kill(third)
+    ask(second, "drift")
+    write_until("a difference", function()
+      return differing(leader) == 1 and differing(second) == 1
+    end)
+    assert.matches("trouble +the state differs from that of member " .. second,
+      (select(2, cluster:luaraft("status --long --to %s",
+        cluster.addresses[leader]))))
+    restart(second, { replace_state = true })
+    await(second, "a new state", function(status)
+      return status.snapshots_installed > 0
+    end)
+    restart(third)
+
+    assert(client:propose "delete")
+    await_agreement()
+    await_agreement() -- so the snapshot before is durable
+    restart(third) -- its state is equal, but has another form now
+    write_until("a difference in form", function()
+      return differing(third) == 2
+    end)
+    local taken = await(third, "a status", type).snapshots_taken
+    write_until("further snapshots", function()
+      assert.is_true(cluster:is_running(third))
+      return await(third, "a status", type).snapshots_taken > taken + 2
+    end)
+  end)
+end)
