@@ -70,6 +70,14 @@ def crowd():
                                  30)[0][0])
 
 
+def abandon():
+    """Closes connections at every stage of a request."""
+    request = GET.replace(b"/status", b"/metrics") + b"\r\n"
+    for size in (3, 25, len(request), len(request) + 25):
+        connect((2 * request)[:size]).close()
+    return "closed"
+
+
 def once(data):
     return lambda: outcome(connect(data))
 
@@ -80,6 +88,7 @@ CASES = {
     "slow body": lambda: repeat(POST + b"Content-Length: 9999\r\n\r\n", b" ",
                                 0.02),
     "idle": idle,
+    "abandoned": abandon,
     "endless line": lambda: repeat(b"GET /", b"a" * 4096),
     "endless header": lambda: repeat(GET + b"X: ", b"a" * 4096),
     "endless body": lambda: repeat(CHUNKED + b"\r\n",

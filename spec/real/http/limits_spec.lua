@@ -44,7 +44,7 @@ describe("HTTP refuses #tsan", function ()
       function (cluster)
         expect(cluster, { ["slow line"] = "408 malformed",
           ["slow headers"] = "408 malformed", ["slow body"] = "408 malformed",
-          idle = "200, closed" })
+          idle = "200, closed", abandoned = "closed" })
       end)
   end)
 

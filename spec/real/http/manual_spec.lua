@@ -23,12 +23,17 @@ kubectl() {
 ]]
 
 local PODS = [[
-for id in 1 2 3; do %s; luaraft %s & done
+for id in 1 2 3; do %s; luaraft %s --http 0.0.0.0:8080 & done
 for id in 1 2 3; do for url in %s; do
   curl -fk --retry-connrefused "$url"
 done; done
 curl --cacert tls/ca.crt --connect-to ::0.0.0.0: -u ":$(cat secret/token)" \
   https://luaraft.default.svc:7101/metrics | grep ^raft_term
+luaraft cert client reader --role read
+for id in 1 2 3; do
+  curl -k --cert tls/client-reader.crt --key tls/client-reader.key -f \
+    --retry-connrefused -i --json '["size"]' https://0.0.0.0:8080/query
+done
 ]]
 
 local function commands_of(page)
@@ -77,5 +82,7 @@ describe("the commands of #once", function ()
       :gsub("0%.0%.0%.0", net .. "$id"):gsub("/data/", "data-$id/")
       :gsub("=/tls", "=secret"):gsub("lua5.4 /usr/local/bin/", "")))
     assert.equal(9, select(2, text:gsub('{"healthy":true}', "")))
+    -- These members have different hosts, so a redirect keeps the HTTP port.
+    assert.matches("Location: https://[%d.]+:8080/query", text)
   end)
 end)
