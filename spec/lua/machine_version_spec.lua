@@ -176,6 +176,13 @@ describe("a version", function()
     assert.equal(2, apply(machine, "b"))
   end)
 
+  it("leaves it usable after a conversion that is cancelled", function()
+    local machine = running()
+    assert.equal("cancelled", (select(3, machine:prepare { number = 2,
+      code = code_of "", cancelled = true })))
+    assert.equal(2, apply(machine, "b"))
+  end)
+
   describe("without a sandbox", function()
     local function plain(given)
       given = given or {}
