@@ -81,23 +81,26 @@ describe("replica: the name of a client", function ()
   end)
 
   it("is not dropped by a leader that still replays the agreement", function ()
-    local made = desk.new { limits = { apply_entries = 1 } }
-    desk.fill(made, 1, 3)
-    made:set_version(1, 1, 1, desk.FORMAT_2)
-    restart(made)
-    made:crash(1)
-    made:start(1)
-    made:hold_machine(1, true)
-    for _ = 1, 20 do
-      if made:state(1) ~= "up" then
-        made:step_machine(1)
-        made:settle()
-      end
+    local made = desk.new { members = 3, limits = { apply_entries = 1 } }
+    desk.fill(made, desk.leader(made, 3), 3)
+    for id = 1, 3 do
+      made:crash(id)
+      made:set_version(id, 1, 1, desk.FORMAT_2)
+      made:start(id)
     end
+    made:run(3e6)
+    made:crash(3) -- so it announces nothing to the next leader
+    for id = 1, 2 do
+      made:crash(id)
+      made:start(id)
+    end
+    made:settle()
+    made:hold_machine(1, true)
+    made:hold_machine(2, true)
     made:run(2e6)
-    local ann = three_clients(made)
+    local ann = desk.client(made, desk.leader(made, 2), 1, "ann")
     assert.equal("overloaded", ann:ask("propose", { "who" }).code)
-    made:hold_machine(1, false)
+    made:hold_machine(ann.id, false)
     made:run(1e6)
     assert.equal("ann", ann:ask("propose", { "who" }).result)
   end)

@@ -51,6 +51,7 @@
 **   snapshot_committed   a log begins after a committed entry
 **   snapshot_needed      no snapshot replaces committed entries
 **   restored_state       a snapshot restores the state that it was taken of
+**   format_agreed        no entry is in format 2 before the members agreed
 **   identity             a wiped directory is refused
 **   growth               a log grows by requests and elections only
 **   memory               a member stays within its memory limit
