@@ -10,6 +10,7 @@
 #
 #   -DRAFT_SANITIZE=address,undefined  or thread
 #   -DRAFT_LUA="5.4;jit"           only these of 5.1 5.3 5.4 jit
+#   -DRAFT_OPTIMIZE="-O1 -g1"      in place of -O2 -g
 #   -DRAFT_FUZZ=ON                 with clang: ninja fuzz, for spec/fuzz
 #   -DRAFT_JOINED=ON               sooner, where all must be compiled
 
@@ -18,6 +19,7 @@ project (luaraft C)
 
 set (RAFT_SANITIZE "" CACHE STRING "what -fsanitize= is given; empty: nothing")
 set (RAFT_LUA "5.1;5.3;5.4;jit" CACHE STRING "the Lua versions to build for")
+set (RAFT_OPTIMIZE "-O2 -g" CACHE STRING "flags of a release build")
 set (RAFT_FUZZ OFF CACHE BOOL "targets of libFuzzer")
 set (RAFT_JOINED OFF CACHE BOOL "several files are compiled as one")
 
@@ -396,7 +398,7 @@ if (NOT CMAKE_BUILD_TYPE)
 endif ()
 set (CMAKE_C_STANDARD 17)
 set (CMAKE_C_EXTENSIONS ON)
-set (CMAKE_C_FLAGS_RELEASE "-O2 -g")
+set (CMAKE_C_FLAGS_RELEASE "${RAFT_OPTIMIZE}")
 set (CMAKE_C_FLAGS_DEBUG "-O0 -g")
 set (CMAKE_POSITION_INDEPENDENT_CODE ON)
 set (CMAKE_EXPORT_COMPILE_COMMANDS ON)
