@@ -306,6 +306,7 @@ build = {
     ["raft.sim.client"] = "lua/raft/sim/client.lua",
     ["raft.sim.options"] = "lua/raft/sim/options.lua",
     ["raft.sim.profiles"] = "lua/raft/sim/profiles.lua",
+    ["raft.sim.recorded"] = "lua/raft/sim/recorded.lua",
     ["raft.sim.swarm"] = "lua/raft/sim/swarm.lua",
     ["raft.sim.world"] = "lua/raft/sim/world.lua",
     ["raft.support.address"] = "lua/raft/support/address.lua",

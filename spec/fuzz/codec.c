@@ -25,6 +25,7 @@
 #include "wire/entry.h"
 #include "wire/greeting.h"
 #include "wire/refusal.h"
+#include "wire/machine_version.h"
 #include "wire/message.h"
 #include "wire/value.h"
 
@@ -140,6 +141,28 @@ static void try_body (struct wire_view body) {
   raft_buffer_free (&params);
 }
 
+/* What a snapshot stores of versions stays readable when one is added. */
+static void try_versions (struct wire_view view) {
+  struct wire_earlier_version added = { 1, 2, 3 };
+  struct wire_machine_version version;
+  struct wire_versions versions;
+  struct wire_code code;
+  struct raft_buffer out;
+  (void)wire_code_decode (view, &code);
+  (void)wire_machine_version_decode (view, &version);
+  if (view.size == 0 || wire_versions_decode (view, &versions) != RAFT_OK) {
+    return;
+  }
+  raft_buffer_init (&out, &raft_memory_plain);
+  raft_assert (wire_versions_encode (&out, &versions, &added) == RAFT_OK);
+  view = (struct wire_view){ out.data, out.size };
+  raft_assert (wire_versions_decode (view, &versions) == RAFT_OK);
+  added = wire_versions_earlier (&versions,
+                                 wire_versions_earlier_count (&versions) - 1);
+  raft_assert (added.hash == 3);
+  raft_buffer_free (&out);
+}
+
 static void try_rpc (struct wire_view view) {
   struct wire_rpc rpc;
   struct wire_propose propose;
@@ -168,7 +191,7 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   view.size = size - 1;
   switch (data[0] % 5) {
     case 0: try_value (view); break;
-    case 1: try_configuration (view); break;
+    case 1: try_configuration (view); try_versions (view); break;
     case 2: try_entry (view); try_run (view); break;
     case 3: try_body (view); break;
     default: try_rpc (view);

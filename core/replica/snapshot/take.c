@@ -384,9 +384,12 @@ static bool process_reporting (struct replica *replica) {
 
 /* ---- older ones -------------------------------------------------------- */
 
+/* Other code may have applied the entries up to version 1. */
 static bool is_kept (const struct replica *replica, raft_index index) {
+  raft_index version = replica_versions_since (replica);
   return index == replica->snapshots->index
-         || index == replica->snapshots->previous;
+         || (index == replica->snapshots->previous
+             && (index >= version || replica->snapshots->index < version));
 }
 
 /* No snapshot is being written: none starts during the cleanup. */

@@ -52,6 +52,8 @@ bool replica_upgrade_yield (struct replica *replica);
 ** member has stopped. */
 bool replica_versions_apply (struct replica *replica,
                              const struct wire_entry *entry);
+/* The index of the oldest known version; 0: there is none. */
+raft_index replica_versions_since (const struct replica *replica);
 /* What a snapshot stores of the versions; borrowed. Empty: there is none. */
 struct raft_slice replica_versions_stored (const struct replica *replica);
 /* Takes over those bytes, which replica_code_load has accepted. */

@@ -55,7 +55,33 @@ struct wire_session_limits replica_version_limits (
   return own;
 }
 
+/* A limit that an operator has set must not be ignored silently. */
+static void warn_of_limits (struct replica *replica) {
+  const struct upgrade_version *current = &replica->upgrade->versions.current;
+  const struct raft_limits *own = &replica->options.limits;
+  struct raft_limits usual;
+  struct raft_detail why;
+  raft_limits_default (&usual);
+#define X(name)                                                              \
+  if (own->name != usual.name && own->name != current->value.limits.name) {  \
+    (void)raft_fail (&why, RAFT_OK, "the limit " #name " is %llu by version " \
+                     "%llu, not %llu: luaraft upgrade changes it",           \
+                     (unsigned long long)current->value.limits.name,         \
+                     (unsigned long long)current->number,                    \
+                     (unsigned long long)own->name);                         \
+    replica_warn (replica, why.text);                                        \
+  }
+  WIRE_SESSION_LIMITS (X)
+#undef X
+}
+
 /* ---- snapshots --------------------------------------------------------- */
+
+raft_index replica_versions_since (const struct replica *replica) {
+  const struct wire_versions *value = &replica->upgrade->versions.value;
+  return wire_versions_earlier_count (value) > 0
+           ? wire_versions_earlier (value, 0).index : value->index;
+}
 
 struct raft_slice replica_versions_stored (const struct replica *replica) {
   return replica->upgrade->versions.stored;
@@ -67,10 +93,11 @@ void replica_versions_adopt (struct replica *replica,
   struct raft_slice old = versions->stored;
   int status = replica_versions_decode (raft_slice_retain (stored), versions);
   raft_assert (status == RAFT_OK);
-  raft_slice_release (&old);
-  if (versions->current.number != 0) {
+  if (old.size == 0 && stored.size > 0) {
     replica_first_version_cut (replica, 0);
+    warn_of_limits (replica);
   }
+  raft_slice_release (&old);
   replica_machine_set_limits (replica, replica_version_limits (replica));
   replica_convert_reset (replica);
 }

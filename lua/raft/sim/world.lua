@@ -12,7 +12,7 @@
 -- which moves only in the functions of the section "running".
 
 local Client = require "raft.sim.client"
-local core = require "raft.core"
+local recorded = require "raft.sim.recorded"
 local schedule = require "raft.schedule"
 local sim_options = require "raft.sim.options"
 
@@ -206,6 +206,13 @@ function World:fail_memory(id, nth, count)
   return self.handle:fail_memory(id, nth, count)
 end
 
+--- Makes a member lack memory for converting its state in upgrades.
+---@param id integer
+---@param which string "copy": beside the old state; "any"; or "off"
+function World:short_memory(id, which)
+  return self.handle:short_memory(id, which)
+end
+
 --- Delays every sync of a disk.
 ---@param id integer
 ---@param us integer? how much longer each sync takes; default: 0
@@ -281,6 +288,16 @@ function World:snapshot(id)
   return self.handle:snapshot(id)
 end
 
+--- Asks a member for an upgrade; needs the options format = 2 and editions = 1.
+--- Its status shows the answer as upgrade_code and upgrade_text.
+---@param id integer
+---@param edition string a name of core/sim/member/editions.c, such as "third"
+---@param way string? "beside" (the default) or "close_first"
+---@param timeout_us integer?
+function World:upgrade(id, edition, way, timeout_us)
+  return self.handle:upgrade(id, edition, way, timeout_us)
+end
+
 --- Changes an option while the world runs.
 ---@param name string such as "loss"
 ---@param value any as in the options
@@ -352,15 +369,7 @@ end
 ---@param last integer? number of the last record
 ---@return table[]
 function World:records(pattern, first, last)
-  local records = self.handle:records(first or 1, last or 2 ^ 32 - 1)
-  if not pattern then
-    return records
-  end
-  local found = {}
-  for _, record in ipairs(records) do
-    found[#found + 1] = record.kind:find(pattern) and record or nil
-  end
-  return found
+  return recorded.records(self.handle, pattern, first, last)
 end
 
 --- The operations of all clients, oldest first: { { number = 1, client = 1,
@@ -368,15 +377,7 @@ end
 --- code = "ok", result = 2 }, … }. Without an answer: no to, code and result.
 ---@return table[]
 function World:operations()
-  local list = self.handle:operations()
-  for _, operation in ipairs(list) do
-    operation.value = select(2, core.decode(operation.bytes))
-    if operation.result_bytes and #operation.result_bytes > 0 then
-      operation.result = select(2, core.decode(operation.result_bytes))
-    end
-    operation.bytes, operation.result_bytes = nil, nil
-  end
-  return list
+  return recorded.operations(self.handle)
 end
 
 --- The trace as text: "     1.250 ms  2 t3  raft.role from=…" is an event of
@@ -384,17 +385,7 @@ end
 ---@param pattern string? a Lua pattern for the text, such as "^raft%."
 ---@return string[] lines
 function World:conversation(pattern)
-  local lines, at = {}, (self.handle:trace_span())
-  while true do
-    local text, time, member, term = self.handle:trace(at)
-    if not text then
-      return lines
-    elseif not pattern or text:find(pattern) then
-      lines[#lines + 1] = ("%12.3f ms  %d t%d  %s"):format(time / 1000,
-        member, term, text)
-    end
-    at = at + 1
-  end
+  return recorded.lines(self.handle, pattern)
 end
 
 return World
