@@ -374,10 +374,13 @@ describe("luaraft members #once", function ()
         .. " members --dir " .. dir) })
     cluster:kill(1, "STOP")
     local codes = {}
-    for _ = 1, 40 do
+    cluster:wait("a full queue", function ()
       local _, _, code = raft.core.ask(dir, "members", "\144", 1e3)
-      codes[code] = true
-    end
+      if code then -- it answers until the signal has stopped all threads
+        codes[code] = true
+      end
+      return codes.overloaded
+    end)
     cluster:kill(1, "CONT")
     assert.same({ timeout = true, overloaded = true }, codes)
   end)

@@ -32,6 +32,7 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field slow_links table
 ---@field generator raft.support.Random
 ---@field hosts Hosts?
+---@field keeps_copies boolean?
 ---@field certificates ChaosCertificates?
 local RealCluster = {}
 
@@ -217,6 +218,7 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@field seed integer
 ---@field addresses string[]
 ---@field member table options of raft.node
+---@field keeps_copies boolean?
 ---@field tls boolean?
 ---@field keep_traces integer
 ---@field modules string? the package.cpath of another build

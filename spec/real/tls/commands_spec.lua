@@ -52,9 +52,9 @@ describe("TLS #once", function ()
             local n = client:query({ "get", "n" }, { timeout = "60s" })
             assert(n == i)
           end
-          cluster:wait_until(function ()
-            return (cluster:status(1).tls_connections or 0) >= 2
-          end)
+          assert(cluster:wait_until(function ()
+            return (cluster.handle:status(1).tls_connections or 0) >= 2
+          end))
         end }]]):format(helper.full and 30 or 1))
     local code, out = runs:run(path .. " --tls")
     assert.equal(0, code, out)
