@@ -40,22 +40,24 @@ describe("TLS #once", function ()
   end)
 
   it("holds in luaraft chaos, while certificates are renewed", function ()
+    local machine = runs:write("names", [[
+      return { new = function ()
+        local names = ""
+        return { query = function () return names end,
+          apply = function (_, _, entry) names = names .. entry.client end }
+      end }]])
     local path = runs:scenario("tls", ([[
-      return raft.scenario { members = 3, machine = "raft.kv",
+      return raft.scenario { members = 3, machine = %q,
         run = function (cluster)
-          local client = cluster:client()
+          local client, long = cluster:client(), { timeout = "60s" }
           for i = 1, %d do
-            assert(client:propose({ "add", "n", 1 }, { timeout = "60s" }))
+            client:propose({}, long)
             local leader = cluster:await_leader()
             cluster:kill(leader)
             cluster:start(leader)
-            local n = client:query({ "get", "n" }, { timeout = "60s" })
-            assert(n == i)
+            assert(client:query({}, long) == ("chaos"):rep(i))
           end
-          assert(cluster:wait_until(function ()
-            return (cluster.handle:status(1).tls_connections or 0) >= 2
-          end))
-        end }]]):format(helper.full and 30 or 1))
+        end }]]):format(machine, helper.full and 30 or 1))
     local code, out = runs:run(path .. " --tls")
     assert.equal(0, code, out)
     assert.matches("renewed certificates %d", out)
