@@ -161,6 +161,12 @@ describe("a checkout #once", function ()
         { sh(environment .. "RAFT_LUA=jit scripts/lua example.lua") })
     end)
 
+    it("runs with scripts/ on the PATH", function ()
+      assert.same({ 0, "luaraft 0.1.0\n" }, { sh("timeout 20 env "
+        .. environment:gsub("%f[%w_]PATH=", "%0" .. HERE .. "/scripts:")
+        .. "scripts/luaraft --version") })
+    end)
+
     it("says which Lua is missing", function ()
       sh("rm " .. bin .. "/lua5.4")
       assert.same({ 1, ("luaraft: %s/build is built for Lua 5.4, and there is"
