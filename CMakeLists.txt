@@ -300,8 +300,10 @@ set (uv_sources
   core/uv/net/receive.c
   core/uv/net/stream.c
   core/uv/prefill.c
+  core/uv/remote_lock.c
   core/uv/security.c
   core/uv/server.c
+  core/uv/sweep.c
   core/uv/thread/machine.c
   core/uv/thread/mailbox.c
   core/uv/thread/wakeup.c

@@ -254,6 +254,9 @@ static void push_member (lua_State *L,
   field_set_number (L, "inflight_bytes", member->inflight_bytes);
   field_set_number (L, "inflight_messages", member->inflight_messages);
   field_set_boolean (L, "probing", member->probing);
+  if (member->rejecting_us > 0) {
+    field_set_number (L, "rejecting_us", member->rejecting_us);
+  }
   field_set_boolean (L, "snapshotting", member->snapshotting);
   field_set_boolean (L, "stalled", member->stalled);
   field_set_boolean (L, "disk_full", member->disk_full);

@@ -17,6 +17,8 @@ static void status_members (const struct raft *raft,
     member->match = progress->match;
     member->next = progress->next;
     member->heard = progress->heard;
+    member->rejecting_us = progress->rejects_since != 0
+                             ? progress->heard - progress->rejects_since : 0;
     member->inflight_bytes = progress->window_bytes;
     member->inflight_messages = progress->window_count;
     member->probing = progress->mode == RAFT_PROBE;

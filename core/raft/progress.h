@@ -42,6 +42,7 @@ struct raft_progress {
   bool disk_full;     /* as reported by the follower */
   raft_time heard;    /* when the last result arrived, or start of the term */
   raft_time healthy_since; /* able to lead since then; 0: it is not */
+  raft_time rejects_since; /* all results since then were rejections; 0: no */
   uint64_t round;     /* last heartbeat round that the follower has answered */
   raft_time lease_us; /* lease granted in the current round; 0: none */
   uint64_t lease_round; /* first round that granted this lease */

@@ -263,6 +263,7 @@ struct raft_member_status {
   raft_index match;
   raft_index next;
   raft_time heard;   /* when the last result arrived; 0: never in this term */
+  raft_time rejecting_us; /* for how long it has rejected every message */
   uint64_t inflight_bytes;
   uint32_t inflight_messages;
   bool probing;      /* sending one message at a time */

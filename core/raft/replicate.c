@@ -283,6 +283,9 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
     return;
   }
   progress->heard = raft->now;
+  if (!result->rejected || progress->rejects_since == 0) {
+    progress->rejects_since = result->rejected ? raft->now : 0;
+  }
   progress->stalled = result->stalled;
   progress->disk_full = result->disk_full;
   if (result->round > progress->round && result->round <= raft->round) {

@@ -160,6 +160,7 @@ static int run (struct directory_maker *maker, struct raft_detail *detail) {
   }
   raft_guard_leave (&guard);
   raft_arena_clear (&maker->arena);
+  real_disk_explain (&maker->disk.disk, maker->status, &maker->detail);
   if (maker->status != RAFT_OK && maker->status != RAFT_EPANIC
       && maker->is_interrupted != NULL && maker->is_interrupted ()) {
     maker->status = raft_fail (&maker->detail, RAFT_ECANCELLED,

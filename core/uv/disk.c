@@ -28,6 +28,7 @@
 #endif
 
 #include "base/error.h"
+#include "uv/remote_lock.h"
 
 #define SLICES_MAX 1024 /* maximum for pwritev: IOV_MAX on Linux and macOS */
 
@@ -135,6 +136,11 @@ static int do_lock (struct real_disk *disk, struct fs_request *request) {
   }
   if (status == RAFT_OK) {
     disk->locked_by = getpid ();
+  }
+  if (status == RAFT_OK && disk->remote_lock < 0) {
+    int number = real_remote_lock (disk->directory, disk->is_read_only,
+                                   &disk->remote_lock);
+    status = number == EWOULDBLOCK ? RAFT_ELOCKED : real_disk_error (number);
   }
   return status;
 }
@@ -365,6 +371,17 @@ static int do_sync (int file) {
 #endif
 }
 
+/* A removed file can be written and synced until it is closed, and is gone
+** then (unlink(2)). A file that was only moved keeps its link. */
+static int check_linked (struct real_disk *disk, int descriptor) {
+  struct stat about;
+  if (fstat (descriptor, &about) == 0 && about.st_nlink == 0) {
+    disk->was_removed = true;
+    return RAFT_EIO;
+  }
+  return RAFT_OK;
+}
+
 static int of_call (int result) {
   return result == 0 ? RAFT_OK : real_disk_error (errno);
 }
@@ -384,7 +401,8 @@ static int perform_file (struct real_disk *disk, struct fs_request *request) {
     case FS_WRITE:
       return do_write (file, request);
     default:
-      return do_sync ((int)request->file);
+      return do_sync (file->descriptor) == RAFT_OK
+               ? check_linked (disk, file->descriptor) : RAFT_EIO;
   }
 }
 
@@ -432,6 +450,23 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       request->status = perform_file (disk, request);
       break;
   }
+  if (request->status == RAFT_EDENIED && errno == EROFS) {
+    disk->was_read_only = true;
+  }
+}
+
+void real_disk_explain (const struct real_disk *disk, int status,
+                        struct raft_detail *detail) {
+  struct raft_detail given = *detail;
+  const char *denied = raft_error_text (RAFT_EDENIED);
+  const char *at = strstr (given.text, denied);
+  if (status == RAFT_EIO && disk->was_removed) {
+    (void)raft_fail (detail, status, "files of this member were removed while "
+                     "it ran: replace it by a member with a new id");
+  } else if (status == RAFT_EDENIED && disk->was_read_only && at != NULL) {
+    (void)raft_fail (detail, status, "%.*sthe file system is read-only%s",
+                     (int)(at - given.text), given.text, at + strlen (denied));
+  }
 }
 
 /* ---- the thread -------------------------------------------------------- */
@@ -450,11 +485,22 @@ static uint64_t bytes_of (uint64_t blocks, uint64_t block_bytes) {
 static void perform (void *owner, void *job) {
   struct real_disk *disk = owner;
   struct statvfs about;
-  if (job != &disk->measuring) {
+  if (job == &disk->watch) {
+    disk->watch.status = check_linked (disk, disk->directory);
+  } else if (job != &disk->measuring) {
     real_disk_perform (disk, job);
   } else if (fstatvfs (disk->directory, &about) == 0) {
     disk->measured.bytes = bytes_of (about.f_blocks, about.f_frsize);
     disk->measured.free_bytes = bytes_of (about.f_bavail, about.f_frsize);
+  }
+}
+
+void real_disk_watch (struct real_disk *disk,
+                      void (*removed) (struct fs_request *request)) {
+  if (disk->watch.done == NULL) {
+    disk->watch.done = removed;
+    disk->watch.owner = disk->owner;
+    real_worker_submit (&disk->worker, &disk->watch);
   }
 }
 
@@ -476,7 +522,9 @@ static bool can_wait (const void *job, const void *next) {
 
 static void complete (void *owner, void *job) {
   struct real_disk *disk = owner;
-  if (job != &disk->measuring) {
+  if (job == &disk->watch && disk->watch.status == RAFT_OK) {
+    disk->watch.done = NULL;
+  } else if (job != &disk->measuring) {
     disk->complete (disk->owner, job);
   } else {
     disk->space = disk->measured;
@@ -488,6 +536,7 @@ int real_disk_init (struct real_disk *disk, const char *path) {
   memset (disk, 0, sizeof *disk);
   disk->port.submit = submit;
   disk->directory = -1;
+  disk->remote_lock = -1;
   disk->path = strdup (path);
   return disk->path != NULL ? RAFT_OK : RAFT_ENOMEM;
 }
@@ -495,6 +544,12 @@ int real_disk_init (struct real_disk *disk, const char *path) {
 void real_disk_free (struct real_disk *disk) {
   for (size_t i = 0; i < disk->file_count; i++) {
     (void)close (disk->files[i].descriptor);
+  }
+  if (disk->locked_by != 0 && disk->remote_lock >= 0) {
+    if (disk->locked_by == getpid ()) {
+      real_remote_unlock (disk->remote_lock);
+    }
+    (void)close (disk->remote_lock);
   }
   if (disk->directory >= 0) {
     /* A process that was forked meanwhile has the descriptor, too, and would

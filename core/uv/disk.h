@@ -6,13 +6,15 @@
 ** the thread and call real_disk_perform instead.
 **
 ** The directory itself is locked, so only one process uses it at a time and no
-** lock file is created in a directory that is not ours. All operations are
-** POSIX calls relative to the directory's descriptor. They do not use uv_fs_*,
-** whose thread pool could reorder writes and syncs. */
+** lock file is created in a directory that is not ours (but see remote_lock.h).
+**
+** All operations are POSIX calls relative to the directory's descriptor. They
+** do not use uv_fs_*, whose thread pool could reorder writes and syncs. */
 
 #ifndef RAFT_UV_DISK_H
 #define RAFT_UV_DISK_H
 
+#include "base/error.h"
 #include "port/fs.h"
 #include "uv/prefill.h"
 #include "uv/thread/worker.h"
@@ -28,6 +30,11 @@ struct real_disk {
   struct real_worker worker;
   char *path;
   int directory;       /* descriptor, or -1 if not open yet */
+  int remote_lock;     /* descriptor, or -1 */
+  /* Causes that error codes do not tell. The disk's thread sets them. */
+  _Atomic bool was_removed;
+  _Atomic bool was_read_only;
+  struct fs_request watch; /* 'done' is NULL unless it is under way */
   pid_t locked_by;     /* the process that locked it; 0: none */
   /* Opens files for reading only. Operations that change anything fail with
   ** RAFT_EDENIED. */
@@ -62,6 +69,16 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request);
 /* Returns the id of the process that holds the lock, or 0 if there is none or
 ** if the system does not report it. Does not take the lock. */
 uint64_t real_disk_holder (struct real_disk *disk);
+
+/* Adds the cause to the text of an error that this disk has caused: its files
+** were removed, or its file system is read-only. */
+void real_disk_explain (const struct real_disk *disk, int status,
+                        struct raft_detail *detail);
+
+/* Lets the thread check that the directory still exists, unless a check is
+** under way. Calls 'removed' only if it does not. */
+void real_disk_watch (struct real_disk *disk,
+                      void (*removed) (struct fs_request *request));
 
 /* Starts the thread. The caller has set 'owner' and 'complete'.
 ** Errors: RAFT_ENOMEM. */

@@ -26,6 +26,7 @@ static void set_end_status (struct real_server *server, int status,
   if (server->end_status == RAFT_OK) {
     server->end_status = status;
     server->end_detail = *detail;
+    real_disk_explain (&server->disk, status, &server->end_detail);
   }
 }
 
@@ -353,13 +354,6 @@ static void on_iteration_end (uv_prepare_t *prepare) {
   real_loop_time_end (&server->loop_time, &server->loop);
 }
 
-static void on_sweep (uv_timer_t *timer) {
-  real_security_refresh (timer->data);
-  real_disk_measure (&((struct real_server *)timer->data)->disk);
-  real_links_sweep (timer->data);
-  real_connections_sweep (timer->data);
-}
-
 /* ---- requests from the host --------------------------------------------- */
 
 static void call_request (struct real_server *server, void *argument) {
@@ -501,7 +495,7 @@ static void start (struct real_server *server) {
   struct raft_detail detail;
   int status;
   (void)uv_prepare_start (&server->iteration_end, on_iteration_end);
-  (void)uv_timer_start (&server->sweep, on_sweep, REAL_SWEEP_MS,
+  (void)uv_timer_start (&server->sweep, real_on_sweep, REAL_SWEEP_MS,
                         REAL_SWEEP_MS);
   status = real_http_init (server, &detail);
   if (status == RAFT_OK) {

@@ -192,6 +192,9 @@ bool real_connection_is_exempt (struct port_net *net, uint64_t number);
 /* Closes all connections. With 'finish', pending responses are sent first. */
 void real_connections_close (struct real_server *server, bool finish);
 
+/* sweep.c: the callback of the timer 'sweep'. */
+void real_on_sweep (uv_timer_t *timer);
+
 RAFT_HIDDEN_END
 
 #endif

@@ -65,7 +65,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field limits table<string, string|integer>? { entry_bytes = "64KiB", close =
 --- "10s" }, see docs/limits.md
 ---@field heartbeat string? default "50ms"
----@field election_timeout string? default "250ms"
+---@field election_timeout string? default: from "250ms", by round trips
 ---@field election_spread string? the longest random time that is added to the
 --- election timeout; default "250ms"
 ---@field check_quorum string? a leader without answers of a majority for this

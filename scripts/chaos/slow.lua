@@ -43,7 +43,8 @@ local function write(cluster, bound)
     local ok, message = client:try("propose", { "set", "latest", began })
     local waited = (cluster:now() - began) / 1000
     assert(ok, message)
-    assert(waited <= bound.widest,
+    -- After the end this function continues only when the cluster has settled.
+    assert(waited <= bound.widest or not cluster:is_running(),
       ("%.0f ms without a write, expected at most %.0f"):format(waited,
         bound.widest))
   end

@@ -56,7 +56,7 @@ describe("trace: messages", function()
   end)
 
   it("that chance dropped are as many as were counted", function()
-    local world = cluster { loss = 200 }
+    local world = cluster { loss = 200, older = 14 } -- without probes
     world:run_for(3000 * 1000)
     local lost = world:result().lost
     assert.is_true(lost > 10)

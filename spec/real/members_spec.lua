@@ -19,9 +19,9 @@ describe("luaraft members #once", function ()
 
   -- Who leads once all are there: one that comes late on a busy computer may
   -- cost the first leader its majority.
-  local function new(count, limits)
+  local function new(count, limits, election_timeout)
     cluster = Cluster.new { count = count, member = { machine = "raft.kv",
-      limits = limits } }
+      limits = limits, election_timeout = election_timeout } }
     cluster:start_all()
     finally(function () cluster:close() end)
     cluster:settle()
@@ -211,7 +211,7 @@ describe("luaraft members #once", function ()
 
   -- A frozen one answers nobody, and the leader has not noticed yet.
   it("goes on leading when the heir does not take over in time", function ()
-    local leader = new(3)
+    local leader = new(3, nil, "1s") -- time for the command to start
     local heir = leader % 3 + 1
     local id, before = cluster:leader()
     cluster:kill(heir, "STOP")

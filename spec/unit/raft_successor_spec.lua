@@ -126,3 +126,19 @@ describe("raft: a transfer", function ()
     assert.equal(1, t:leader())
   end)
 end)
+
+describe("raft: a follower that has lost acknowledged entries", function ()
+  it("is shown as rejecting until it accepts again", function ()
+    local t = led_by_1()
+    for _ = 1, 3 do
+      t:wait(100 * MS)
+      t:step(1, { kind = "message", message = { kind = "append_result",
+        from = 2, to = 1, term = t:term(1), rejected = true,
+        rejected_index = t:status(1).last } })
+    end
+    assert.equal(200 * MS, t:status(1).members[1].rejecting_us)
+    t:propose(1, 1)
+    t:settle()
+    assert.is_nil(t:status(1).members[1].rejecting_us)
+  end)
+end)

@@ -33,6 +33,9 @@ static void map_progress (const struct replica *replica,
   map_number (map, "inflight_messages", member->inflight_messages);
   map_number (map, "inflight_bytes", member->inflight_bytes);
   map_boolean (map, "probing", member->probing);
+  if (member->rejecting_us > 0) {
+    map_number (map, "rejecting_us", member->rejecting_us);
+  }
   map_boolean (map, "stalled", member->stalled);
   map_boolean (map, "disk_full", member->disk_full);
   if (member->heard != 0) {

@@ -126,6 +126,9 @@ local function machine_text(row)
     row.upgrade and "; " .. row.upgrade or "")
 end
 
+-- Finding where two logs match takes a few round trips.
+local REJECTING_US = 5 * 1000 * 1000
+
 local function trouble_text(row)
   local words = { row.upgrade_trouble }
   for _, pair in ipairs { { "apply_stalled", "the machine is stalled" },
@@ -144,6 +147,9 @@ local function trouble_text(row)
     if peer.unreachable then
       words[#words + 1] = ("cannot reach member %.0f at %s: %s"):format(
         peer.id, peer.address, peer.unreachable)
+    elseif (peer.rejecting_us or 0) > REJECTING_US then
+      words[#words + 1] = ("member %.0f rejects all entries: is its directory"
+        .. " an older copy?"):format(peer.id)
     end
   end
   if row.last_error then
