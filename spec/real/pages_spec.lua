@@ -125,6 +125,6 @@ describe("the commands of #once", function ()
   it("docs/snapshots.md end well", function ()
     local code, out = run "docs/snapshots.md"
     assert.equal(0, code, out)
-    assert.truthy(out:find('{"index":5}', 1, true), out)
+    assert.truthy(out:find('{"index":7}', 1, true), out)
   end)
 end)

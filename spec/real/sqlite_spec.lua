@@ -193,6 +193,33 @@ describe("sqlite: real members", function ()
     assert.equal(dump(1), dump(3))
   end)
 
+  it("one whose file was edited stops, and gets another", function ()
+    new { snapshot_bytes = "2KiB" }
+    start_all()
+    local client, count = cluster:client { deadline = "60s" }, 0
+    assert(client:propose(FIRST))
+    cluster:settle()
+    cluster:kill(3)
+    cluster:wait_end(3)
+    local file = assert(require("luasql.sqlite3").sqlite3():connect(file_of(3)))
+    assert(file:execute "INSERT INTO t VALUES (-1, 'edited')")
+    file:close()
+    start(3)
+    cluster:wait("member 3 to stop", function ()
+      count = count + 1
+      add(client, count, count)
+      return not cluster:is_running(3)
+    end)
+    client:close()
+    cluster:wait_end(3)
+    assert.matches("the state differs from that of a majority",
+      cluster:log_of(3))
+    start(3, { replace_state = true })
+    cluster:settle()
+    end_all()
+    assert.equal(dump(1), dump(3))
+  end)
+
   it("a new member gets the database as a snapshot, through the command",
     function ()
       new { snapshot_bytes = 8192, retained_entries = 8 }

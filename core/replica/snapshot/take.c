@@ -94,7 +94,7 @@ static void finish (struct replica *replica) {
 static void give_up (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   const char *why = take->writer.detail.text;
-  if (why[0] == '\0') {
+  if (why[0] == '\0' || take->request.message[0] != '\0') {
     why = take->request.message[0] != '\0' ? take->request.message
                                            : raft_error_text (take->failed);
   }
