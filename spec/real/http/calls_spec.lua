@@ -8,7 +8,7 @@ local web = require "spec.real.http.web"
 
 local get, post, outcome = web.get, web.post, web.outcome
 
-describe("HTTP #tsan", function ()
+describe("HTTP", function ()
   local cluster, leader, follower, propose
 
   lazy_setup(function ()

@@ -38,7 +38,7 @@ local function with_member(limits, fn)
   assert.equal(0, cluster:exit_code(1), cluster:logs())
 end
 
-describe("HTTP refuses #tsan", function ()
+describe("HTTP refuses", function ()
   it("slow requests, and closes idle connections", function ()
     with_member({ http_request = "300ms", http_idle = "300ms" },
       function (cluster)

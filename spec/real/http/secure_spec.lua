@@ -9,7 +9,7 @@ local web = require "spec.real.http.web"
 
 local TOKEN = "0123456789abcdef-token"
 
-describe("HTTPS #tsan", function ()
+describe("HTTPS", function ()
   local cluster, tls, leader
 
   local function cert(words)
