@@ -326,6 +326,7 @@ build = {
     ["raft.support.refusal"] = "lua/raft/support/refusal.lua",
     ["raft.support.shell"] = "lua/raft/support/shell.lua",
     ["raft.support.shorten"] = "lua/raft/support/shorten.lua",
+    ["raft.support.source"] = "lua/raft/support/source.lua",
     ["raft.support.tls"] = "lua/raft/support/tls.lua",
     ["raft.support.user_line"] = "lua/raft/support/user_line.lua",
     ["raft.textbook"] = "lua/raft/textbook.lua",

@@ -190,7 +190,8 @@ local function name_modules()
     if not source then
       return nil
     end
-    local chunk, message = load(source, "@" .. chunk_name(name))
+    local chunk, message = load(source:gsub("^\239\187\191", ""),
+      "@" .. chunk_name(name))
     if not chunk then
       refuse(path, ": ", message)
     end

@@ -34,6 +34,7 @@
 -- of the driver.
 
 local messages = require "raft.support.messages"
+local source_file = require "raft.support.source"
 local shell = require "raft.support.shell"
 local user_line = require "raft.support.user_line"
 
@@ -123,7 +124,7 @@ function driver.load(name, folder)
         0)
     end
     local path = made:sub(1, 1) == "/" and made or (folder or "") .. made
-    local chunk, message = loadfile(path)
+    local chunk, message = source_file.compile(path)
     made = (chunk or error(message, 0))()
   end
   local called = type(name) == "string" and name

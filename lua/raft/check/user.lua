@@ -26,6 +26,7 @@ local core = require "raft.core"
 local options = require "raft.support.options"
 local limits = require "raft.support.limits"
 local messages = require "raft.support.messages"
+local source_file = require "raft.support.source"
 
 local check_user = {}
 
@@ -131,25 +132,12 @@ function check_user.model(given)
   return model
 end
 
--- Compiles a file like loadfile. That of Lua 5.1 refuses a byte-order mark.
-local function compile(path)
-  local file = io.open(path, "rb")
-  local text = file and file:read(3) == "\239\187\191" and file:read("*a")
-  if file then
-    file:close()
-  end
-  if not text then
-    return loadfile(path)
-  end
-  return (rawget(_G, "loadstring") or load)(text, "@" .. path)
-end
-
 --- Loads a model from a Lua file.
 ---@param path string
 ---@return table? model
 ---@return string? message
 function check_user.load(path)
-  local chunk, message = compile(path)
+  local chunk, message = source_file.compile(path)
   if not chunk then
     return nil, message
   end

@@ -18,6 +18,7 @@ local sandbox_text = require "raft.machine.text"
 local scenario = require "raft.scenario"
 local run_limits = require "raft.support.limits"
 local messages = require "raft.support.messages"
+local source_file = require "raft.support.source"
 
 local scenario_file = {}
 
@@ -64,21 +65,8 @@ local function refuse(env, list)
   end
 end
 
-local function read_file(path)
-  local file, message = io.open(path, "rb")
-  if not file then
-    return nil, message
-  end
-  local source, why = file:read("*a")
-  file:close()
-  if not source then
-    return nil, path .. ": " .. tostring(why)
-  end
-  return source:sub(1, 1) == "#" and "--" .. source or source
-end
-
 local function compile(path, env)
-  local source, message = read_file(path)
+  local source, message = source_file.read(path)
   if not source then
     return nil, message
   end

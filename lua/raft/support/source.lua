@@ -1,0 +1,41 @@
+-- SPDX-License-Identifier: MIT
+--
+-- source.lua - reads Lua files of users, as editors save them.
+--
+-- load accepts neither a byte-order mark nor a first line with "#!", and
+-- loadfile of Lua 5.1 no byte-order mark.
+
+local source = {}
+
+--- Reads a file as a text that load accepts. Line numbers stay the same.
+---@param path string
+---@return string? text
+---@return string? message
+function source.read(path)
+  local file, message = io.open(path, "rb")
+  if not file then
+    return nil, message
+  end
+  local text, why = file:read("*a")
+  file:close()
+  if not text then
+    return nil, path .. ": " .. tostring(why)
+  elseif text:find "^\255\254" or text:find "^\254\255" then
+    return nil, path .. ": expected UTF-8, got UTF-16: save the file as UTF-8"
+  end
+  return (text:gsub("^\239\187\191", ""):gsub("^#", "--#"))
+end
+
+--- Compiles a file like loadfile.
+---@param path string
+---@return function? chunk
+---@return string? message
+function source.compile(path)
+  local text, message = source.read(path)
+  if not text then
+    return nil, "cannot open " .. message
+  end
+  return (rawget(_G, "loadstring") or load)(text, "@" .. path)
+end
+
+return source
