@@ -92,6 +92,7 @@ local ENTRY_COUNT = 56
 -- Bugs that no general simulation finds within a minute, with the spec that
 -- does. spec/paper/paper_bugs_spec.lua runs these with the bug switched on.
 local BY_SPEC = {
+  file_before_first_version = "spec/sim/upgrade_bugs_spec only",
   lease_gone_with_link = "spec/paper/diss_6_4_1 only",
   position_not_stored = "spec/unit/replica_bugs_spec only",
 }
@@ -102,10 +103,15 @@ local BY_SPEC = {
 local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
                 "leases", "handovers", "contested_five", "clock_31", "tight",
-                "priorities", "bulk", "rots", "set_backs" }
+                "priorities", "bulk", "rots", "set_backs", "upgrades" }
 
 -- Bug that is found rarely -> profile that finds it soonest.
 local HINTS = {
+  commands_during_upgrade = "upgrades", conversions_not_compared = "upgrades",
+  first_version_unheard = "upgrades", migration_skipped = "upgrades",
+  old_code_after_failure = "upgrades", refused_not_restored = "upgrades",
+  replay_with_newest_code = "upgrades", snapshot_with_newest_code = "upgrades",
+  switch_at_later_index = "upgrades", version_not_in_snapshot = "upgrades",
   lease_forgotten = "leases", lease_before_noop = "leases",
   lease_ignores_drift = "leases", lease_through_transfer = "handovers",
   transfer_for_ever = "handovers", install_stale = "members",

@@ -7,7 +7,8 @@ local page = {}
 local HEAD = [[
 # Known bugs of Raft implementations
 
-Each of these bugs was in an implementation of Raft. A patch in `spec/bugs` adds
+Each of these bugs was in an implementation of Raft, or is a *deliberate*
+mistake in a part that only luaraft has. A patch in `spec/bugs` adds
 it to luaraft; `luaraft bugs show NAME` prints the patch. `scripts/bugs build`
 builds luaraft with all of them, and `--bug NAME` switches one on. Then random
 simulations run until a check fails: all profiles of [the

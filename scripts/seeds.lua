@@ -18,7 +18,8 @@ local LEAST_US = 30000000  -- the shortest simulated time with faults
 -- The file with the results. Runs for coverage have their own, because they are
 -- always repeated.
 local function path_of(given)
-  return ("build/seeds/%s.%s"):format(given.profile,
+  return ("build/seeds/%s%s.%s"):format(given.profile,
+    given.seconds and "-" .. given.seconds or "",
     given.coverage and "coverage" or "log")
 end
 
@@ -59,7 +60,8 @@ end
 ---@return table<string, integer> sums
 local function run_chunk(given, sim, first, last)
   local profile = sim.profiles[given.profile]
-  local duration = math.max(profile.duration_us or 10000000, LEAST_US)
+  local duration = given.seconds and math.floor(given.seconds * 1e6)
+    or math.max(profile.duration_us or 10000000, LEAST_US)
   local sums = { seeds = 0, failed = 0, simulated = 0, twice = 0 }
   local cpu = os.clock()
   for seed = first, last do

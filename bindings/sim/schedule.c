@@ -124,7 +124,7 @@ static void read_row (lua_State *L, int row, struct sim_schedule *schedule) {
   const char *word;
   unsigned kind;
   luaL_checktype (L, row, LUA_TTABLE);
-  for (int i = 1; i <= 4; i++) {
+  for (int i = 1; i <= 5; i++) {
     lua_rawgeti (L, row, i);
   }
   word = lua_type (L, row + 1) == LUA_TSTRING ? lua_tostring (L, row + 1)

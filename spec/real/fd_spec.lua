@@ -41,7 +41,7 @@ describe("node:fd", function ()
         assert.is_true(told > before)
         polled = polled + 1
         local _, status = node:status()
-        leads = status.role == "leader"
+        leads = status.role == "leader" and status.machine_version == 1
       end
       assert.is_true(polled >= 1)
       assert(node:step())

@@ -50,7 +50,7 @@ describe("docs/inspect.md #once", function ()
     local script = HEAD:format(folder, root, LUA, root)
     for i, block in ipairs(blocks) do
       block = block:gsub("127%.83%.2%.3", Cluster.host())
-      script = script .. ("echo '== %d'\n"):format(i) .. block .. "\n"
+      script = script .. ("echo '@@ %d'\n"):format(i) .. block .. "\n"
     end
     local file = assert(io.open(folder .. "/page.sh", "w"))
     file:write(script)
@@ -60,7 +60,7 @@ describe("docs/inspect.md #once", function ()
     os.execute("rm -rf " .. folder)
     assert.equal(0, code, text)
     local parts = {}
-    for part in (text .. "== "):gmatch "%d\n(.-)\n?== " do
+    for part in (text .. "@@ "):gmatch "%d\n(.-)\n?@@ " do
       parts[#parts + 1] = part
     end
     assert.equal(#blocks, #parts)

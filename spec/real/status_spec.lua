@@ -9,7 +9,7 @@ local json = require "raft.support.json"
 local raft = require "raft"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
-local LIMITS = { snapshot_bytes = "4KiB", entry_bytes = "4KiB" }
+local LIMITS = { snapshot_bytes = "4KiB", entry_bytes = "16KiB" }
 
 -- Every key of every member; docs/inspect.md says what they are.
 local KEYS = {}
@@ -22,6 +22,9 @@ end
 page:close()
 -- Only when there is something to be said.
 local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
+  machine_version_pending = true, upgrade = true, upgrade_trouble = true,
+  certificate_expires = true, authority_expires = true, tls_connections = true,
+  plain_connections = true, handshakes_failed = true,
   snapshot_age_us = true, last_error = true, last_error_ms_ago = true,
   last_error_age_us = true, diverged_index = true, state_hash = true,
   state_hash_index = true }

@@ -1,0 +1,39 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A new member with another file replays commands from before version 1.
+
+local core = require "raft.core"
+local sim = require "raft.sim"
+
+local function violation(bug)
+  local world = sim.new { members = 3, spares = 1, format = 2, editions = 1,
+    renamed = 2, bug = bug,
+    limits = { append_entries = 1, inflight_messages = 1, cached_bytes = 256 } }
+  world:start_all()
+  local client = world:client()
+  for i = 1, 10 do
+    client:propose { "set", "x", i }
+    assert(client:wait().ok)
+  end
+  -- The third process of member 4 has another file (core/sim/faults/upgrade.c).
+  for _, id in ipairs { 2, 4, 4, 4 } do
+    world:kill(id)
+    world:start(id)
+    world:run_for(2 * 1000 * 1000)
+  end
+  world:set_members(world:await_leader(), { 1, 2, 3, 4 })
+  assert(not world:settle() or world:status(4).machine_version == 1)
+  local found = world:result().violation
+  world:close()
+  return found and found.name
+end
+
+describe("sim: a member that knows no version", function ()
+  it("applies nothing until it has received version 1", function ()
+    assert.is_nil(violation())
+    if core.bugs[1] then
+      assert.equal("state_machine_safety",
+        violation "file_before_first_version")
+    end
+  end)
+end)

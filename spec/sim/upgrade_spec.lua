@@ -1,0 +1,239 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Upgrades of the register machine (core/sim/member/editions.h), one failure
+-- at a time. The invariants are checked after each event.
+
+local helper = require "spec.helper"
+local sim = require "raft.sim"
+
+local MS = 1000
+
+describe("sim: a schedule with upgrades", function ()
+  it("replays to the same trace", function ()
+    for seed = 1, 3 do
+      local result = sim.run(sim.mix(sim.profiles.upgrades,
+        { seed = seed, record = 1 }))
+      assert.equal(result.trace_hash, sim.replay(result.schedule).trace_hash)
+    end
+  end)
+end)
+
+describe("sim: an upgrade", function ()
+  local world, leader, client, other
+
+  local function holds(ok)
+    local violation = world:result().violation
+    assert(not violation, violation and violation.name .. ": "
+      .. violation.text)
+    assert(ok, "it never happened")
+  end
+
+  local function await(id, key, value)
+    holds(world:run_until(function ()
+      return world:status(id)[key] == value
+    end, 20000 * MS))
+    return world:status(id)
+  end
+
+  -- Returns the number of the version that has applied it.
+  local function write()
+    client:propose { "set", "x", world:now() }
+    local done = client:wait()
+    holds(done and done.ok)
+    return done.result[1]
+  end
+
+  local function open(given)
+    if world then
+      world:close()
+    end
+    world = sim.new(sim.mix({ seed = 1, members = 3, format = 2, editions = 1,
+      calm_us = 0 }, given or {}))
+    world:start_all()
+    leader, client = world:await_leader(), world:client()
+    other = world:others(leader)[1]
+    assert.equal(1, write())
+  end
+
+  local function outcome()
+    holds(world:run_until(function ()
+      return world:status(leader).upgrade_code
+    end, 20000 * MS))
+    return world:status(leader).upgrade_code, world:status(leader).upgrade_text
+  end
+
+  local function upgrade(...)
+    world:upgrade(leader, ...)
+    return outcome()
+  end
+
+  local function assert_refused(pattern, ...)
+    local code, text = upgrade(...)
+    assert.equal("machine", code)
+    assert.matches("^nothing changed, version 1 stays: " .. pattern, text)
+    assert.equal(1, write())
+  end
+
+  after_each(function ()
+    holds(world:settle())
+    world:close()
+    world = nil
+  end)
+
+  it("holds commands, which the new version then applies", function ()
+    open()
+    world:upgrade(leader, "third")
+    assert.equal(2, write())
+    assert.equal("ok", outcome())
+    assert.equal("ok", upgrade "third")
+    assert.equal(2, write()) -- repeating it has changed nothing
+  end)
+
+  it("is refused if a conversion fails, differs or never ends", function ()
+    open()
+    for _, way in ipairs { "beside", "close_first" } do
+      assert_refused("migrate has raised an error %(member %d%)", "raises", way)
+      assert_refused("the states of members %d and %d differ", "unsteady", way)
+      assert_refused(".* timeout of 500 ms", "endless", way, 500 * MS)
+    end
+  end)
+
+  it("is no stall, however long it takes", function ()
+    open()
+    local term = world:status(leader).term
+    assert_refused(".* timeout", "endless", "beside", 15000 * MS)
+    assert.equal(term, world:status(leader).term)
+  end)
+
+  it("names a member without memory, and may close first", function ()
+    open()
+    world:short_memory(other, "copy")
+    assert_refused("out of memory %(member " .. other, "third")
+    assert.equal("ok", upgrade("third", "close_first"))
+    await(other, "machine_version", 2)
+  end)
+
+  it("closes no state of which it has no snapshot", function ()
+    open { members = 1 }
+    world:fill(leader, 0)
+    assert_refused("this upgrade needs a snapshot", "in_place")
+  end)
+
+  it("stops a member that cannot follow, at each start", function ()
+    open()
+    world:kill(other)
+    world:short_memory(other, "any")
+    assert.equal("ok", upgrade "third")
+    assert.equal(2, write())
+    for _ = 1, 2 do
+      world:start(other)
+      assert.matches("^cannot change to version 2 .* out of memory",
+        await(other, "code", "no_memory").detail)
+    end
+    world:short_memory(other, "copy")
+    world:start(other)
+    await(other, "machine_version", 2)
+  end)
+
+  it("waits five seconds for a slow member", function ()
+    open()
+    world:slow(other, 60000 * MS)
+    local began = world:now()
+    assert.equal("ok", upgrade "third")
+    assert.near(5000 * MS, world:now() - began, 200 * MS)
+    world:kill(other)
+  end)
+
+  it("excludes another upgrade, and a change of members", function ()
+    open { spares = 1 }
+    world:upgrade(leader, "endless", "beside", 500 * MS)
+    assert.same({ "busy", "another upgrade is under way" }, { upgrade "third" })
+    world:set_members(leader, { leader, other })
+    holds(world:run_for(1000 * MS))
+    assert.equal(0, world:result().configurations)
+    world:set_members(leader, { leader, other })
+    assert.same({ "busy", "a change of members is under way" },
+      { upgrade "third" })
+  end)
+
+  it("is void if its leader is lost", function ()
+    open()
+    world:upgrade(leader, "endless")
+    holds(world:run_for(200 * MS))
+    world:partition({ leader }, world:others(leader))
+    assert.equal("unknown", outcome())
+    assert.equal(1, write())
+  end)
+
+  for how, retained in pairs { log = 1000, snapshot = 0 } do
+    it("reaches absent and new members by " .. how, function ()
+      open { spares = 1, limits = { retained_entries = retained,
+        cached_bytes = 256, append_entries = 1 } }
+      world:kill(other)
+      world:kill(4)
+      for number, edition in ipairs { "third", "in_place", "first" } do
+        assert.equal("ok", upgrade(edition))
+        assert.equal(number + 1, write())
+      end
+      world:start(other)
+      world:start(4)
+      world:set_members(leader, { 1, 2, 3, 4 })
+      await(other, "machine_version", 4)
+      await(4, "machine_version", 4)
+      assert.equal(how == "snapshot", world:result().snapshots_installed > 0)
+    end)
+  end
+
+  it("needs version 1, which needs the same file everywhere", function ()
+    open { renamed = 2 }
+    local code, text = upgrade "third"
+    assert.equal("unsupported", code)
+    assert.matches("member %d has another file name than member %d", text)
+    world:kill(2)
+    world:start(2)
+    for id = 1, 3 do
+      await(id, "snapshot_index", await(id, "machine_version", 1).applied)
+    end
+  end)
+
+  local FAULTS = {
+    ["a snapshot"] = function () world:snapshot(other) end,
+    ["a transfer"] = function () world:transfer(leader, other) end,
+    ["a crash of the leader"] = function () world:crash(leader) end,
+    ["a crash of all members"] = function ()
+      for id = 1, 3 do
+        world:crash(id)
+      end
+    end,
+    ["a failed allocation"] = function () world:fail_memory(leader, 1) end,
+  }
+
+  -- Returns false if the upgrade had ended, with its snapshot, before the step.
+  local function interrupt(fault, step, way)
+    open()
+    world:upgrade(leader, "third", way)
+    for _ = 1, step do
+      world:step()
+    end
+    local before = world:status(leader)
+    fault()
+    holds(world:run_for(20 * MS) and world:settle())
+    local version = write()
+    assert(version == 2 or world:status(leader).upgrade_code ~= "ok")
+    return before.machine_version < 2 or before.snapshot_index < before.applied
+  end
+
+  for name, fault in pairs(FAULTS) do
+    it(("survives %s at any step"):format(name), function ()
+      local stride = helper.full and 1 or 5
+      for _, way in ipairs { "beside", "close_first" } do
+        local step = helper.seed % stride
+        while interrupt(fault, step, way) do
+          step = step + stride
+          assert(step < 1000, "the upgrade does not end")
+        end
+        assert.is_true(step > 20)
+      end
+    end)
+  end
+end)
