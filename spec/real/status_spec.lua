@@ -24,7 +24,7 @@ page:close()
 local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   machine_version_pending = true, upgrade = true, upgrade_trouble = true,
   certificate_expires = true, authority_expires = true, tls_connections = true,
-  plain_connections = true, handshakes_failed = true,
+  plain_connections = true, handshakes_failed = true, state_differs_from = true,
   snapshot_age_us = true, last_error = true, last_error_ms_ago = true,
   last_error_age_us = true, diverged_index = true, state_hash = true,
   state_hash_index = true }
