@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/asan_interface.h>
@@ -15,12 +17,16 @@
 #endif
 
 #define HEAP_PAGE_BYTES ((size_t)8192) /* also the alignment of a page */
-#define HEAP_CHUNK_PAGES 64
+#define HEAP_CHUNK_BYTES ((size_t)512 * 1024)
+#define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
+/* A heap of this size grows by chunks of this size, in huge pages. */
+#define HEAP_LARGE_BYTES (4 * HUGE_PAGE_BYTES)
 
 struct heap_page {
   _Alignas (16) struct heap_page *next; /* in a list of machine_heap.pages */
   struct heap_page *previous;
-  struct heap_page *next_chunk;
+  struct heap_page *next_chunk; /* these two: in the first page of a chunk */
+  size_t chunk_bytes;
   void *freed;     /* a list of blocks, linked through their first bytes */
   uint32_t fresh;  /* offset of the first block that was never used */
   uint32_t size;   /* of each block */
@@ -44,6 +50,39 @@ static void remove_page (struct heap_page **list, struct heap_page *page) {
   }
 }
 
+/* Commands wait while Lua grows or marks a table, and during a fork. Huge pages
+** shorten all three: they save page faults, TLB misses and page table entries.
+** The range is widened to whole pages, because realloc cannot move a mapping
+** that was split. Returns 'block'. */
+static void *prefer_huge_pages (void *block, size_t size) {
+#ifdef MADV_HUGEPAGE
+  if (block != NULL && size >= 2 * HUGE_PAGE_BYTES) {
+    size_t before = (uintptr_t)block % (size_t)sysconf (_SC_PAGESIZE);
+    (void)madvise ((void *)((uintptr_t)block - before), before + size,
+                   MADV_HUGEPAGE);
+  }
+#else
+  (void)size;
+#endif
+  return block;
+}
+
+static bool add_chunk (struct machine_heap *heap) {
+  bool is_large = heap->bytes >= HEAP_LARGE_BYTES;
+  size_t size = is_large ? HEAP_LARGE_BYTES : HEAP_CHUNK_BYTES;
+  struct heap_page *chunk = prefer_huge_pages (
+    aligned_alloc (is_large ? HUGE_PAGE_BYTES : HEAP_PAGE_BYTES, size), size);
+  if (chunk == NULL) {
+    return false;
+  }
+  chunk->next_chunk = heap->chunks;
+  chunk->chunk_bytes = size;
+  heap->chunks = chunk;
+  heap->bytes += size;
+  heap->unused = size / HEAP_PAGE_BYTES;
+  return true;
+}
+
 /* Returns an empty page that is in no list, or NULL. */
 static struct heap_page *take_page (struct machine_heap *heap) {
   struct heap_page *page = heap->pages[0];
@@ -51,17 +90,11 @@ static struct heap_page *take_page (struct machine_heap *heap) {
     remove_page (&heap->pages[0], page);
     return page;
   }
-  if (heap->unused == 0) {
-    page = aligned_alloc (HEAP_PAGE_BYTES, HEAP_CHUNK_PAGES * HEAP_PAGE_BYTES);
-    if (page == NULL) {
-      return NULL;
-    }
-    page->next_chunk = heap->chunks;
-    heap->chunks = page;
-    heap->unused = HEAP_CHUNK_PAGES;
+  if (heap->unused == 0 && !add_chunk (heap)) {
+    return NULL;
   }
-  return (void *)((char *)heap->chunks
-                  + (HEAP_CHUNK_PAGES - heap->unused--) * HEAP_PAGE_BYTES);
+  return (void *)((char *)heap->chunks + heap->chunks->chunk_bytes
+                  - heap->unused-- * HEAP_PAGE_BYTES);
 }
 
 static void *allocate_small (struct machine_heap *heap, size_t size) {
@@ -110,8 +143,7 @@ static void free_small (struct machine_heap *heap, void *block) {
 static bool is_in_chunk (const struct machine_heap *heap, const void *block) {
   const struct heap_page *chunk = heap->chunks;
   while (chunk != NULL
-         && (uintptr_t)block - (uintptr_t)chunk
-              >= HEAP_CHUNK_PAGES * HEAP_PAGE_BYTES) {
+         && (uintptr_t)block - (uintptr_t)chunk >= chunk->chunk_bytes) {
     chunk = chunk->next_chunk;
   }
   return chunk != NULL;
@@ -133,10 +165,12 @@ void *machine_heap_resize (struct machine_heap *heap, void *block,
   void *moved = NULL;
   if (size > HEAP_SMALL_MAX && old_size > HEAP_SMALL_MAX) {
     moved = realloc (block, size);
-    return moved == NULL && size <= old_size ? block : moved;
+    return moved == NULL && size <= old_size ? block
+                                             : prefer_huge_pages (moved, size);
   }
   if (size > 0) {
-    moved = size > HEAP_SMALL_MAX ? malloc (size) : allocate_small (heap, size);
+    moved = size > HEAP_SMALL_MAX ? prefer_huge_pages (malloc (size), size)
+                                  : allocate_small (heap, size);
     if (moved == NULL) {
       heap->strays += old_size > HEAP_SMALL_MAX;
       return size <= old_size ? block : NULL;

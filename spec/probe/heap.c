@@ -8,7 +8,7 @@
 #include "bindings/compat.h"
 #include "bindings/machine/heap.h"
 
-#define HEAP_BLOCKS 4096
+#define HEAP_BLOCKS 20000
 
 static lua_Integer chunks_left;
 

@@ -29,6 +29,14 @@ describe("the heap of a machine", function ()
     assert.same({ 0, 0 }, { probe.heap(1, steps) })
   end)
 
+  it("grows by larger chunks when it is large", function ()
+    local steps = {}
+    for block = 1, 17000 do -- 16 small chunks hold 15,360
+      add(steps, block, 512)
+    end
+    assert.same({ 0, 0 }, { probe.heap(17, steps) })
+  end)
+
   it("shrinks a block without memory, but does not grow it", function ()
     assert.same({ 0, 0 }, { probe.heap(0, { 1, 600, 1, 100, 1, 50 }) })
     assert.same({ 1, 0 }, { probe.heap(0, { 1, 600, 1, 100, 1, 200 }) })
