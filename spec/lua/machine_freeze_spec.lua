@@ -94,6 +94,29 @@ describe("a snapshot beside commands", function()
   end)
 end)
 
+describe("the child process of a snapshot", function()
+  it("is given up when it hangs", function()
+    assert.equal("lost", probe.hung_child "time passes")
+  end)
+
+  it("ends with the thread that started it", function()
+    assert.equal("lost", probe.hung_child "parent ends")
+  end)
+
+  it("is not needed if it cannot be started", function()
+    assert.equal("not started", probe.hung_child "fork fails")
+    local machine = open()
+    apply(machine, { { a = 1 } })
+    local limit = probe.descriptor_limit(0)
+    local ok, taken = pcall(take, machine)
+    probe.descriptor_limit(limit)
+    assert(ok, taken)
+    assert.is_false(taken.is_forked)
+    assert.equal("v" .. encoded { a = 1 }, taken.bytes)
+    assert.is_true(take(machine).is_forked)
+  end)
+end)
+
 describe("the hash of a snapshot", function()
   local STATE = { a = { 1, 2.5, "x" }, [7] = true, deleted = false }
   local PIECES = "function M:snapshot() return function() end end "
