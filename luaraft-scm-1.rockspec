@@ -198,6 +198,7 @@ build = {
     ["raft.cli.cert"] = "lua/raft/cli/cert.lua",
     ["raft.cli.chaos"] = "lua/raft/cli/chaos.lua",
     ["raft.cli.check"] = "lua/raft/cli/check.lua",
+    ["raft.cli.diverged"] = "lua/raft/cli/diverged.lua",
     ["raft.cli.lint"] = "lua/raft/cli/lint.lua",
     ["raft.cli.parsers"] = "lua/raft/cli/parsers.lua",
     ["raft.cli.recover"] = "lua/raft/cli/recover.lua",

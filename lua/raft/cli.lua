@@ -9,9 +9,11 @@
 --   3    propose, upgrade: unknown whether it was applied
 --   4    internal error of luaraft
 --   5    serve: the member was removed from its cluster
+--   7    serve: the member diverged at its last run
 --   130  interrupted by Ctrl-C; serve, sim and chaos end normally then
 
 local arguments = require("raft.cli.arguments")
+local diverged = require("raft.cli.diverged")
 local json = require("raft.support.json")
 local log = require("raft.node.log")
 local prints = require("raft.support.prints")
@@ -22,7 +24,7 @@ local shorten = require("raft.support.shorten")
 local cli = {}
 
 cli.OK, cli.FAILED, cli.USAGE, cli.UNKNOWN, cli.INTERNAL = 0, 1, 2, 3, 4
-cli.REMOVED, cli.ROLLED_BACK = 5, 6
+cli.REMOVED, cli.ROLLED_BACK, cli.DIVERGED = 5, 6, 7
 cli.INTERRUPTED = 130
 
 -- Error codes after which a proposed command may still be applied. A query has
@@ -104,17 +106,6 @@ function commands.init(raft, console, given)
   return cli.OK
 end
 
--- The command line of this process, with the flag that replaces the state.
-local function replace_hint(words)
-  local typed = {}
-  for _, word in ipairs(words) do
-    typed[#typed + 1] = word ~= "--replace-state"
-      and require("raft.support.shell").typed(word) or nil
-  end
-  return ("If the machine takes snapshots, this gets the leader's state:\n"
-    .. "  luaraft %s --replace-state\n"):format(table.concat(typed, " "))
-end
-
 function commands.serve(raft, console, given, words)
   if given.upgrade and not given.machine then
     console.err("luaraft: serve: --upgrade needs the machine's file\n")
@@ -123,6 +114,12 @@ function commands.serve(raft, console, given, words)
   if given.tls_allow_plain and not given.tls then
     console.err("luaraft: serve: --tls-allow-plain needs --tls\n")
     return cli.USAGE
+  end
+  local refusal = diverged.refusal(given)
+  if refusal then
+    failed(console, "serve", refusal, "diverged")
+    console.err(diverged.hint(given, words))
+    return cli.DIVERGED
   end
   local timings = given.timings or {}
   local node, message, code = raft.node {
@@ -146,6 +143,7 @@ function commands.serve(raft, console, given, words)
     local exit_code = failed(console, "serve", message, code)
     return code == "machine" and cli.USAGE or exit_code
   end
+  diverged.forget(given)
   if given.log == "json" then
     console.err(json.encode { kind = "serve.listening",
       address = node:address() } .. "\n")
@@ -157,7 +155,8 @@ function commands.serve(raft, console, given, words)
   if not ok then
     local exit_code = failed(console, "serve", message, code)
     if code == "diverged" then
-      console.err(replace_hint(words))
+      diverged.record(given, tostring(message))
+      console.err(diverged.hint(given, words))
     end
     return exit_code
   end

@@ -20,12 +20,8 @@ describe("real: a member that computes something else", function ()
     end
     local client, index = cluster:client { deadline = "30s" }, nil
     for command = 1, 300 do
-      local ok, result = client:propose(command)
-      if command == 200 then
-        index = math.abs(assert(ok and result))
-      elseif not ok then
-        break -- nobody is right: no more commands are taken
-      end
+      local _, result = assert(client:propose(command))
+      index = command == 200 and math.abs(result) or index
     end
     client:close()
     return cluster, index
@@ -55,5 +51,7 @@ describe("real: a member that computes something else", function ()
       end
     end)
     assert.equal(index, page.diverged_index)
+    assert.matches("trouble on member %d: results differ", (select(3,
+      cluster:luaraft("status --to %s", cluster.addresses[page.id]))))
   end)
 end)

@@ -80,21 +80,59 @@ describe("real: states of members", function()
     assert.is_true(tonumber(first) > status.state_compared_index)
     assert.is_true(tonumber(last) >= status.last)
 
-    local code, _, err = cluster:luaraft("serve %s --dir %s", MACHINE,
-      cluster:dir_of(wrong)) -- without further commands, it stops again
-    assert.equal(1, code)
-    assert.matches("the state differs from that of a majority", err)
+    local err
+    local function serve()
+      local code, _
+      code, _, err = cluster:luaraft("serve %s --dir %s", MACHINE,
+        cluster:dir_of(wrong))
+      assert.matches("the state differs from that of a majority", err)
+      return code
+    end
+    assert.equal(1, serve()) -- without further commands, it stops again
+    assert.equal(7, serve())
+    assert.not_matches("listening", err)
+    assert.equal(0, (Cluster.sh(assert(err:match "\n  (rm [^\n]*)"))))
+    assert.equal(1, serve())
 
     local command = assert(err:match "\n  luaraft (serve [^\n]*)")
     local _, pid = Cluster.sh(("timeout 120 %s %s > /dev/null 2>&1 & echo $!")
       :format(Cluster.COMMAND, command))
     cluster.pids[wrong] = pid:match "%d+"
     await_agreement()
+    assert.is_nil((io.open(cluster:dir_of(wrong) .. "/diverged")))
     cluster:kill(wrong, "TERM")
     cluster:wait_end(wrong)
     cluster:start(wrong)
     await_agreement()
     assert.equal(0, ask(wrong, "value"))
+  end)
+
+  it("serve on with three different results, and are repaired", function()
+    for _, id in ipairs { 2, 3, 3 } do
+      ask(id, "drift")
+    end
+    local leader, status
+    repeat
+      for _ = 1, 64 do
+        client:propose("value", function() end)
+      end
+      client:run()
+      leader, status = cluster:leader()
+    until status.diverged or status.last > 5000
+    assert.is_true(status.diverged)
+    assert(client:propose "value")
+
+    for _, id in ipairs { leader % 3 + 1, (leader + 1) % 3 + 1 } do
+      restart(id, { replace_state = true })
+      await(id, "a new state", function(own)
+        return own.snapshots_installed > 0
+      end)
+    end
+    await_agreement()
+    assert.is_false(select(2, cluster:leader()).diverged)
+    for id = 1, 3 do
+      assert.equal(leader - 1, ask(id, "value"))
+    end
   end)
 
   it("are only reported without a majority, or without proof", function()

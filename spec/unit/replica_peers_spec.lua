@@ -131,20 +131,34 @@ describe("replica: results that differ", function ()
     assert.not_equal(leader, desk.leader(made, 3))
   end)
 
-  it("make the cluster read-only when nobody knows who is right",
+  it("are only reported when nobody knows who is right",
     function ()
       local made, leader = skewed(2, function (made, leader)
         made:skew(3 - leader, 6)
       end)
       local client = desk.client(made, leader)
-      assert.equal("diverged", client:apply("refused").code)
-      assert.equal(13, client:query("question").result)
+      assert.equal(14, client:apply("accepted").result)
+      assert.equal(14, client:query("question").result)
       local page = client:ask("status", {}).result
       assert.is_true(page.diverged)
       assert.equal(6, page.diverged_index)
       assert.is_truthy(made:traces():find("replica.diverged peer=none lo=6"
         .. " hi=6", 1, true))
     end)
+
+  it("are no longer reported when a majority agrees again", function ()
+    local made, leader = skewed(2, function (made, leader)
+      made:skew(3 - leader, 6)
+    end)
+    local client = desk.client(made, leader)
+    local term = made:status(leader).term
+    made:kill(3 - leader)
+    made:skew(3 - leader, 1000)
+    made:start(3 - leader)
+    made:run(1e6)
+    assert.equal(term, made:status(leader).term)
+    assert.is_false(client:ask("status", {}).result.diverged)
+  end)
 
   it("are found again after a restart and a change of leader", function ()
     local made, leader = skewed(3, function (made, leader)

@@ -6,7 +6,7 @@
 ** majority, the leader included, has the same hash, the leader sends that hash
 ** back. A member with another hash stops; a leader with another hash steps
 ** down first. If no hash can reach a majority, it is unknown which results are
-** right: then the leader accepts no commands, and serves reads only.
+** right: then all keep serving, and the leader reports it in its status.
 **
 **   follower ── hash at index 256 ──► leader ── hash of the majority ──► all */
 
@@ -138,6 +138,9 @@ static void note_report (struct replica *replica, raft_id member,
   }
   if (poll->state == DIGEST_DECIDED) {
     struct digest_point verdict = { poll->index, poll->hash };
+    if (poll->index >= replica->machine->digest.diverged) {
+      replica->machine->is_diverged = false;
+    }
     report_verdict (replica, poll, member);
     accept_verdict (replica, &verdict, &poll->trail);
   }

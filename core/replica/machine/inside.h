@@ -74,8 +74,7 @@ struct replica_machine {
   struct session_table sessions;
   struct replica_apply apply;
   struct replica_digest digest;
-  bool is_diverged;          /* results differ, and no majority agrees: only
-                                reads are served */
+  bool is_diverged;          /* results differ, and no majority agrees */
 };
 
 RAFT_HIDDEN_BEGIN

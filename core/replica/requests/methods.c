@@ -84,9 +84,6 @@ static int propose_is_allowed (const struct replica *replica,
   if (replica->role != RAFT_LEADER) {
     return RAFT_ENOT_LEADER;
   }
-  if (replica_is_diverged (replica)) {
-    return RAFT_EDIVERGED;
-  }
   if (replica->requests->calls.payloads.size > 0
       && replica->requests->calls.payloads.size + payload_size
            > limits->unapplied_bytes) {

@@ -106,7 +106,7 @@ end
 
 local function snapshot_text(row)
   if row.snapshot_awaited > 0 then
-    return "damaged; waiting for one from the leader"
+    return "to be replaced or damaged; waiting for one from the leader"
   elseif row.snapshot_index == 0 then
     return row.takes_snapshots and "none" or "not supported by the machine"
   end
@@ -259,6 +259,10 @@ function cli_status.status(console, client, given, failed)
   local reached = each(console, client, given, failed, function (row)
     if given.json or not row.error then
       console.out(tell(row))
+    end
+    if tell == status_line and (row.diverged or row.state_differs_from) then
+      console.err(("trouble on member %.0f: %s\n"):format(row.id,
+        trouble_text(row)))
     end
   end)
   return reached > 0 and 0 or 1

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A machine whose state a spec can spoil on one member: the query "drift"
--- changes it. No result of a command shows that. Restoring drops the field
+-- changes it. Only the command "value" shows that. Restoring drops the field
 -- 'deleted', which the command "delete" sets.
 
 local Drifting = {}
@@ -14,6 +14,7 @@ end
 function Drifting:apply(command)
   self.state.count = self.state.count + 1
   self.state.deleted = self.state.deleted or command == "delete" or nil
+  return command == "value" and self.state.drift or nil
 end
 
 function Drifting:query(question)

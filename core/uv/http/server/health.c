@@ -36,7 +36,6 @@ static bool check_status (struct http_connection *connection,
     int error;
     char text[48];
   } troubles[] = {
-    { "diverged", RAFT_EDIVERGED, "members computed different results" },
     { "snapshot_awaited", RAFT_ETOO_STALE, "this member waits for a snapshot" },
     { "apply_stalled", RAFT_EOVERLOADED, "this member's machine is stalled" },
     { "sync_stalled", RAFT_EOVERLOADED, "this member's disk is stalled" },

@@ -1,0 +1,72 @@
+-- SPDX-License-Identifier: MIT
+--
+-- diverged.lua - keeps a diverged member from serving again.
+--
+-- After a restart, for example by a service manager, the member would answer
+-- from its wrong state until the next comparison. So serve leaves the file
+-- "diverged" in the directory: a line with the reason, then the machine's text.
+-- With another text the member may start, since that may be the repair.
+
+local output = require("raft.support.output")
+local shell = require("raft.support.shell")
+
+local diverged = {}
+
+---@param path string?
+---@return string text empty if there is no such file
+local function read(path)
+  local file = path and io.open(path, "rb")
+  if not file then
+    return ""
+  end
+  local text = file:read("*a")
+  file:close()
+  return text or ""
+end
+
+---@param given table the options of serve
+---@return string
+local function path_of(given)
+  return given.dir .. "/diverged"
+end
+
+--- Records why the member stopped. If that fails, only a restart is not
+--- refused: the next comparison stops the member again.
+---@param given table the options of serve
+---@param reason string
+function diverged.record(given, reason)
+  output.swap(path_of(given), "own", reason .. "\n" .. read(given.machine))
+end
+
+---@param given table the options of serve
+function diverged.forget(given)
+  os.remove(path_of(given))
+end
+
+---@param given table the options of serve
+---@return string? message why the member must not start
+function diverged.refusal(given)
+  local reason, text = read(path_of(given)):match("^([^\n]*)\n(.*)")
+  if reason and not given.replace_state and text == read(given.machine) then
+    return "not started, because at its last run " .. reason
+  end
+  return nil
+end
+
+--- The commands that let the member run again.
+---@param given table the options of serve
+---@param words string[] the command line
+---@return string
+function diverged.hint(given, words)
+  local typed = {}
+  for _, word in ipairs(words) do
+    typed[#typed + 1] = word ~= "--replace-state" and shell.typed(word) or nil
+  end
+  return ("If the machine takes snapshots, this gets the leader's state:\n"
+    .. "  luaraft %s --replace-state\n"
+    .. "Otherwise remove the cause, and allow a replay of the log:\n"
+    .. "  rm %s\n"):format(table.concat(typed, " "),
+      shell.typed(path_of(given)))
+end
+
+return diverged
