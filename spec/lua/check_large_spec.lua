@@ -47,7 +47,7 @@ local function with_history(count, keys, stale, fn)
   assert(ok, message)
 end
 
-describe("luaraft check of a long history", function ()
+describe("luaraft check of a long history #once", function ()
   it("needs little memory to read it", function ()
     with_history(30000, 100, nil, function (path)
       local record = core.history(2 ^ 40)

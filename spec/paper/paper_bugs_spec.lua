@@ -27,7 +27,7 @@ local BUGS = {
 
 local function failures(bug)
   local pipe = assert(io.popen(("RAFT_BUG=%s SPEC_BUILD=%s scripts/spec 5.4 "
-    .. "-o plainTerminal spec/paper 2>&1"):format(bug,
+    .. "-o plainTerminal --no-keep-going spec/paper 2>&1"):format(bug,
     os.getenv("SPEC_BUILD") or "build/gcc")))
   local text = pipe:read("*a")
   pipe:close()

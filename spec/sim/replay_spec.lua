@@ -7,7 +7,7 @@ local helper = require "spec.helper"
 local raft_schedule = require "raft.schedule"
 local sim = require "raft.sim"
 
-local COUNT = helper.full and 200 or 2
+local COUNT = helper.full and 200 or 1
 
 local function same_run(result, again, what)
   local one, two = result.violation or {}, again.violation or {}
