@@ -14,6 +14,7 @@ local FULL = {
 
 -- { profile, seed, what failed, further options }
 local FAILED = {
+  { "upgrades", 7152, "the checks missed a sync just before a stop" },
   { "full_disks", 533, "a term below that of the log's last entry" },
   { "contested_five", 133, "a term below that of the last entry", FULL },
   { "contested_five", 216, "two log segments closed at once", FULL },

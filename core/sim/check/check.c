@@ -159,8 +159,19 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
   }
 }
 
+/* The event in which a member stops is not checked. It may have completed a
+** sync, and acknowledged entries that the checks know. */
 void sim_check_ended (struct simulation *sim, struct sim_member *member) {
-  sim->checks->members[member->id].is_open = false;
+  struct check_member *own = &sim->checks->members[member->id];
+  if (own->is_open && member->state == SIM_MEMBER_STOPPED) {
+    struct raft_status status;
+    raft_get_status (replica_raft (member->replica), &status);
+    if (status.stable > own->stable && status.stable <= own->last
+        && status.stable < own->dirty) {
+      own->stable = status.stable;
+    }
+  }
+  own->is_open = false;
 }
 
 bool sim_check_has_met (const struct simulation *sim, raft_id id,
