@@ -16,6 +16,7 @@
 
 #include "uv/tls/certificate.h"
 #include "uv/tls/files.h"
+#include "uv/tls/session.h"
 
 struct credentials {
   STACK_OF (X509) *authorities;
@@ -82,6 +83,7 @@ static bool configure (SSL_CTX *context, const struct credentials *set) {
   (void)SSL_CTX_set_options (context, SSL_OP_NO_TICKET);
   (void)SSL_CTX_set_mode (context, SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_verify (context, SSL_VERIFY_PEER, NULL);
+  SSL_CTX_set_cert_verify_callback (context, tls_session_verify, NULL);
   for (int i = 1; ok && i < sk_X509_num (set->own); i++) {
     ok = SSL_CTX_add1_chain_cert (context, sk_X509_value (set->own, i));
   }

@@ -9,7 +9,10 @@
 **                     a whole. A memory BIO never asks for a repetition.
 **   SSL_shutdown(3)   Not after a fatal error, and no write follows. We do not
 **                     wait for the peer's close_notify: each message has a
-**                     length, so a truncated one is never used. */
+**                     length, so a truncated one is never used.
+**   openssl-threads(7) Objects are not for simultaneous use: no two threads
+**                     share a folder. An SSL_CTX is not changed after its first
+**                     SSL_new: new files get a new one. */
 
 #include "uv/tls/session.h"
 
@@ -64,7 +67,7 @@ static int check_peer (struct tls_session *session, X509_STORE_CTX *store) {
   return X509_V_OK;
 }
 
-static int on_certificate (X509_STORE_CTX *store, void *argument) {
+int tls_session_verify (X509_STORE_CTX *store, void *argument) {
   SSL *ssl
     = X509_STORE_CTX_get_ex_data (store, SSL_get_ex_data_X509_STORE_CTX_idx ());
   struct tls_session *session = SSL_get_app_data (ssl);
@@ -114,7 +117,7 @@ static void fail_session (struct tls_session *session) {
   const char *complaint = complaint_of (ERR_peek_error ());
   ERR_clear_error ();
   if (session->state == TLS_STATE_DENIED) {
-    return; /* on_certificate knows more */
+    return; /* tls_session_verify knows more */
   }
   if (complaint != NULL && !session->has_read) {
     session->state = TLS_STATE_DENIED;
@@ -273,15 +276,12 @@ int tls_session_output (struct tls_session *session, struct raft_slice *bytes) {
 
 static struct tls_session *session_new (struct tls_folder *folder) {
   struct tls_session *session = calloc (1, sizeof *session);
-  SSL_CTX *context;
   if (session == NULL) {
     return NULL;
   }
   (void)tls_folder_refresh (folder);
-  context = tls_folder_context (folder);
-  SSL_CTX_set_cert_verify_callback (context, on_certificate, NULL);
   session->folder = folder;
-  session->ssl = SSL_new (context);
+  session->ssl = SSL_new (tls_folder_context (folder));
   session->in = BIO_new (BIO_s_mem ());
   session->out = BIO_new (BIO_s_mem ());
   if (session->ssl == NULL || session->in == NULL || session->out == NULL

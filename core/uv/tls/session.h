@@ -15,6 +15,7 @@
 #include "uv/tls/folder.h"
 
 struct tls_session;
+struct x509_store_ctx_st; /* X509_STORE_CTX */
 
 enum tls_state {
   TLS_STATE_SILENT,    /* nothing was received yet */
@@ -64,6 +65,9 @@ const struct tls_identity *tls_session_peer (const struct tls_session *session);
 ** was last read. Errors: RAFT_EDENIED. */
 int tls_session_check (const struct tls_session *session,
                        struct raft_detail *why);
+
+/* For folder.c: the callback of SSL_CTX_set_cert_verify_callback. */
+int tls_session_verify (struct x509_store_ctx_st *store, void *argument);
 
 RAFT_HIDDEN_END
 
