@@ -66,6 +66,7 @@ struct replica_options {
                                    result hash; 0: 256 */
   struct wire_version version;  /* protocol 0: that of this build */
   bool replaces_state;          /* start from a leader's snapshot */
+  bool requires_tls;            /* of all other members */
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;

@@ -451,6 +451,7 @@ static void fill_options (struct real_server *server,
   options->check_quorum_us = given->check_quorum_us;
   options->limits = given->limits;
   options->replaces_state = given->replaces_state;
+  options->requires_tls = given->tls != NULL && !given->tls_allow_plain;
   options->mixed_vm = given->mixed_vm;
   options->version = wire_version_of_format (given->format);
   options->owner = server;

@@ -15,7 +15,8 @@
 **                              b is unused        b is in use
 **
 ** Rule: a member that has not greeted since this process started has announced
-**       nothing. So no feature is proposed that a member may lack.
+**       nothing. So no feature is proposed that a member may lack. The one
+**       exception is a new cluster that requires TLS: see assumed_features.
 ** Rule: the feature AGREE itself, which is needed to decode such entries, is
 **       not agreed on: all members must have announced it before. Neither are
 **       features that concern two members only, such as a kind of message.
@@ -30,13 +31,32 @@
 ** transfer. */
 #define AGREE_AGAIN_US RAFT_SECOND
 
+bool replica_has_applied_own_term (const struct replica *replica) {
+  raft_term term;
+  return raft_term_of (replica->raft, replica_applied (replica), &term)
+           == RAFT_OK
+         && term == replica->term;
+}
+
+/* Of a member that has not greeted. Every build with TLS has format 2, which
+** stores the names of clients. If the log has commands, nothing is assumed: the
+** absent member may be the one that keeps the way back with --format 1. */
+static uint64_t assumed_features (const struct replica *replica) {
+  return replica->options.requires_tls && replica_last_command (replica) == 0
+             && replica_has_applied_own_term (replica)
+           ? WIRE_FEATURE_AGREE | WIRE_FEATURE_FORMAT_2
+           : 0;
+}
+
 static uint64_t announced_by (struct replica *replica, raft_id member) {
   const struct replica_peer *peer;
   if (member == replica->identity.member) {
     return replica->version.features;
   }
   peer = replica_peer_find (&replica->members->peers, member);
-  return peer != NULL ? peer->version.features : 0;
+  return peer != NULL && peer->version.protocol != 0
+           ? peer->version.features
+           : assumed_features (replica);
 }
 
 static uint64_t announced (struct replica *replica) {

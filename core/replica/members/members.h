@@ -136,6 +136,8 @@ int replica_positions_receive (struct replica *replica,
 uint64_t replica_features (const struct replica *replica);
 /* The stored format that is in use: 1 or 2. */
 uint32_t replica_format (const struct replica *replica);
+/* Until then, entries of earlier leaders may hold an agreement or a command. */
+bool replica_has_applied_own_term (const struct replica *replica);
 /* A member that has not announced format 2 to this one; 0: there is none. */
 raft_id replica_format_lacking (struct replica *replica);
 /* As the leader, proposes features that all members have announced. */

@@ -26,6 +26,7 @@ struct replica_requests {
   struct replica_reads reads;
   struct replica_outcomes proposed, queried;
   struct replica_denials denials;
+  raft_term warned_term;     /* that names of clients are not stored */
   struct raft_buffer value;  /* the answer being encoded */
   uint64_t *ids;             /* of the reads being stepped */
   size_t id_capacity;

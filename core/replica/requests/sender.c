@@ -35,12 +35,11 @@ bool replica_sender_may_join (const struct replica *replica, uint64_t session,
            : !has_format_2 (replica); /* no session has an owner */
 }
 
-/* Until then an agreement may be among the entries of earlier leaders. */
-static bool has_applied_own_term (const struct replica *replica) {
-  raft_term term;
-  return raft_term_of (replica->raft, replica_applied (replica), &term)
-           == RAFT_OK
-         && term == replica->term;
+static int explain_format_1 (const char *what, raft_id lacking,
+                             struct raft_detail *why) {
+  return raft_fail (why, RAFT_EUNSUPPORTED, "%s need stored format 2, which "
+                    "member %llu has not announced: it is down, older, or runs "
+                    "with --format 1", what, (unsigned long long)lacking);
 }
 
 static int check_format_1 (struct replica *replica,
@@ -48,15 +47,20 @@ static int check_format_1 (struct replica *replica,
                            struct raft_detail *why) {
   raft_id lacking = replica_format_lacking (replica);
   if (has_format_2 (replica)
-      && (lacking == RAFT_ID_NONE || !has_applied_own_term (replica))) {
+      && (lacking == RAFT_ID_NONE || !replica_has_applied_own_term (replica))) {
     return RAFT_EOVERLOADED;
   }
-  return entry->key.size == 0
-           ? RAFT_OK
-           : raft_fail (why, RAFT_EUNSUPPORTED, "idempotency keys need stored "
-                        "format 2, which member %llu has not announced: it is "
-                        "down, older, or runs with --format 1",
-                        (unsigned long long)lacking);
+  if (entry->key.size > 0) {
+    return explain_format_1 ("idempotency keys", lacking, why);
+  }
+  if (replica->requests->warned_term != replica->term) {
+    struct raft_detail warning;
+    replica->requests->warned_term = replica->term;
+    (void)explain_format_1 ("entry.client and the owners of sessions", lacking,
+                            &warning);
+    replica_trace_text (replica, RAFT_TRACE_WARNING, 0, 0, warning.text);
+  }
+  return RAFT_OK;
 }
 
 static int check_key (const struct replica *replica, struct wire_entry entry,

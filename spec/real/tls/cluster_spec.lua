@@ -55,6 +55,54 @@ describe("a cluster", function ()
     assert.equal("denied", (select(3, site:client(nil):propose {})))
   end)
 
+  it("that is new stores names before its last member starts", function ()
+    local options = { machine = site:who(), election_timeout = "100ms" }
+    assert(site:start(1, options))
+    assert(site:start(2, options))
+    local client = site:client(site:crt "write")
+    assert.same({ true, "write" }, { client:propose {} })
+    assert(site:start(3, options))
+    site:wait("member 3", function ()
+      return site:status(3).machine_version == 1
+    end)
+  end)
+
+  it("that has had plain text waits for all members, and warns", function ()
+    for _, allows_plain in ipairs { true, false } do
+      for id = 1, 2 do
+        assert(site:start(id, { machine = site:who(),
+          election_timeout = "100ms", tls_allow_plain = allows_plain }))
+      end
+      local client = site:client(site:crt "write", { session = false })
+      site:wait("a command", function () return client:propose {} end)
+      site:wait("the warning", function ()
+        return table.concat(site.logs):find "entry.client [^\n]* member 3 has"
+      end)
+      for id = 1, 2 do
+        assert.equal(1, site:status(id).format)
+        site:stop(id)
+      end
+    end
+  end)
+
+  it("works with round trips of 400 ms #full", function ()
+    local relay = assert(raft.core.process_start { "env", "-u", "LD_PRELOAD",
+      "/usr/bin/python3", "spec/real/tls/distance.py", site.host, "0.4",
+      log = site.dir .. "/relay.log" })
+    finally(function () relay:close() end)
+    for id = 1, 3 do
+      assert(site:start(id, { listen = site.host .. ":720" .. id }))
+    end
+    await_links()
+    assert(site:client(site:crt "write"):propose { "set", "x", 1 })
+    for _, line in ipairs { "status", "members", "snapshot", "step-down",
+      'propose ["set","x",2] --timeout 60s', "backup " .. site.dir .. "/saved" }
+    do
+      assert.matches("^0 ", luaraft("%s --to %s --tls %s", line,
+        table.concat(site.addresses, ","), site:crt "admin"))
+    end
+  end)
+
   it("allows no plain text for a member that has TLS already", function ()
     for id = 1, 3 do
       assert(site:start(id, { tls_allow_plain = true }))

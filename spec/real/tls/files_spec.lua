@@ -24,6 +24,14 @@ describe("certificates", function ()
     return code .. " " .. out .. err
   end
 
+  -- Replaces the authority by one of openssl, and makes another below it.
+  local function intermediate()
+    local code, out = site:sh("openssl req -x509 -noenc -newkey ed25519"
+      .. " -subj /CN=root -keyout ca.key -out ca.crt")
+    assert.equal(0, code, out)
+    return site:openssl("middle", { "basicConstraints=CA:TRUE" })
+  end
+
   it("have private keys that are never overwritten", function ()
     assert.matches("^0 ", cert "member 3 --host a.example,::1 --host 10.0.0.1")
     local _, keys = site:sh "cat *.key"
@@ -64,6 +72,47 @@ describe("certificates", function ()
     assert.equal(2, (select(2, out:gsub("certificate revoked", ""))))
   end)
 
+  it("are not revoked by two commands at a time", function ()
+    write(site.tls .. "/revoked.crl.lock", "")
+    assert.matches("^1 .*revoked.crl.lock exists", cert "revoke read")
+  end)
+
+  it("stay revoked if the list disappears", function ()
+    local reader = site:bundle("reader", site:crt "read")
+    assert(raft.cert.revoke { tls = site.tls, name = "read" })
+    assert(site:start(1))
+    assert(os.remove(site.tls .. "/revoked.crl"))
+    assert.equal("denied", (select(3, site:ask(reader, "status"))))
+  end)
+
+  it("are revoked with their intermediate authority", function ()
+    local middle = read(intermediate())
+    local crt = site:openssl("x",
+      { "subjectAltName=URI:urn:luaraft:spec:read:x" }, "middle")
+    write(crt, read(crt) .. middle)
+    write(site.tls .. "/index", "")
+    write(site.tls .. "/config", "[x]\ndatabase=index\ndefault_md=default\n")
+    local ca = "openssl ca -config config -name x -cert ca.crt -keyfile ca.key"
+    local code, out = site:sh(ca .. " -revoke middle.crt && " .. ca
+      .. " -gencrl -crldays 1 -out revoked.crl")
+    assert.equal(0, code, out)
+    assert.matches("whose authority was revoked",
+      (select(2, site:ask(crt, "status"))))
+  end)
+
+  it("are revoked by a list in DER format, if its signature holds", function ()
+    assert(raft.cert.revoke { tls = site.tls, name = "read" })
+    assert.equal(0, (site:sh "openssl crl -in revoked.crl -outform DER -out d"))
+    local function answer(list)
+      write(site.tls .. "/revoked.crl", list)
+      return (select(2, site:ask(site:crt "read", "status")))
+    end
+    local list = read(site.tls .. "/d")
+    assert.matches("was revoked", answer(list))
+    assert.matches("an authority in ca.crt has signed",
+      answer(list:sub(1, -2) .. string.char(255 - list:byte(-1))))
+  end)
+
   it("that do not fit give one line with file and subject", function ()
     local function refused(crt, expected, file, text)
       local dir = site:bundle("bad", crt)
@@ -99,15 +148,12 @@ describe("certificates", function ()
     assert(raft.cert.revoke { tls = site.tls, name = 1 })
     refused(own, ours .. ".* was revoked", "revoked.crl",
       read(site.tls .. "/revoked.crl"))
-    assert.matches("of one client, got 4: .* such as client%-admin.crt",
+    assert.matches("of one client, got 2: .* such as client%-admin.crt",
       (select(2, raft.client { site.addresses[1], tls = site.tls })))
   end)
 
   it("of another PKI work: an intermediate, a BOM, CRLF", function ()
-    local code, out = site:sh("openssl req -x509 -noenc -newkey ed25519"
-      .. " -subj /CN=root -keyout ca.key -out ca.crt")
-    assert.equal(0, code, out)
-    local middle = site:openssl("middle", { "basicConstraints=CA:TRUE" })
+    local middle = intermediate()
     for stem, name in pairs { ["member-1"] = "member:1", x = "read:a%20b" } do
       local crt = site:openssl(stem,
         { "subjectAltName=URI:urn:luaraft:spec:" .. name }, "middle")
@@ -153,8 +199,6 @@ describe("certificates", function ()
     assert(site:client(site:crt "read"):status(1))
     write(own .. "/ca.crt", new)
     assert.equal("denied", (select(3, site:ask(site:crt "read", "status"))))
-    if require("spec.helper").full then -- takes up to a second
-      site:traced(1, "got one of a former authority")
-    end
+    site:traced(1, "got one of a former authority")
   end)
 end)

@@ -5,13 +5,6 @@
 local Site = require "spec.real.tls.site"
 local raft = require "raft"
 
-local MACHINE = [[
-return { new = function ()
-  return { apply = function (_, _, entry) return entry.client end,
-           query = function (_, question) return question end }
-end }
-]]
-
 -- Who may call each method. Any other method is for the role admin only.
 local ALLOWED = {
   propose = "write admin", open_session = "write admin",
@@ -26,8 +19,7 @@ describe("a client with a certificate", function ()
 
   lazy_setup(function ()
     site = Site.new(1)
-    Site.write(site.dir .. "/who.lua", MACHINE)
-    assert(site:start(1, { machine = site.dir .. "/who.lua" }))
+    assert(site:start(1, { machine = site:who() }))
     assert(site:client(site:crt "write"):propose {})
   end)
 

@@ -13,7 +13,12 @@ local core = raft.core
 local Site = {}
 Site.__index = Site
 
-Site.ROLES = { "read", "write", "backup", "admin" }
+local WHO = [[
+return { new = function ()
+  return { apply = function (_, _, entry) return entry.client end,
+           query = function (_, question) return question end }
+end }
+]]
 
 local LIMITS = { segment_bytes = 65536 }
 
@@ -25,7 +30,9 @@ function Site.read(path)
 end
 
 function Site.write(path, text)
-  assert(core.file_store(path .. ".new", text))
+  local file = assert(io.open(path .. ".new", "wb"))
+  assert(file:write(text))
+  file:close()
   assert(os.rename(path .. ".new", path))
 end
 
@@ -39,7 +46,7 @@ local function remove(path)
 end
 
 --- Directories and certificates of 'count' members of the cluster "spec", and
--- one client for each role, which has the role as its name.
+-- the client "read".
 function Site.new(count)
   local self = setmetatable({ dir = os.tmpname(), host = Cluster.host(),
     addresses = {}, nodes = {}, logs = {}, clients = {} }, Site)
@@ -54,9 +61,7 @@ function Site.new(count)
       members = self.addresses, limits = LIMITS })
     assert(raft.cert.member { tls = self.tls, id = id, hosts = self.host })
   end
-  for _, role in ipairs(Site.ROLES) do
-    self:issue(role, role)
-  end
+  self:issue("read", "read")
   return self
 end
 
@@ -72,10 +77,12 @@ end
 
 -- ---- certificates ----------------------------------------------------------
 
---- The certificate of a client's name or a member's id.
+--- The certificate of a member's id, or of the client that is named as its
+-- role. That of a client is issued at its first use.
 function Site:crt(who)
-  return ("%s/%s-%s.crt"):format(self.tls,
+  local path = ("%s/%s-%s.crt"):format(self.tls,
     type(who) == "number" and "member" or "client", who)
+  return core.file_look(path) and path or (self:issue(who, who))
 end
 
 function Site:issue(name, role, valid)
@@ -136,6 +143,13 @@ function Site:dir_of(id)
   return self.dir .. "/" .. id
 end
 
+--- The file of a machine that answers commands with entry.client, and queries
+-- with the question.
+function Site:who()
+  Site.write(self.dir .. "/who.lua", WHO)
+  return self.dir .. "/who.lua"
+end
+
 --- @param given further options of raft.node; tls = false: plain text
 function Site:start(id, given)
   local options = { dir = self:dir_of(id), machine = "raft.kv", tls = self.tls,
@@ -143,8 +157,9 @@ function Site:start(id, given)
       self.logs[id] = self.logs[id] .. record.text .. "\n"
     end }
   for name, value in pairs(given or {}) do
-    options[name] = value or nil
+    options[name] = value
   end
+  options.tls = options.tls or nil
   self.logs[id] = ""
   local node, message, code = raft.node(options)
   self.nodes[id] = node
