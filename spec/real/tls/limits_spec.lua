@@ -3,7 +3,9 @@
 -- Limits before authentication. Connections of members come from 127.0.0.1,
 -- those of strangers from other loopback addresses.
 
+local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"
+local probe = require "raft.probe"
 local raft = require "raft"
 
 local STRANGER = "127.0.0.9"
@@ -96,5 +98,45 @@ describe("connections that are not authenticated", function ()
     assert.is_true(site:status(1).handshakes_failed >= 4)
     site:stop(2)
     await_link()
+  end)
+end)
+
+describe("handshakes that begin at the same time", function ()
+  it("do not all come before the next request", function ()
+    local cluster = Cluster.new { count = 1, tls = true,
+      member = { machine = "raft.kv", tls_allow_plain = true,
+        limits = { segment_bytes = 65536, greeting = "10min" } } }
+    local sockets = {}
+    finally(function ()
+      for _, socket in ipairs(sockets) do
+        probe.socket_close(socket)
+      end
+      cluster:close()
+    end)
+    local function await(key, count)
+      cluster:wait(key, function ()
+        return (cluster:status(1) or {})[key] == count
+      end)
+    end
+    cluster:start(1)
+    await("id", 1)
+    for i = 1, 41 do
+      sockets[i] = assert(probe.socket_connect(cluster.host,
+        tonumber(cluster.addresses[1]:match "%d+$")))
+    end
+    await("unauthenticated_connections", 41)
+    cluster:kill(1, "STOP")
+    cluster:wait("all threads to stop", function ()
+      return Cluster.sh(("grep -h ^State /proc/%s/task/*/status | grep -v stop")
+        :format(cluster.pids[1])) == 1
+    end)
+    for i = 1, 40 do
+      assert(probe.socket_send(sockets[i], "\22\3\1\0\4\1\0\0\0"))
+    end
+    assert(probe.socket_send(sockets[41], "\148\0\1\166status\144"))
+    cluster:kill(1, "CONT")
+    local status = probe.socket_receive(sockets[41], 60000)
+    assert.is_true(status:match "handshakes_failed(.)":byte() <= 8)
+    await("handshakes_failed", 40)
   end)
 end)
