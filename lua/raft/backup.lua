@@ -128,6 +128,27 @@ local function fetch(o, member, path)
   return read(path)
 end
 
+-- Says once what several members have answered alike.
+---@param members string[] addresses
+---@param messages string[] of each
+---@return string
+local function summarize(members, messages)
+  local parts, senders = {}, {}
+  for i, message in ipairs(messages) do
+    if senders[message] then
+      table.insert(senders[message], members[i])
+    else
+      senders[message] = { members[i] }
+      table.insert(parts, message)
+    end
+  end
+  for i, message in ipairs(parts) do
+    local who = table.concat(senders[message], ", ")
+    parts[i] = message:find(who, 1, true) and message or who .. ": " .. message
+  end
+  return table.concat(parts, "; ")
+end
+
 -- Tries the members in order; again while one of them may succeed later.
 ---@param o table checked options
 ---@param path string
@@ -144,9 +165,8 @@ local function fetch_any(o, path)
         if ok then
           return true, info
         end
-        messages[i] = info:find(member, 1, true) and info
-          or member .. ": " .. info
-        codes[i], may_pass = code, may_pass or PASSING[code]
+        messages[i], codes[i] = info, code
+        may_pass = may_pass or PASSING[code]
       end
     end
     if not may_pass then
@@ -154,7 +174,10 @@ local function fetch_any(o, path)
     end
     core.poll({}, {}, PAUSE_US)
   end
-  return nil, table.concat(messages, "; "), codes[1]
+  while codes[1] == "unreachable" and codes[2] do -- an answer says more
+    table.remove(codes, 1)
+  end
+  return nil, summarize(o.to, messages), codes[1]
 end
 
 --- Saves a state with all commands that were acknowledged before the call.

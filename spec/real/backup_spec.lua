@@ -3,8 +3,11 @@
 -- backup_spec - backups of running members, and clusters made from them.
 
 local Cluster = require "spec.real.cluster"
-local core = require "raft.core"
-local backup = require "raft.backup"
+local Site = require "spec.real.tls.site"
+local command_line = require "spec.command_line"
+local raft = require "raft"
+
+local backup, core = raft.backup, raft.core
 
 local LARGE = ("0123456789"):rep(80000) -- three need several reads
 
@@ -132,21 +135,51 @@ describe("a backup", function ()
 end)
 
 describe("a backup with TLS", function ()
-  it("needs the role backup", function ()
-    local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
-    finally(function () cluster:close() end)
-    local tls = cluster.dir .. "/tls"
-    for _, words in ipairs { "authority --name spec",
-      "member 1 --host " .. cluster.host, "client nightly --role backup",
-      "client shop --role write" } do
-      assert.equal(0, (cluster:luaraft("cert %s --tls %s", words, tls)))
+  local site, file
+
+  before_each(function ()
+    site = Site.new(1)
+    file = site.dir .. "/saved"
+  end)
+
+  after_each(function () site:close() end)
+
+  local function save(role, to)
+    return command_line.run { "backup", "--to", to or site.addresses[1],
+      "--tls", site:crt(role), file }
+  end
+
+  it("needs the role backup, and says so once", function ()
+    assert(site:start(1))
+    local at = site.addresses[1]
+    local code, _, err = save("write", ("%s:1,%s,%s"):format(site.host, at, at))
+    assert.equal(1, code)
+    assert.matches(":1: [^;]*; [^;]*backup or admin[^;]*%(denied%)", err)
+  end)
+
+  it("restores an upgraded database, but not into the old one", function ()
+    Cluster.sh("cp scripts/machines/sqlite*.lua " .. site.dir)
+    local shop = write(site.dir .. "/shop.lua",
+      read "docs/upgrade.md":match "```lua\n(local SQLite.-)```")
+    local function start(id, database)
+      return site:start(id, { machine = site.dir .. "/sqlite.lua",
+        machine_options = { path = site.dir .. database }, sandbox = false,
+        tls = id == 1 and site.tls })
     end
-    cluster:start(1, nil, { tls = tls })
-    local function save(name)
-      return cluster:luaraft("backup --to %s --tls %s/client-%s.crt %s/saved",
-        cluster.addresses[1], tls, name, cluster.dir)
-    end
-    cluster:wait("a backup", function () return save "nightly" == 0 end)
-    assert.matches("backup or admin.*%(denied%)", (select(3, save "shop")))
+    assert(start(1, "/old.db"))
+    local client = site:client(site:crt "write")
+    assert(client:propose "CREATE TABLE stock (name)")
+    assert(client:propose "INSERT INTO stock VALUES ('tea')")
+    assert(raft.admin(site:dir_of(1)):upgrade { machine = shop })
+    assert.matches('"machine_version":2', (select(2, save "backup")))
+    assert(client:propose "DELETE FROM stock")
+    client:close()
+    site:stop(1)
+    assert(backup.restore { file = file, dir = site:dir_of(2), id = 1,
+      members = site.addresses })
+    assert.matches("another cluster", (select(2, start(2, "/old.db"))))
+    assert(start(2, "/new.db"))
+    assert.same({ true, { { name = "tea", price = 0 } } },
+      { site:client(nil):query "SELECT * FROM stock" })
   end)
 end)

@@ -43,6 +43,15 @@ static raft_index last_known (const struct replica *replica) {
   return chosen > last ? chosen : last;
 }
 
+/* A restored log is a snapshot and one configuration. A database that holds the
+** index of that entry has applied a command of the old cluster in its place. */
+static bool is_past_backup (const struct replica *replica, raft_index held) {
+  return replica_configuration (replica)->recovered != 0
+         && held == replica_opening_chosen (replica) + 1
+         && held == replica_configuration_index (replica)
+         && held == replica_last (replica);
+}
+
 /* The log must reach as far as the state that the machine has stored. */
 static int take_machine (struct replica *replica,
                          const struct machine_request *request,
@@ -59,9 +68,12 @@ static int take_machine (struct replica *replica,
                         ? request->message
                         : raft_error_text (request->status));
   }
-  if (request->held_index > last_known (replica)) {
+  if (request->held_index > last_known (replica)
+      || is_past_backup (replica, request->held_index)) {
     return raft_fail (detail, RAFT_EMACHINE,
-                      "the machine holds index %llu, the log ends at %llu",
+                      "the machine holds index %llu, the log ends at %llu: its "
+                      "files are of another member or another cluster; give "
+                      "it a new path",
                       (unsigned long long)request->held_index,
                       (unsigned long long)last_known (replica));
   }
