@@ -559,14 +559,12 @@ endforeach ()
 # ---- fuzz targets ---------------------------------------------------------
 
 # Needs -DRAFT_SANITIZE=address,undefined,fuzzer-no-link. Only what the targets
-# look at is built: values, the codec, the log, and the disk it lies on.
+# look at is built: values, the codec, a member, and a simulated disk.
 if (RAFT_FUZZ)
   pkg_search_module (LUA REQUIRED IMPORTED_TARGET lua5.4 lua-5.4)
   add_library (fuzzed OBJECT bindings/value/value.c bindings/value/encode.c
     core/sim/disk/disk.c core/sim/disk/file.c core/sim/disk/inspect.c
     core/sim/disk/names.c)
-  target_sources (fuzzed PRIVATE core/uv/http/server/field.c
-    core/uv/http/server/json.c)
   target_include_directories (fuzzed PRIVATE core .)
   target_link_libraries (fuzzed PRIVATE PkgConfig::LUA)
   file (GLOB files CONFIGURE_DEPENDS spec/fuzz/*.c)
@@ -580,9 +578,6 @@ if (RAFT_FUZZ)
     target_link_options (fuzz_${name} PRIVATE -fsanitize=fuzzer)
     add_dependencies (fuzz fuzz_${name})
   endforeach ()
-  set (stream_sources ${uv_sources})
-  list (FILTER stream_sources INCLUDE REGEX "/tls/|/net/(stream|receive)")
-  target_sources (fuzz_first_bytes PRIVATE ${stream_sources})
-  target_link_libraries (fuzz_first_bytes PRIVATE PkgConfig::UV
-    PkgConfig::OPENSSL)
+  target_link_libraries (fuzz_first_bytes PRIVATE raft_uv)
+  target_link_libraries (fuzz_http PRIVATE raft_uv)
 endif ()

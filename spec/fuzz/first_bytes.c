@@ -5,8 +5,13 @@
 ** Two bytes choose mode and step. The rest is the name in a certificate; or it
 ** arrives in steps on a stream, which tells the protocols apart by the first
 ** byte. The same bytes inside TLS must give the same objects, and bytes alone
-** must never give an identity. */
+** must never give an identity.
+**
+** The bytes also go to a real member that requires TLS, in this process. It
+** must keep running, show a stranger nothing, and leave its machine alone. */
 
+#include <ftw.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,12 +19,17 @@
 #include <unistd.h>
 
 #include "base/panic.h"
+#include "uv/directory.h"
 #include "uv/incoming/first_byte.h"
 #include "uv/net/stream.h"
+#include "uv/server.h"
 #include "uv/tls/authority.h"
 
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size);
 
+static char dir[] = "/tmp/luaraft-fuzz.XXXXXX";
+static struct real_server *member;
+static struct sockaddr_in member_address;
 static struct tls_folder *folder;
 static uv_loop_t loop;
 static uint8_t chunk[REAL_CHUNK_BYTES];
@@ -31,7 +41,6 @@ static const char *text_of (struct raft_buffer *buffer, int status) {
   return (const char *)buffer->data;
 }
 
-/* The files are removed at once: a folder keeps what it has read. */
 static void make_folder (void) {
   static struct raft_buffer made[3];
   const char *names[] = { "tls.key", "ca.crt", "tls.crt" };
@@ -40,7 +49,7 @@ static void make_folder (void) {
   struct tls_authority ca = { 0 };
   struct tls_receipt receipt;
   struct raft_detail why;
-  char dir[] = "/tmp/luaraft-fuzz.XXXXXX", paths[3][64];
+  char path[64];
   for (int i = 0; i < 3; i++) {
     raft_buffer_init (&made[i], &raft_memory_plain);
   }
@@ -52,16 +61,12 @@ static void make_folder (void) {
   raft_assert (mkdtemp (dir) != NULL);
   for (int i = 0; i < 3; i++) {
     FILE *file;
-    (void)snprintf (paths[i], sizeof paths[i], "%s/%s", dir, names[i]);
-    file = fopen (paths[i], "w");
+    (void)snprintf (path, sizeof path, "%s/%s", dir, names[i]);
+    file = fopen (path, "w");
     raft_assert (file != NULL && fputs ((char *)made[i].data, file) >= 0);
     (void)fclose (file);
   }
   raft_assert (tls_folder_open (&folder, dir, "fuzz", 1, &why) == RAFT_OK);
-  for (int i = 0; i < 3; i++) {
-    (void)unlink (paths[i]);
-  }
-  (void)rmdir (dir);
 }
 
 static void parse_name (const uint8_t *data, size_t size) {
@@ -155,11 +160,109 @@ static uint64_t transmit (const uint8_t *data, size_t size, size_t step,
   return hashes[1];
 }
 
+/* ---- a real member ------------------------------------------------------ */
+
+static void perform (struct machine *machine, struct machine_request *request) {
+  (void)machine;
+  if (request->operation == MACHINE_QUERY || request->entry_count > 0) {
+    abort (); /* the member would catch an assertion */
+  }
+  request->status = RAFT_OK;
+}
+
+static void keep (struct machine *machine) {
+  (void)machine;
+}
+
+static int remove_one (const char *path, const struct stat *facts, int kind,
+                       struct FTW *place) {
+  (void)facts;
+  (void)kind;
+  (void)place;
+  return remove (path);
+}
+
+static void stop_member (void) {
+  real_server_free (member);
+  (void)nftw (dir, remove_one, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+static void start_member (void) {
+  static struct machine machine = { perform, keep };
+  struct wire_configuration alone = { .name = "fuzz", .member_count = 1,
+    .members = { { 1, WIRE_VOTER, RAFT_PRIORITY_DEFAULT, "" } } };
+  char path[64], host[20];
+  struct real_server_options options
+    = { .dir = path, .tls = dir, .format = 2, .machine = &machine };
+  struct raft_detail why = { "" };
+  int pid = getpid (); /* several fuzzers may run at a time */
+  (void)snprintf (host, sizeof host, "127.1.%d.%d", pid >> 8 & 255, pid & 255);
+  (void)snprintf (alone.members[0].address, WIRE_ADDRESS_MAX, "%s:7101", host);
+  (void)snprintf (path, sizeof path, "%s/1", dir);
+  raft_limits_default (&options.limits);
+  options.limits.segment_bytes = 65536;
+  options.limits.greeting_bytes = 3000; /* the longest inputs exceed it */
+  options.limits.address_failures = UINT32_MAX;
+  if (real_directory_create (path, 1, &alone, &options.limits, &why) != RAFT_OK
+      || real_server_start (&member, &options) != RAFT_OK
+      || real_server_await (member, &why) != RAFT_OK) {
+    (void)fprintf (stderr, "the member does not start: %s\n", why.text);
+    abort ();
+  }
+  raft_assert (uv_ip4_addr (host, 7101, &member_address) == 0
+               && atexit (stop_member) == 0);
+}
+
+static void send_handshake (int fd, struct tls_session *tls) {
+  while (tls_session_state (tls) != TLS_STATE_OPEN) {
+    struct raft_slice out;
+    ssize_t count;
+    raft_assert (tls_session_output (tls, &out) == RAFT_OK);
+    (void)send (fd, out.data, out.size, 0);
+    raft_slice_release (&out);
+    count = TEMP_FAILURE_RETRY (recv (fd, chunk, sizeof chunk, 0));
+    raft_assert (count > 0);
+    tls_session_receive (tls, chunk, (size_t)count);
+  }
+}
+
+/* With TLS it has the member's certificate, which allows only the status. */
+static void send_to_member (struct raft_slice bytes, size_t step,
+                            bool has_tls) {
+  int fd = socket (AF_INET, SOCK_STREAM, 0), yes = 1, status;
+  struct raft_detail why;
+  ssize_t count;
+  (void)setsockopt (fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+  raft_assert (TEMP_FAILURE_RETRY (connect (
+    fd, (struct sockaddr *)&member_address, sizeof member_address)) == 0);
+  if (has_tls) {
+    struct tls_session *tls = tls_session_connect (folder, 1);
+    send_handshake (fd, tls);
+    raft_assert (tls_session_write (tls, &bytes, 1)
+                 && tls_session_output (tls, &bytes) == RAFT_OK);
+    tls_session_free (tls);
+  }
+  for (size_t at = 0; at < bytes.size; at += step) {
+    (void)send (fd, bytes.data + at,
+                bytes.size - at < step ? bytes.size - at : step, 0);
+  }
+  raft_slice_release (&bytes);
+  (void)shutdown (fd, SHUT_WR);
+  while ((count = recv (fd, chunk, sizeof chunk, 0)) > 0) {
+    raft_assert (memmem (chunk, (size_t)count, "\254cluster_name\244fuzz", 18)
+                 == NULL);
+  }
+  (void)close (fd);
+  raft_assert (real_mailbox_phase (real_server_mailbox (member), &status, &why)
+               == REAL_OPEN);
+}
+
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   if (folder == NULL) {
     (void)signal (SIGPIPE, SIG_IGN);
     raft_assert (uv_loop_init (&loop) == 0);
     make_folder ();
+    start_member ();
   }
   if (size >= 3 && data[0] % 2 == 0) {
     parse_name (data + 2, size - 2);
@@ -167,6 +270,10 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
     uint64_t plain = transmit (data + 2, size - 2, 1u + data[1], false);
     if (data[0] == 1 && real_protocol_of (data[2]) != REAL_PROTOCOL_TLS) {
       raft_assert (plain == transmit (data + 2, size - 2, 1u + data[1], true));
+    }
+    if (real_protocol_of (data[2]) != REAL_PROTOCOL_HTTP) { /* see http.c */
+      send_to_member (raft_slice_borrowed (data + 2, size - 2), 1u + data[1],
+                      data[0] == 3);
     }
   }
   return 0;
