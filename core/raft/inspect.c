@@ -250,7 +250,7 @@ uint64_t raft_hash (const struct raft *raft) {
     raft->applied, raft->applying, raft->apply_ticket,
     raft->unapplied_bytes, raft->evicted_bytes, raft->load_ticket,
     raft->time_floor, raft->time_floor_at, raft->term_began,
-    raft->has_stood_back, raft->took_over,
+    raft->has_stood_back, raft->gave_way_in, raft->took_over,
     raft_checksum (&raft->timing, sizeof raft->timing, 0),
     raft->snapshot_index, raft->awaits_snapshot, raft->is_installing,
     raft->installing.index,

@@ -68,6 +68,7 @@ struct raft {
   raft_time election_deadline; /* unused by a leader */
   raft_time term_began;        /* 0: before the start, or it had a leader */
   bool has_stood_back;         /* for a better member, since the last leader */
+  raft_term gave_way_in;       /* last term in which it dropped a pre-vote */
   raft_time took_over;         /* last campaign on a leader's request; 0: no */
   struct raft_timing timing;
   raft_index commit;

@@ -85,9 +85,10 @@ bool raft_knows_better_candidate (const struct raft *raft) {
 
 /* On slow links pre-votes often cross. Both members would win theirs and split
 ** the vote, which costs another long timeout. The one with the older log, or
-** else with the higher id, gives way. */
+** else with the higher id, gives way. It does so once per term, because the
+** other member may be unable to reach a majority. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m) {
-  return raft->role == RAFT_PRE_CANDIDATE
+  return raft->role == RAFT_PRE_CANDIDATE && raft->gave_way_in != raft->term
          && raft_vote_us (raft) > raft->options.election_us
          && raft_report_of (raft, m->from) != NULL
          && (m->as.vote.last_index != raft->log.last

@@ -234,6 +234,7 @@ static void on_pre_vote (struct raft *raft, const struct raft_message *m) {
   }
   vote_answer (raft, m, reason == RAFT_REASON_GRANTED, reason);
   if (reason == RAFT_REASON_GRANTED && raft_gives_way (raft, m)) {
+    raft->gave_way_in = raft->term;
     raft_become_follower (raft, raft->term, RAFT_ID_NONE, RAFT_REASON_GRANTED);
   }
 }

@@ -38,6 +38,19 @@ describe("timeouts", function ()
     end }
   end)
 
+  it("elect the only member that reaches a majority", function ()
+    holds { members = 5, sim_options = far {}, run = function (cluster)
+      for id = 1, 3 do
+        for other = id + 1, 4 do
+          cluster:cut(id, other)
+          cluster:cut(other, id)
+        end
+      end
+      cluster:sleep "6s"
+      assert.equal(5, cluster:leader())
+    end }
+  end)
+
   it("start from the greeting with members that answer no probes", function ()
     holds { sim_options = { older = 14, delay_min_us = 300000,
       delay_max_us = 300000 }, run = write }
