@@ -63,7 +63,8 @@ describe("raft.node and raft.init: limits", function ()
           and "0s" or 0 } })
       refuses("raft.node: limits: option " .. limit.name .. ": expected a ",
         node, { limits = { [limit.name] = limit.unit == "microseconds"
-          and "2h" or 2 ^ 31 } })
+          and (limit.name == "key_expire_us" and "721h" or "2h")
+          or 2 ^ 31 } })
     end
   end)
 

@@ -15,6 +15,7 @@ local ROWS = {
   { "partition", "ring", 4 }, { "partition", "random", 2 },
   { "reset", "member", 2 }, { "slow_link", nil, 2 }, { "transfer", nil, 2 },
   { "disk", "rot", 3 }, { "wipe", nil, 3 }, { "membership", "vote", 3 },
+  { "set_back", nil, 3 },
 }
 
 -- What was done within some seconds; or nil, and why nothing can be, told

@@ -5,6 +5,7 @@
 
 local Cluster = require "spec.real.cluster"
 local exposition = require "spec.exposition"
+local command_line = require "spec.command_line"
 local json = require "raft.support.json"
 local raft = require "raft"
 
@@ -89,6 +90,21 @@ describe("what members say of themselves #once", function ()
           and math.floor(peer.heard_age_us / 1000))
       end
     end
+  end)
+
+  it("names a follower that rejects for long as trouble", function ()
+    local row = rows()[leader]
+    local peer = row.members[leader % 3 + 1]
+    local client = { status = function () return true, row end,
+      close = function () end }
+    local function page_after(seconds)
+      peer.unreachable, peer.rejecting_us = nil, seconds * 1e6
+      return (select(2, command_line.run({ "status", "--long", "--to",
+        row.address }, { client = function () return client end })))
+    end
+    local trouble = ("trouble [^\n]*member %d rejects all"):format(peer.id)
+    assert.not_matches(trouble, page_after(4))
+    assert.matches(trouble, page_after(6))
   end)
 
   it("counts syncs, turns, elections, snapshots", function ()

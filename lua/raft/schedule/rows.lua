@@ -165,7 +165,7 @@ end
 
 local SUBJECTS = {}
 subjects(SUBJECTS, shape "from=other to=other", [[pre_vote pre_vote_result vote
-  probe vote_result append append_result message dial greeting down redial]])
+  vote_result append append_result probe message dial greeting down redial]])
 subjects(SUBJECTS, shape "client=client member=?other", [[connect connected
   request reply hang_up disconnected client]])
 subjects(SUBJECTS, shape "member=other", [[sync write change apply claim process
