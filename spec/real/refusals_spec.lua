@@ -197,6 +197,25 @@ describe("raft.node", function ()
     end)
   end)
 
+  it("goes on if its machine has no state hash", function ()
+    local folder = Cluster.folder()
+    assert(raft.init { id = 1, dir = folder .. "/1",
+      members = { Cluster.host() .. ":7101" } })
+    local node = assert(raft.node { dir = folder .. "/1",
+      machine = "spec/fixture/entry_time.lua" })
+    local client = assert(raft.client { node:address(), timeout = "60s" })
+    finally(function ()
+      client:close()
+      node:close()
+      Cluster.sh("rm -rf " .. folder)
+    end)
+    assert(client:propose(1))
+    local _, message, code = node:status { state_hash = true }
+    assert.equal("apply_failed", code)
+    assert.matches("no method 'digest' or 'snapshot'", message)
+    assert(client:propose(1))
+  end)
+
   it("is ended by the collector without a call into Lua", function ()
     local folder = Cluster.folder()
     finally(function ()

@@ -193,8 +193,11 @@ static void on_answered (struct machine_request *request) {
       replica_answer_error (replica, &read.caller, request->status,
                             request->message[0] != '\0' ? request->message
                                                         : NULL);
-      replica_stop (replica, request->status,
-                    request->message[0] != '\0' ? request->message : NULL);
+      /* A machine need not be able to hash its state. */
+      if (!read.is_digest || request->status != RAFT_EAPPLY_FAILED) {
+        replica_stop (replica, request->status,
+                      request->message[0] != '\0' ? request->message : NULL);
+      }
     } else if (read.is_digest) {
       answer_digest (replica, &read, request);
     } else {
