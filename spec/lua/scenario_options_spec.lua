@@ -63,8 +63,9 @@ describe("raft.scenario: a mistake in the options", function()
     { "FILE:2: raft.scenario: schedule[1]: drop: expected one of pre_vote,"
       .. " pre_vote_result, vote, vote_result, append, append_result, probe,"
       .. " message, dial, greeting, down, redial, connect, connected, request,"
-      .. " reply, hang_up, disconnected, client, sync, write, change, apply, claim,"
-      .. " process, run, got nothing", in_file "schedule = { { 'drop' } }" },
+      .. " reply, hang_up, disconnected, client, sync, write, change, apply,"
+      .. " claim, process, run, got nothing",
+      in_file "schedule = { { 'drop' } }" },
     { "FILE:2: raft.scenario: schedule[1]: crash: expected a member, 1 to 3,"
       .. " got the number 99", in_file
       "schedule = { { at = '1s', 'crash', 99 } }" },
