@@ -306,6 +306,7 @@ set (uv_sources
   core/uv/sweep.c
   core/uv/thread/machine.c
   core/uv/thread/mailbox.c
+  core/uv/thread/unlink.c
   core/uv/thread/wakeup.c
   core/uv/thread/worker.c
   core/uv/tls/authority.c

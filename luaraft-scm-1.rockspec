@@ -628,6 +628,7 @@ build = {
         "core/uv/sweep.c",
         "core/uv/thread/machine.c",
         "core/uv/thread/mailbox.c",
+        "core/uv/thread/unlink.c",
         "core/uv/thread/wakeup.c",
         "core/uv/thread/worker.c",
         "core/uv/tls/authority.c",

@@ -440,8 +440,11 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       request->status = of_call (
         renameat (directory, request->name, directory, request->target));
       break;
-    case FS_REMOVE:
-      request->status = of_call (unlinkat (directory, request->name, 0));
+    case FS_REMOVE: /* NFS would only rename a file that is open */
+      request->status = of_call (
+        disk->remote_lock >= 0
+          ? unlinkat (directory, request->name, 0)
+          : real_unlink (&disk->unlinker, directory, request->name));
       break;
     case FS_SYNC_DIRECTORY:
       request->status = fsync (directory) == 0 ? RAFT_OK : RAFT_EIO;
@@ -542,6 +545,7 @@ int real_disk_init (struct real_disk *disk, const char *path) {
 }
 
 void real_disk_free (struct real_disk *disk) {
+  real_unlinker_finish (&disk->unlinker);
   for (size_t i = 0; i < disk->file_count; i++) {
     (void)close (disk->files[i].descriptor);
   }

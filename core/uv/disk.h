@@ -17,6 +17,7 @@
 #include "base/error.h"
 #include "port/fs.h"
 #include "uv/prefill.h"
+#include "uv/thread/unlink.h"
 #include "uv/thread/worker.h"
 
 /* The file system of the directory. 0 bytes: unknown. */
@@ -28,6 +29,7 @@ struct real_space {
 struct real_disk {
   struct port_fs port; /* must be first */
   struct real_worker worker;
+  struct real_unlinker unlinker;
   char *path;
   int directory;       /* descriptor, or -1 if not open yet */
   int remote_lock;     /* descriptor, or -1 */

@@ -53,5 +53,16 @@ describe("real: the child process of a snapshot", function()
     cluster:wait_end(1)
     cluster:start(1)
     assert.same({ true, 7 }, { client:query { "size" } })
+
+    for key = 1, 3 do -- old snapshots are freed by threads of their own
+      cluster:wait("a snapshot", function()
+        assert(client:propose { "get", key })
+        return cluster:luaraft("snapshot --dir %s", cluster:dir_of(1)) == 0
+      end)
+    end
+    cluster:wait("removed files to be closed", function()
+      local code, files = Cluster.sh("ls -l /proc/" .. cluster.pids[1] .. "/fd")
+      return code == 0 and not files:find "snapshot[^\n]*%(deleted%)"
+    end)
   end)
 end)

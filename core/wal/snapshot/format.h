@@ -36,7 +36,7 @@
 **
 ** The head is written last. Then the file is synced and renamed, and the
 ** directory is synced, so a snapshot with its final name is always complete.
-** While it is being written, it is also synced every few MiB. Otherwise the
+** While it is being written, it is also synced after each MiB. Otherwise the
 ** syncs of the log, which uses the same disk, would have to wait for the whole
 ** snapshot.
 ** Sources: Paper 7; the treatment of file names in SQLite and LMDB. */
@@ -56,7 +56,7 @@
 #define WAL_SNAPSHOT_HEAD 512        /* in bytes */
 #define WAL_SNAPSHOT_BLOCK 65536     /* content per block, in bytes */
 #define WAL_SNAPSHOT_SUM 8           /* size of the checksum after each block */
-#define WAL_SNAPSHOT_SYNC (4 * RAFT_MIB) /* in bytes, between two syncs */
+#define WAL_SNAPSHOT_SYNC RAFT_MIB /* in bytes, between two syncs */
 #define WAL_SNAPSHOT_PREFIX "snapshot-"
 #define WAL_SNAPSHOT_DIGITS 16
 #define WAL_SNAPSHOT_NEW "snapshot-new"

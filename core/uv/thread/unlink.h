@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: MIT
+**
+** unlink.h - removes large files without delaying the log.
+**
+** Freeing the blocks and cached pages of a file can take a millisecond per MiB.
+** The system does that when both its last name and its last descriptor are
+** gone. So the name is removed at once, and another thread closes a descriptor.
+** Truncating in steps would damage a snapshot that is still being read. */
+
+#ifndef RAFT_UV_THREAD_UNLINK_H
+#define RAFT_UV_THREAD_UNLINK_H
+
+#include <pthread.h>
+#include <sys/types.h>
+
+#include "base/types.h"
+
+#define REAL_UNLINK_THREADS 8 /* a further removal waits for the oldest */
+
+/* All zeros is a valid start. */
+struct real_unlinker {
+  pthread_t threads[REAL_UNLINK_THREADS];
+  pid_t started_by[REAL_UNLINK_THREADS]; /* 0: no thread */
+  size_t next;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Like unlinkat. If the disk is nearly full, the space is free on return. */
+int real_unlink (struct real_unlinker *unlinker, int directory,
+                 const char *name);
+/* Waits until all removed files are freed. */
+void real_unlinker_finish (struct real_unlinker *unlinker);
+
+RAFT_HIDDEN_END
+
+#endif
