@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- http.lua [ROUNDS] - puts over HTTP, beside the JSON gateway of etcd.
+-- http.lua [ROUNDS [CONNECTIONS]] - puts over HTTP, beside etcd's JSON gateway.
 --
 -- Each system has three members. wrk sends the same keys and values to their
 -- leaders, one request at a time on each connection. The systems take turns.
@@ -12,7 +12,8 @@ local shell = require("raft.support.shell")
 local base64 = require("mime").b64
 
 local SECONDS = 2 -- of one turn
-local CONNECTIONS = { 1, 64, 256 }
+local CONNECTIONS = not arg[3] and { 1, 64, 256 }
+  or { (assert(tonumber(arg[3]), "expected a number of connections")) }
 
 local function write_bodies(path, form, encode)
   local file = assert(io.open(path, "w"))

@@ -7,7 +7,11 @@
 **
 ** A socket that is closed with unread bytes sends a reset, and the client loses
 ** the refusal that it has not read yet. So the rest of a refused request is
-** read and dropped for a moment (RFC 9112, 9.6). */
+** read and dropped for a moment (RFC 9112, 9.6).
+**
+** Suspending and resuming a connection costs three system calls; the request
+** itself costs two. So a POST is not suspended at first: the library polls for
+** its response in each run. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +21,8 @@
 #include "uv/http/server/inside.h"
 
 #define LINGER_US (2 * RAFT_SECOND)
+#define POLLED_MS 20
+#define POLLED_MOST 256 /* connections; each run visits all of them */
 
 static bool is_waiting_phase (enum http_phase phase) {
   return phase == HTTP_CALLING || phase == HTTP_RENDERING;
@@ -37,18 +43,42 @@ static raft_time phase_time (const struct http_connection *connection) {
   }
 }
 
+static void set_wait (struct http_connection *connection, enum http_wait wait) {
+  enum http_wait before = connection->wait;
+  if (wait == HTTP_SUSPENDED && before != HTTP_SUSPENDED) {
+    MHD_suspend_connection (connection->library);
+  } else if (wait != HTTP_SUSPENDED && before == HTTP_SUSPENDED) {
+    MHD_resume_connection (connection->library);
+  }
+  connection->daemon->polled += wait == HTTP_POLLED;
+  connection->daemon->polled -= before == HTTP_POLLED;
+  connection->wait = wait;
+}
+
+void http_connection_on_poll (struct http_connection *connection) {
+  if (uv_now (&connection->daemon->loop) >= connection->suspend_ms) {
+    set_wait (connection, HTTP_SUSPENDED);
+  }
+}
+
 void http_connection_become (struct http_connection *connection,
                              enum http_phase phase) {
+  struct http_daemon *daemon = connection->daemon;
   enum http_phase before = connection->phase;
-  if (is_waiting_phase (phase) && !is_waiting_phase (before)) {
-    MHD_suspend_connection (connection->library);
-  } else if (!is_waiting_phase (phase) && is_waiting_phase (before)) {
-    MHD_resume_connection (connection->library);
+  if (!is_waiting_phase (phase)) {
+    set_wait (connection, HTTP_NOT_WAITING);
+    daemon->has_advanced = true;
+  } else if (connection->request.route->is_post
+             && daemon->polled < POLLED_MOST) {
+    set_wait (connection, HTTP_POLLED);
+    connection->suspend_ms = uv_now (&daemon->loop) + POLLED_MS;
+  } else {
+    set_wait (connection, HTTP_SUSPENDED);
   }
   connection->phase = phase;
   /* Headers and body share one deadline, and so do all calls of a request. */
   if (phase != HTTP_BODY && !(phase == HTTP_CALLING && before == phase)) {
-    connection->deadline_ms = uv_now (&connection->daemon->loop)
+    connection->deadline_ms = uv_now (&daemon->loop)
                               + phase_time (connection) / RAFT_MILLISECOND;
   }
 }

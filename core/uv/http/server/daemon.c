@@ -9,9 +9,11 @@
 #include "uv/http/server/inside.h"
 #include "wire/value.h"
 
-/* The library's memory for one connection, which limits the headers. */
-#define CONNECTION_MEMORY ((size_t)32 * 1024)
+/* The library's memory for one connection, which limits the headers. The
+** library clears all of it after each request. */
+#define CONNECTION_MEMORY ((size_t)16 * 1024)
 #define DEADLINES_MS 50 /* how often deadlines are checked */
+#define POLL_MS 5       /* between runs while a connection is polled */
 #define LAST_RUNS 4     /* of the library, for the responses at the end */
 #define PAGES_END_US (24 * 3600 * RAFT_SECOND) /* pages limit their own time */
 
@@ -92,21 +94,27 @@ static void on_wait_over (uv_timer_t *timer) {
   (void)timer;
 }
 
+static uint64_t time_to_next_run (struct http_daemon *daemon) {
+  MHD_UNSIGNED_LONG_LONG wait_ms;
+  if (daemon->polled > 0) { /* the library would always ask for 0 */
+    return daemon->has_advanced ? 0 : POLL_MS;
+  }
+  return MHD_get_timeout (daemon->library, &wait_ms) == MHD_YES
+             && wait_ms < DEADLINES_MS ? wait_ms : DEADLINES_MS;
+}
+
 static void run_library (uv_prepare_t *prepare) {
   struct http_daemon *daemon = prepare->data;
-  MHD_UNSIGNED_LONG_LONG wait_ms;
+  daemon->has_advanced = false;
   (void)MHD_run (daemon->library);
   if (uv_now (&daemon->loop) - daemon->swept_ms >= DEADLINES_MS) {
     daemon->swept_ms = uv_now (&daemon->loop);
     http_connections_sweep (daemon);
   }
   http_queue_publish (daemon->context->to_member);
-  if (MHD_get_timeout (daemon->library, &wait_ms) == MHD_NO
-      || wait_ms > DEADLINES_MS) {
-    wait_ms = DEADLINES_MS;
-  }
   if (daemon->connections != NULL) {
-    (void)uv_timer_start (&daemon->timer, on_wait_over, wait_ms, 0);
+    (void)uv_timer_start (&daemon->timer, on_wait_over,
+                          time_to_next_run (daemon), 0);
   }
 }
 

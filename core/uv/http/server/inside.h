@@ -2,9 +2,9 @@
 **
 ** inside.h - the HTTP thread: its connections and their requests.
 **
-** Invariant: libmicrohttpd has suspended a connection exactly while its phase
-**            is HTTP_CALLING or HTTP_RENDERING. It does not close such a
-**            connection. */
+** Invariant: a connection in the phase HTTP_CALLING is either polled or
+**            suspended (connection.c). In HTTP_RENDERING it is suspended, so
+**            that libmicrohttpd does not close it. */
 
 #ifndef RAFT_UV_HTTP_SERVER_INSIDE_H
 #define RAFT_UV_HTTP_SERVER_INSIDE_H
@@ -28,6 +28,8 @@ enum http_phase {
   HTTP_CUT,       /* waits until the library closes it */
   HTTP_LINGERING  /* drops the rest of a refused request */
 };
+
+enum http_wait { HTTP_NOT_WAITING, HTTP_POLLED, HTTP_SUSPENDED };
 
 /* Who may use a route, beside clients whose role allows its call. */
 enum http_guests { HTTP_NO_GUESTS, HTTP_TOKEN_GUESTS, HTTP_ALL_GUESTS };
@@ -74,6 +76,8 @@ struct http_connection {
   struct MHD_Connection *library;
   int descriptor;
   enum http_phase phase;
+  enum http_wait wait;
+  uint64_t suspend_ms;  /* when HTTP_POLLED ends */
   uint64_t deadline_ms; /* of the phase, in the loop's time */
   bool is_read;         /* the last request was read to its end */
   uint32_t call;        /* the id of its latest call */
@@ -93,6 +97,8 @@ struct http_daemon {
   struct MHD_Daemon *library;
   struct http_connection *connections;
   uint64_t swept_ms;
+  unsigned polled;   /* connections that are HTTP_POLLED */
+  bool has_advanced; /* a connection may need another run of the library */
   size_t body_bytes; /* of all requests under way */
   struct real_worker pages;
   bool has_pages;
@@ -112,6 +118,8 @@ void http_connection_notify (void *daemon, struct MHD_Connection *library,
 /* Sets the phase and its deadline; suspends or resumes the connection. */
 void http_connection_become (struct http_connection *connection,
                              enum http_phase phase);
+/* The library asks again for a response that is not ready. */
+void http_connection_on_poll (struct http_connection *connection);
 /* Ends the phases whose deadline has passed. */
 void http_connections_sweep (struct http_daemon *daemon);
 /* Responds to all requests that wait, and ends lingering. */

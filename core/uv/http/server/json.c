@@ -62,15 +62,20 @@ static bool put_escape (struct raft_buffer *out, uint8_t byte) {
                         : byte == '\t' ? "\\t" : escape);
 }
 
+static bool needs_escape (uint8_t byte, bool is_utf8) {
+  return byte < ' ' || byte == '"' || byte == '\\' || byte == 127
+         || (byte > 127 && !is_utf8);
+}
+
 static bool put_quoted (struct raft_buffer *out, struct wire_view text,
                         bool is_utf8) {
   bool ok = http_put (out, "\"");
-  for (size_t i = 0; ok && i < text.size; i++) {
-    uint8_t byte = text.data[i];
-    ok = byte < ' ' || byte == '"' || byte == '\\' || byte == 127
-             || (byte > 127 && !is_utf8)
-           ? put_escape (out, byte)
-           : raft_buffer_append (out, &byte, 1) == RAFT_OK;
+  for (size_t from = 0, to; ok && from < text.size; from = to + 1) {
+    for (to = from; to < text.size && !needs_escape (text.data[to], is_utf8);) {
+      to++;
+    }
+    ok = raft_buffer_append (out, text.data + from, to - from) == RAFT_OK
+         && (to == text.size || put_escape (out, text.data[to]));
   }
   return ok && http_put (out, "\"");
 }

@@ -161,6 +161,11 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
                                        const char *path, const char *method,
                                        const char *data, size_t *size) {
   struct http_request *request = &connection->request;
+  if (connection->wait == HTTP_POLLED) {
+    http_connection_on_poll (connection);
+    return MHD_YES;
+  }
+  connection->daemon->has_advanced = true;
   if (connection->phase == HTTP_CUT || connection->link->is_gone) {
     return MHD_NO;
   }
