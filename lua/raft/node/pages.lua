@@ -80,7 +80,6 @@ local function member_rows(status, settings)
     local ok, other = call:wait()
     if not ok then
       rows[i].error = status.members[i].unreachable or "no answer"
-      peers.list = nil -- a new client reads renewed certificates
     elseif other.id ~= rows[i].id or other.cluster ~= status.cluster then
       rows[i].error = "another member answers at this address"
     else

@@ -3,6 +3,7 @@
 -- The live page in headless Chromium. SPEC_SCREENSHOTS=DIR keeps a picture of
 -- each state.
 
+local core = require "raft.core"
 local web = require "spec.real.http.web"
 
 describe("the live page #once", function ()
@@ -35,6 +36,7 @@ describe("the live page #once", function ()
     assert.matches("Leader%s+None", seen.leaderless.text)
     assert.matches("figures below are from %d", seen.gone.summary)
     assert.matches("certificate expires soon", seen.troubles.summary)
+    assert.matches("Member 2: disk full, far behind", seen.troubles.summary)
   end)
 
   it("keeps text as text", function ()
@@ -61,5 +63,24 @@ describe("the live page #once", function ()
       { roles.table, roles.list })
     assert.same({ 1, 1, 8, 3 },
       { #roles.main, #roles.status, #roles.columnheader, #roles.rowheader })
+  end)
+end)
+
+describe("the data of the live page #once #full", function ()
+  it("includes a member at a round trip of 400 ms", function ()
+    local cluster = web.cluster(2, function (id, made)
+      return { listen = made.host .. ":720" .. id }
+    end)
+    local relay = assert(core.process_start { "env", "-u", "LD_PRELOAD",
+      "/usr/bin/python3", "spec/real/tls/distance.py", cluster.host, "0.4",
+      log = cluster.dir .. "/relay.log" })
+    finally(function ()
+      relay:close()
+      cluster:close()
+    end)
+    assert.equal(2, cluster:wait("the status of member 2", function ()
+      local members = web.get(cluster.host .. ":7201/cluster").json.members
+      return members and members[2].status
+    end).id)
   end)
 end)

@@ -9,6 +9,7 @@ return [==[
 "use strict";
 const EVERY_MS = 1000, TIMEOUT_MS = 5000, POINTS = 60, NONE = "–";
 const WINDOW_US = 10e6; // latencies are those of this time
+const LAG_MOST = 10000; // entries, as in docs/deploy/alerts.yaml
 const byId = id => document.getElementById(id);
 const sum = list => list.reduce((a, b) => a + b, 0);
 let samples = [], points = [], paused = false, updated = null;
@@ -59,7 +60,10 @@ function growth(members, earlier, key) {
 
 // ---- what is wrong
 
-function troubles(status) {
+const lagOf = (id, leader) => id === leader?.id ? undefined
+  : leader?.members.find(m => m.id === id)?.lag;
+
+function troubles(status, leader) {
   const days = (status.certificate_expires - Date.now() / 1000) / 86400;
   return [
     status.diverged && "results differ",
@@ -68,6 +72,7 @@ function troubles(status) {
     status.sync_stalled && "disk stalled",
     status.apply_stalled && "machine stalled",
     status.snapshot_awaited > 0 && "waits for a snapshot",
+    lagOf(status.id, leader) > LAG_MOST && "far behind",
     days < 14 && (days < 0 ? "certificate expired" : "certificate expires soon")
   ].filter(Boolean);
 }
@@ -75,7 +80,8 @@ function troubles(status) {
 function showSummary(members, leader) {
   const found = members.flatMap(({ id, status }) =>
     !status ? `Member ${id} is unreachable.`
-    : troubles(status).length ? `Member ${id}: ${troubles(status).join(", ")}.`
+    : troubles(status, leader).length
+      ? `Member ${id}: ${troubles(status, leader).join(", ")}.`
     : leader && status.leader !== leader.id
       ? `Member ${id} does not follow the leader.` : []);
   const isDown = !leader || members.some(m => m.status?.diverged);
@@ -132,9 +138,8 @@ function addRow(body) {
 
 // For each column: a text, a note, and their classes.
 function cellsOf(member, leader) {
-  const status = member.status ?? {}, wrong = troubles(status);
-  const lag = member.id === leader?.id ? undefined
-    : leader?.members.find(m => m.id === member.id)?.lag;
+  const status = member.status ?? {}, wrong = troubles(status, leader);
+  const lag = lagOf(member.id, leader);
   const role = member.learner ? "learner" : status.role?.replace("_", "-");
   return [
     [`Member ${member.id}`, member.address],
