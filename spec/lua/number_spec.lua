@@ -52,10 +52,8 @@ describe("numbers as text", function ()
     file:close()
     local lua = rawget(_G, "jit") and "luajit -joff"
       or "lua" .. _VERSION:match "%d.%d"
-    -- With LOCPATH, newlocale of glibc leaks a copy of it. p11-kit, which comes
-    -- with libmicrohttpd, calls that function when it is loaded.
-    local pipe = io.popen(("LOCPATH=%s LC_ALL= ASAN_OPTIONS=detect_leaks=0"
-      .. " %s %s/program.lua 2>&1"):format(dir, lua, dir))
+    local pipe = io.popen(("LOCPATH=%s LC_ALL= %s %s/program.lua 2>&1")
+      :format(dir, lua, dir))
     local output = pipe:read "*a"
     pipe:close()
     os.execute("rm -rf " .. dir)
