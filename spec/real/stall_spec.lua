@@ -3,6 +3,7 @@
 -- A leader whose machine does not come back hands over to one whose does.
 
 local Cluster = require "spec.real.cluster"
+local web = require "spec.real.http.web"
 
 describe("a leader whose machine is stalled", function ()
   local cluster
@@ -47,6 +48,9 @@ describe("a leader whose machine is stalled", function ()
     assert.matches('raft.transfer to=%d reason="its disk or machine is '
       .. 'stalled"', cluster:log_of(leader))
     assert.is_true(cluster:status(leader).apply_stalled)
+    local health = cluster.addresses[leader] .. "/health"
+    assert.equal("503 overloaded", web.outcome(web.get(health)))
+    assert.equal("200", web.outcome(web.get(health .. "?live")))
     let_go()
     local rows = cluster:settle()
     assert.is_false(rows[leader].apply_stalled)

@@ -73,6 +73,11 @@ describe("HTTP", function ()
     assert.equal("400 malformed", outcome(add("Idempotency-Key;", 1)))
   end)
 
+  it("answers many waiting and pipelined commands, each once", function ()
+    assert.same({ distinct = 600, greatest = 600 },
+      web.python("waiting", leader))
+  end)
+
   it("says what is wrong with a request", function ()
     for _, row in ipairs {
       { "422 apply_failed", "nonsense", post(propose, '["nonsense"]') },
@@ -85,6 +90,9 @@ describe("HTTP", function ()
       { "400 malformed", "a duration", get(leader .. "/health?max_lag=5") },
       { "400 malformed", '"leeder"', get(leader .. "/health?leeder") },
       { "404 not_found", '/"\r\nX: ÿ', get(leader .. "/%22%0d%0aX:%20%ff") },
+      { "415 malformed", "got gzip",
+        post(propose, "1", "-H", "Content-Encoding: gzip") },
+      { "400 malformed", "printable", get(leader .. "/health%00x") },
       { "405 no_method", "expected POST", get(propose) },
     } do
       assert.equal(row[1], outcome(row[3]))
@@ -94,6 +102,8 @@ describe("HTTP", function ()
 
   it("refuses what other sites could make a browser send", function ()
     assert.equal("415 malformed", outcome(get(propose, "-d", '["get","x"]')))
+    assert.matches("frame-ancestors 'none'",
+      get(leader, "-I").headers["content-security-policy"], 1, true)
     for header, expected in pairs {
       ["Origin: http://other.example"] = "403 denied",
       ["Origin: http://" .. follower] = "403 denied",

@@ -60,6 +60,7 @@ describe("HTTP refuses", function ()
           ["bad length"] = "400", ["bad chunk"] = "400",
           ["control in URL"] = "400 malformed", ["HTTP/2"] = "505" })
         expect(cluster, { crowd = "503 overloaded" })
+        expect(cluster, { ["half closed"] = "200" })
       end)
   end)
 end)

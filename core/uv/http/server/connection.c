@@ -55,6 +55,11 @@ static void set_wait (struct http_connection *connection, enum http_wait wait) {
   connection->wait = wait;
 }
 
+bool http_connection_can_poll (const struct http_connection *connection) {
+  return connection->request.route->is_post
+         && connection->daemon->polled < POLLED_MOST;
+}
+
 void http_connection_on_poll (struct http_connection *connection) {
   if (uv_now (&connection->daemon->loop) >= connection->suspend_ms) {
     set_wait (connection, HTTP_SUSPENDED);
@@ -68,14 +73,14 @@ void http_connection_become (struct http_connection *connection,
   if (!is_waiting_phase (phase)) {
     set_wait (connection, HTTP_NOT_WAITING);
     daemon->has_advanced = true;
-  } else if (connection->request.route->is_post
-             && daemon->polled < POLLED_MOST) {
+  } else if (http_connection_can_poll (connection)) {
     set_wait (connection, HTTP_POLLED);
     connection->suspend_ms = uv_now (&daemon->loop) + POLLED_MS;
   } else {
     set_wait (connection, HTTP_SUSPENDED);
   }
   connection->phase = phase;
+  connection->is_probed = false;
   /* Headers and body share one deadline, and so do all calls of a request. */
   if (phase != HTTP_BODY && !(phase == HTTP_CALLING && before == phase)) {
     connection->deadline_ms = uv_now (&daemon->loop)
@@ -234,12 +239,23 @@ static void expire_phase (struct http_connection *connection) {
   cut_connection (connection);
 }
 
+/* The library overlooks an end of file that arrives together with a request. */
+static void probe_end_of_file (struct http_connection *connection) {
+  char byte;
+  connection->is_probed = true;
+  if (recv (connection->descriptor, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0) {
+    cut_connection (connection);
+  }
+}
+
 void http_connections_sweep (struct http_daemon *daemon) {
   struct http_connection *connection, *next = daemon->connections;
   while ((connection = next) != NULL) {
     next = connection->next;
     if (connection->deadline_ms < uv_now (&daemon->loop)) {
       expire_phase (connection);
+    } else if (connection->phase == HTTP_IDLE && !connection->is_probed) {
+      probe_end_of_file (connection);
     }
   }
 }

@@ -80,6 +80,7 @@ struct http_connection {
   uint64_t suspend_ms;  /* when HTTP_POLLED ends */
   uint64_t deadline_ms; /* of the phase, in the loop's time */
   bool is_read;         /* the last request was read to its end */
+  bool is_probed;       /* for an end of file, in this phase */
   uint32_t call;        /* the id of its latest call */
   struct http_request request;
   uv_poll_t lingering;
@@ -118,6 +119,8 @@ void http_connection_notify (void *daemon, struct MHD_Connection *library,
 /* Sets the phase and its deadline; suspends or resumes the connection. */
 void http_connection_become (struct http_connection *connection,
                              enum http_phase phase);
+/* Returns false if a call would suspend the connection at once. */
+bool http_connection_can_poll (const struct http_connection *connection);
 /* The library asks again for a response that is not ready. */
 void http_connection_on_poll (struct http_connection *connection);
 /* Ends the phases whose deadline has passed. */

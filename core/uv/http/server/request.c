@@ -182,8 +182,12 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     }
     *size = 0;
   } else if (connection->phase == HTTP_BODY) {
+    /* Suspended in the first such call, the library would read again later, and
+    ** drop the response to a client that has shut down its sending side. */
+    if (connection->is_read || http_connection_can_poll (connection)) {
+      request->route->start (connection);
+    }
     connection->is_read = true;
-    request->route->start (connection);
   }
   if (connection->phase != HTTP_SENDING) {
     return MHD_YES;
