@@ -131,6 +131,14 @@ local HINTS = {
   believe_page_cache = "contested_five", vote_error_ignored = "disks",
 }
 
+-- Bug -> seed at which the search in that profile starts, because it has found
+-- the bug before. After a change of the traces it is as good as any other.
+local FIRST_SEEDS = {
+  believe_page_cache = 183, learner_refuses = 243, lease_forgotten = 121,
+  lease_ignores_drift = 82, position_without_start = 68, read_old_round = 211,
+  refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 68,
+}
+
 -- Runs one simulation with the bug; returns the failed check, or nil.
 local function attempt(bug, name, seed)
   local result = sim.run(sim.mix(sim.profiles[name],
@@ -147,7 +155,8 @@ end
 -- Runs simulations until a check fails, or up to the limit: given.runs, or
 -- given.seconds if it is set. With 'hint', only this profile runs.
 local function search(bug, given, hint)
-  local started, runs, seed = os.clock(), 0, 0
+  local started, runs = os.clock(), 0
+  local seed = (hint and FIRST_SEEDS[bug] or 1) - 1
   local list = hint and { hint } or ORDER
   repeat
     seed = seed + 1

@@ -31,6 +31,7 @@ local function copied(given, options, rows)
     copy[name] = value
   end
   copy.options, copy.schedule, copy.weather = {}, rows, nil
+  copy.sim_options = nil -- the name of the options in a file
   for name, value in pairs(options) do
     copy.options[name] = name ~= "events_max" and value or nil
   end
@@ -110,7 +111,7 @@ function keep.replay(given, seed, bug)
   if not given.seeds then
     return sim.replay(given, { bug = bug })
   end
-  local own = given.options
+  local own = given.sim_options or given.options
   local varied = copied(given, own, seed % 4 == 0 and given.schedule
     or moved(given.schedule, seed))
   varied.seed = seed

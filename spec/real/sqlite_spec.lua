@@ -178,6 +178,10 @@ describe("sqlite: real members", function ()
     local id = cluster:leader() % 3 + 1
     cluster:settle()
     assert(raft.admin(cluster:dir_of(id)):snapshot())
+    cluster:wait("the removal of the first segment", function ()
+      local file = io.open(cluster:dir_of(id) .. "/log-0000000001")
+      return not (file and file:close())
+    end)
     cluster:kill(id)
     cluster:wait_end(id)
     Cluster.sh(("for name in %s/snapshot-*; do printf rot | dd of=$name bs=1"

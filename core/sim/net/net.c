@@ -218,7 +218,7 @@ static void net_send (struct port_net *port, raft_id to,
     net->sending = net->messages;
   }
   if (net->links[from->id][to].state != SIM_LINK_UP) {
-    sim->counters.strangers++;
+    sim->counters.strangers += kind != SIM_SUBJECT_PROBE;
     trace_unsent (net, from->id, to, RAFT_REASON_NO_LINK);
   } else if (sim_net_is_blocked (net, from->id, to)) {
     sim->counters.cut++;

@@ -173,7 +173,9 @@ static void cover_peer (struct simulation *sim,
             && (peer->inflight_messages >= limits->inflight_messages
                 || peer->inflight_bytes >= limits->inflight_bytes));
   cover_if (sim, SIM_COVERED_WINDOW_BYTES,
-            !peer->probing && peer->inflight_bytes >= limits->inflight_bytes
+            !peer->probing && peer->inflight_messages > 0
+            && peer->inflight_bytes + limits->append_bytes
+                 > limits->inflight_bytes
             && peer->inflight_messages < limits->inflight_messages);
   cover_if (sim, SIM_COVERED_PEER_STALLED, peer->stalled);
   cover_if (sim, SIM_COVERED_PEER_FULL, peer->disk_full);
