@@ -14,6 +14,8 @@ local FULL = {
 
 -- { profile, seed, what failed, further options }
 local FAILED = {
+  { "upgrades", 6602, "version 1 stopped a member that was being removed" },
+  { "upgrades", 8724, "the same, with one member down" },
   { "upgrades", 7152, "the checks missed a sync just before a stop" },
   { "full_disks", 533, "a term below that of the log's last entry" },
   { "contested_five", 133, "a term below that of the last entry", FULL },

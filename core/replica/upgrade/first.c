@@ -93,6 +93,8 @@ static bool change_code (struct replica *replica) {
   }
   if (replica_last_command (replica) <= replica_snapshot_index (replica)) {
     replica_code_reload (replica);
+  } else if (!replica_is_member (replica, replica->identity.member)) {
+    return false; /* it was not asked; it applies nothing until it has left */
   } else {
     replica_stop (replica, RAFT_EMACHINE, "this member has applied commands "
                   "with a file that differs from version 1: start it again");
