@@ -108,6 +108,7 @@ set (wal_sources
 )
 
 set (session_sources
+  core/session/admit.c
   core/session/codec.c
   core/session/contents.c
   core/session/hash_table.c

@@ -3,8 +3,8 @@
 ** replay.c - decides which entries of a log reach the machine.
 **
 ** A log also contains commands that clients repeated, and commands of expired
-** sessions. This file asks the session table as core/replica/machine/plan.c
-** does, with one entry per batch. */
+** sessions. This file asks the session table as a member does
+** (session/admit.h), with one entry per batch. */
 
 #include "bindings/replay/replay.h"
 
@@ -13,6 +13,7 @@
 #include "bindings/value/field.h"
 #include "bindings/value/value.h"
 #include "replica/machine/result_hash.h"
+#include "session/admit.h"
 #include "session/contents.h"
 #include "session/keys.h"
 #include "wire/machine_version.h"
@@ -118,59 +119,36 @@ static int replay_read (lua_State *L) {
 }
 
 static int replay_limit (lua_State *L) {
-  struct session_bounds *bounds = &check (L)->meta.sessions.bounds;
+  struct session_table *sessions = &check (L)->meta.sessions;
+  struct session_bounds *bounds = &sessions->bounds;
   struct field_table table
     = field_open (L, 2, "limits", "sessions session_bytes session_expire_us ");
   bounds->sessions_max = field_required (&table, "sessions", RAFT_INDEX_MAX);
   bounds->bytes_max = field_required (&table, "session_bytes", RAFT_INDEX_MAX);
   bounds->expire_us
     = field_required (&table, "session_expire_us", RAFT_INDEX_MAX);
+  while (replica_session_expire_excess (sessions) != 0) {
+  }
   return 0;
 }
 
-/* Returns RAFT_OK, or why the command is refused. */
-static int admit_command (struct replay *self, const struct wire_entry *entry,
-                          bool *is_fresh) {
-  struct session_table *table = &self->meta.sessions;
-  enum session_verdict verdict = SESSION_FRESH;
-  struct session_record *record;
-  if (entry->key.size > 0) {
-    verdict = replica_keys_command (table, entry, &record);
-  } else if (entry->session != 0) {
-    verdict = replica_session_command (table, entry->session, entry->sequence,
-                                       entry->first_unacknowledged, &record);
-    self->record = verdict == SESSION_FRESH ? record : NULL;
-  }
-  *is_fresh = verdict == SESSION_FRESH;
-  switch (verdict) {
-    case SESSION_LOST: return RAFT_ERESULT_LOST;
-    case SESSION_EXPIRED: return RAFT_ESESSION_EXPIRED;
-    case SESSION_CONFLICT: return RAFT_ECONFLICT;
-    case SESSION_FRESH:
-    case SESSION_DUPLICATE: break;
-  }
-  return RAFT_OK;
-}
-
+/* Returns RAFT_OK, or why the entry is refused. */
 static int admit (struct replay *self, const struct wire_entry *entry,
                   bool *is_fresh) {
   struct session_table *table = &self->meta.sessions;
+  struct session_record *record = NULL;
+  int status = RAFT_OK;
   if (entry->kind == RAFT_ENTRY_SESSION_OPEN) {
     (void)replica_session_open (table, entry->index);
     replica_session_set_owner (table, entry->client);
-    return RAFT_OK;
-  } else if (entry->kind != RAFT_ENTRY_COMMAND
-             && entry->kind != RAFT_ENTRY_SESSION_CLOSE) {
-    return RAFT_OK;
-  } else if (!entry->is_from_owner
-             && replica_session_is_foreign (table, entry->session,
-                                            entry->client)) {
-    return RAFT_EDENIED;
+  } else if (entry->kind == RAFT_ENTRY_SESSION_CLOSE) {
+    status = replica_admit_close (table, entry);
   } else if (entry->kind == RAFT_ENTRY_COMMAND) {
-    return admit_command (self, entry, is_fresh);
+    status = replica_admit_command (table, entry, &record, is_fresh);
   }
-  return replica_session_close (table, entry->session) ? RAFT_OK
-                                                       : RAFT_ESESSION_EXPIRED;
+  /* The result of a key has no influence on later entries. */
+  self->record = *is_fresh && entry->key.size == 0 ? record : NULL;
+  return status;
 }
 
 static void end_entry (struct replay *self) {

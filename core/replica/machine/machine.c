@@ -10,6 +10,7 @@
 #include "replica/inside.h"
 #include "replica/machine/inside.h"
 #include "replica/status_map.h"
+#include "session/admit.h"
 
 struct replica_machine *replica_machine_new (const struct replica *replica) {
   const struct replica_options *options = &replica->options;
@@ -206,9 +207,8 @@ void replica_machine_set_limits (struct replica *replica,
 
 void replica_machine_expire_excess (struct replica *replica) {
   struct session_table *table = &replica->machine->sessions;
-  while (table->session_count > table->bounds.sessions_max) {
-    uint64_t id = table->least_recent->id;
-    (void)replica_session_close (table, id);
+  uint64_t id;
+  while ((id = replica_session_expire_excess (table)) != 0) {
     replica_trace (replica, RAFT_TRACE_SESSION, id, false, RAFT_REASON_LIMIT);
   }
 }

@@ -5,21 +5,7 @@
 
 #include "replica/inside.h"
 #include "replica/machine/inside.h"
-#include "session/keys.h"
-
-/* Refuses an entry whose session belongs to another client. */
-static bool plan_denied (const struct replica *replica,
-                         const struct wire_entry *entry,
-                         struct replica_plan *plan) {
-  if (entry->is_from_owner
-      || !replica_session_is_foreign (&replica->machine->sessions,
-                                      entry->session, entry->client)) {
-    return false;
-  }
-  plan->kind = PLAN_REFUSED;
-  plan->status = RAFT_EDENIED;
-  return true;
-}
+#include "session/admit.h"
 
 static void plan_machine (struct replica *replica,
                           const struct wire_entry *entry,
@@ -51,37 +37,13 @@ static void plan_machine (struct replica *replica,
 void replica_plan_command (struct replica *replica,
                            const struct wire_entry *entry,
                            struct replica_plan *plan) {
-  enum session_verdict verdict = SESSION_FRESH;
-  if (plan_denied (replica, entry, plan)) {
-    return;
-  }
-  if (entry->key.size > 0) {
-    verdict = replica_keys_command (&replica->machine->sessions, entry,
-                                    &plan->record);
-  } else if (entry->session != 0) {
-    verdict = replica_session_command (
-      &replica->machine->sessions, entry->session, entry->sequence,
-      entry->first_unacknowledged, &plan->record);
-  }
-  switch (verdict) {
-    case SESSION_FRESH:
-      plan_machine (replica, entry, plan);
-      return;
-    case SESSION_DUPLICATE:
-      plan->kind = PLAN_DUPLICATE;
-      return;
-    case SESSION_LOST:
-      plan->kind = PLAN_REFUSED;
-      plan->status = RAFT_ERESULT_LOST;
-      return;
-    case SESSION_CONFLICT:
-      plan->kind = PLAN_REFUSED;
-      plan->status = RAFT_ECONFLICT;
-      return;
-    case SESSION_EXPIRED:
-      plan->kind = PLAN_REFUSED;
-      plan->status = RAFT_ESESSION_EXPIRED;
-      return;
+  bool is_fresh;
+  plan->status = replica_admit_command (&replica->machine->sessions, entry,
+                                        &plan->record, &is_fresh);
+  if (is_fresh) {
+    plan_machine (replica, entry, plan);
+  } else {
+    plan->kind = plan->status == RAFT_OK ? PLAN_DUPLICATE : PLAN_REFUSED;
   }
 }
 
@@ -103,14 +65,11 @@ void replica_plan_open (struct replica *replica,
 void replica_plan_close (struct replica *replica,
                          const struct wire_entry *entry,
                          struct replica_plan *plan) {
-  if (plan_denied (replica, entry, plan)) {
-    return;
-  }
-  if (replica_session_close (&replica->machine->sessions, entry->session)) {
+  plan->status = replica_admit_close (&replica->machine->sessions, entry);
+  if (plan->status == RAFT_OK) {
     replica_trace (replica, RAFT_TRACE_SESSION, entry->session, false,
                    RAFT_REASON_ASKED);
-    return;
+  } else {
+    plan->kind = PLAN_REFUSED;
   }
-  plan->kind = PLAN_REFUSED;
-  plan->status = RAFT_ESESSION_EXPIRED;
 }

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT
+**
+** admit.c - decides by the session table what an entry of a client does. */
+
+#include "session/admit.h"
+
+#include "session/keys.h"
+
+static bool is_denied (const struct session_table *table,
+                       const struct wire_entry *entry) {
+  return !entry->is_from_owner
+         && replica_session_is_foreign (table, entry->session, entry->client);
+}
+
+int replica_admit_command (struct session_table *table,
+                           const struct wire_entry *entry,
+                           struct session_record **record, bool *is_fresh) {
+  enum session_verdict verdict = SESSION_FRESH;
+  *is_fresh = false;
+  if (is_denied (table, entry)) {
+    return RAFT_EDENIED;
+  }
+  if (entry->key.size > 0) {
+    verdict = replica_keys_command (table, entry, record);
+  } else if (entry->session != 0) {
+    verdict = replica_session_command (table, entry->session, entry->sequence,
+                                       entry->first_unacknowledged, record);
+  }
+  switch (verdict) {
+    case SESSION_LOST: return RAFT_ERESULT_LOST;
+    case SESSION_EXPIRED: return RAFT_ESESSION_EXPIRED;
+    case SESSION_CONFLICT: return RAFT_ECONFLICT;
+    case SESSION_FRESH:
+    case SESSION_DUPLICATE: break;
+  }
+  *is_fresh = verdict == SESSION_FRESH;
+  return RAFT_OK;
+}
+
+int replica_admit_close (struct session_table *table,
+                         const struct wire_entry *entry) {
+  if (is_denied (table, entry)) {
+    return RAFT_EDENIED;
+  }
+  return replica_session_close (table, entry->session) ? RAFT_OK
+                                                       : RAFT_ESESSION_EXPIRED;
+}
+
+uint64_t replica_session_expire_excess (struct session_table *table) {
+  uint64_t id = 0;
+  if (table->session_count > table->bounds.sessions_max) {
+    id = table->least_recent->id;
+    (void)replica_session_close (table, id);
+  }
+  return id;
+}
