@@ -163,6 +163,14 @@ function Scenario:run(given)
     given and given.world)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
     runtime)
+  -- Other scenarios keep format 1, so that their seeds keep their meaning.
+  if runtime.versions.is_needed and not runtime.flat.format then
+    runtime.handle:close()
+    runtime.flat.format = 2
+    runtime = run.new_runtime(source, read, runtime.flat)
+    ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
+      runtime)
+  end
   if ran then
     result.nodes = run.count_of(runtime.flat)
     if asked.record then

@@ -58,7 +58,7 @@ end
 ---@param read table the options of the scenario
 ---@param flat table options of the simulator
 ---@param make function? creates real processes; nil: simulates
----@return { handle: table, flat: table, initial: table, machine: table? }
+---@return table runtime handle, flat, initial, machine, versions
 function run.new_runtime(source, read, flat, make)
   local runtime = { flat = flat,
     machine = scenario_machine.of(read, source.folder, source.place) }

@@ -30,6 +30,7 @@ local SCHEMA = {
 ---@field machine table? as scenario_machine.of returns it
 ---@field folder string? of the scenario's file
 ---@field is_supported boolean the members store versions
+---@field is_needed boolean? they do not, and the scenario has asked to upgrade
 ---@field codes table<string, string> all that were proposed, by hash
 
 -- Waits for a leader that has applied a version and the entries of its term.
@@ -97,8 +98,8 @@ function upgrade.run(cluster, name, given)
   elseif not versions.machine then
     cluster:not_applicable("only machines in Lua can be upgraded")
   elseif not versions.is_supported then
-    user_line.raise(WHERE .. ": expected a log with versions: add sim_options ="
-      .. " { format = 2 } to the scenario")
+    versions.is_needed = true
+    cluster:not_applicable("a log in format 1 has no versions")
   end
   return propose(cluster, assert(path), o)
 end

@@ -25,10 +25,23 @@ describe("a scenario that upgrades", function ()
     luaraft("chaos " .. STORY)
   end)
 
-  it("is told the option that it needs", function ()
-    local scenario = raft.scenario { run = function (cluster)
-      cluster:upgrade "raft.kv"
-    end }
-    assert.matches("format = 2", scenario:run().violation.text)
+  it("is not applicable if it asks for format 1", function ()
+    local scenario = raft.scenario { sim_options = { format = 1 },
+      run = function (cluster)
+        cluster:upgrade "raft.kv"
+      end }
+    assert.matches("format 1", scenario:run().not_applicable)
+  end)
+end)
+
+describe("a scenario for the first raft.kv", function ()
+  it("can name that machine", function ()
+    local scenario = raft.scenario { machine = "raft.machine.kv_1",
+      run = function (cluster)
+        local client = cluster:client()
+        client:propose { "set", "x", 1 }
+        assert.equal(1, (client:propose { "set", "x" }))
+      end }
+    assert.is_true(scenario:run().ok)
   end)
 end)
