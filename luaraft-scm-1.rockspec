@@ -531,6 +531,7 @@ build = {
         "core/replica/upgrade/status.c",
         "core/replica/upgrade/upgrade.c",
         "core/replica/upgrade/versions.c",
+        "core/session/admit.c",
         "core/session/codec.c",
         "core/session/contents.c",
         "core/session/hash_table.c",

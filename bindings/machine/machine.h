@@ -44,6 +44,7 @@ struct binding_machine_options {
   ** raft.kv and the first semantics. Otherwise it gets the newest raft.kv. */
   bool unversioned;
   uint64_t semantics; /* for the file; 0: the newest */
+  uint64_t repairs;   /* the file runs in place of this version; 0: none */
   bool describes;     /* OPEN loads the file, but does not call new() */
 };
 

@@ -52,6 +52,7 @@ static void push_options (lua_State *L, const struct machine_job *job) {
   }
   if (version->number != 0) {
     field_set_number (L, "number", version->number);
+    field_set_boolean (L, "is_repair", version->number == options->repairs);
     set_decoded (L, "code", version->code, version->code_size);
   }
 }

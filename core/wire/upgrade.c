@@ -13,7 +13,7 @@ int wire_upgrade_read (struct wire_cursor *cursor, struct wire_message *message,
     = { &report->index, &report->hash, &report->parts.name,
         &report->parts.options, &report->parts.limits };
   uint64_t subject;
-  int status = wire_cursor_unsigned (cursor, WIRE_UPGRADE_STOPPED, &subject);
+  int status = wire_cursor_unsigned (cursor, WIRE_UPGRADE_WANTS_LEAD, &subject);
   for (size_t i = 0; i < 5 && status == RAFT_OK; i++) {
     status = wire_cursor_unsigned (cursor, UINT64_MAX, numbers[i]);
   }

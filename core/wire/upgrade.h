@@ -16,7 +16,8 @@ enum wire_upgrade_subject {
   WIRE_UPGRADE_NO_VERSION, /* the answer of a leader without a version */
   WIRE_UPGRADE_READY,      /* the state is converted, and has this 'hash' */
   WIRE_UPGRADE_FAILED,     /* it cannot be converted */
-  WIRE_UPGRADE_STOPPED     /* the same after the version was activated */
+  WIRE_UPGRADE_STOPPED,    /* the same after the version was activated */
+  WIRE_UPGRADE_WANTS_LEAD  /* the sender has an upgrade to propose */
 };
 
 /* Hashes that let the leader say what differs between two members. */

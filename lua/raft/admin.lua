@@ -260,8 +260,8 @@ local UPGRADE = {
   timeout = { "duration" },
 }
 
---- Changes the machine's code on all members (docs/upgrade.md). The member must
--- be the leader, except for a dry run.
+--- Changes the machine's code on all members (docs/upgrade.md). A follower
+-- that is named by its directory takes over leadership for that.
 ---@param given raft.admin.Upgrade
 ---@return true?
 ---@return any result { number = 2, hash = "…", index = 9, changed = true }; or
@@ -277,6 +277,7 @@ function Admin:upgrade(given)
   if o.dry_run then
     return require("raft.admin.dry_run").run(self, o)
   end
+  o.lead = self.dir ~= nil
   return require("raft.upgrade.version").upgrade(request, o)
 end
 

@@ -107,8 +107,9 @@ function commands.init(raft, console, given)
 end
 
 function commands.serve(raft, console, given, words)
-  if given.upgrade and not given.machine then
-    console.err("luaraft: serve: --upgrade needs the machine's file\n")
+  if (given.upgrade or given.repair) and not given.machine then
+    console.err(("luaraft: serve: --%s needs the machine's file\n"):format(
+      given.upgrade and "upgrade" or "repair"))
     return cli.USAGE
   end
   if given.tls_allow_plain and not given.tls then
@@ -131,6 +132,7 @@ function commands.serve(raft, console, given, words)
     http = given.http, http_hosts = given.http_hosts,
     http_token_file = given.http_token_file,
     sandbox = not given.no_sandbox, upgrade = given.upgrade,
+    repair = given.repair,
     machine_options = given.machine_options and given.machine_options.value,
     limits = given.limits, heartbeat = timings.heartbeat,
     election_timeout = timings.election_timeout,

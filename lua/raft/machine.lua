@@ -254,6 +254,7 @@ end
 ---@field machine string? a module name or the path of a Lua file
 ---@field code raft.machine.Code? a version, which runs in place of that file
 ---@field number integer? of that version
+---@field is_repair boolean? the file replaces the sources of that version
 ---@field options any? passed to the machine's new()
 ---@field sandbox boolean false: this member may run code without the sandbox
 ---@field semantics integer? for the file

@@ -49,6 +49,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field machine string? a module name, or the path of a Lua file: the first
 --- version; not needed once the log has one
 ---@field upgrade boolean? proposes the file if it is new, for development
+---@field repair integer? the file runs in place of this version, which cannot
+--- start
 ---@field machine_options any? passed to the machine's new()
 ---@field listen string? "host:port"; default: the member's own address
 ---@field http string? "host:port" of a further port, for HTTP only
@@ -112,6 +114,7 @@ local NODE = {
   mixed_vm = { "boolean", inner = true },
   on_log = { "function" },
   options = { alias = "machine_options" },
+  repair = { "whole", min = 1 },
   replace_state = { "boolean" },
   sandbox = { "boolean", default = true },
   upgrade = { "boolean" },
@@ -148,6 +151,8 @@ function node.start(given)
   bounds.check_timings(o, 1)
   if o.tls_allow_plain and not o.tls then
     error("raft.node: option tls_allow_plain needs the option tls", 2)
+  elseif o.repair and not o.machine then
+    error("raft.node: option repair needs the option machine", 2)
   end
   local level = o.level or o.on_log and "info" or "none"
   local http_options, why = http.options(o)
@@ -169,6 +174,7 @@ function node.start(given)
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
       memory = o.memory, instructions = o.instructions, unversioned = true,
+      repairs = o.repair,
     },
   }
   bug.set(nil)

@@ -119,7 +119,6 @@ bool replica_admin_is_empty (struct wire_view params);
 bool replica_is_joint (const struct wire_configuration *value);
 bool replica_same_members (const struct wire_configuration *one,
                            const struct wire_configuration *other);
-raft_time replica_election_us (const struct replica *replica);
 
 RAFT_HIDDEN_END
 

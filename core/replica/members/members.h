@@ -52,6 +52,7 @@ const char *replica_role_name (enum raft_role role);
 const struct wire_configuration *replica_configuration (
   const struct replica *replica);
 raft_index replica_configuration_index (const struct replica *replica);
+raft_time replica_election_us (const struct replica *replica);
 /* The configuration that applies at 'index', and its own index. NULL: only
 ** later ones are stored. */
 const struct wire_configuration *replica_configuration_at (

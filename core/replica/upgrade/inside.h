@@ -92,12 +92,14 @@ struct upgrade_request {
   uint64_t hash;
   uint64_t replaces;                 /* 0: the version in force */
   bool closes_first;
+  bool takes_lead;                   /* a follower asks for leadership */
   raft_time timeout_us;
   struct wire_session_limits limits; /* 0: as before */
 };
 
 enum upgrade_stage {
   DECIDE_IDLE,
+  DECIDE_FOLLOWER, /* this member has asked for leadership */
   DECIDE_ACCEPTED, /* VERSION has to be appended */
   DECIDE_POLLING,  /* members convert their states */
   DECIDE_DECIDED,  /* SWITCH has to be appended */
@@ -199,6 +201,8 @@ int replica_first_obstacle (const struct replica *replica,
 /* Takes over the request with its reference to the code. */
 void replica_decide_start (struct replica *replica,
                            const struct upgrade_request *request);
+/* Transfers leadership to a member with an upgrade, unless this one is busy. */
+void replica_decide_hand_over (struct replica *replica, raft_id to);
 bool replica_process_decide (struct replica *replica);
 raft_time replica_decide_deadline (const struct replica *replica);
 void replica_decide_on_report (struct replica *replica, raft_id from,

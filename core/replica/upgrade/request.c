@@ -3,10 +3,11 @@
 ** request.c - reads and checks the admin request 'upgrade'.
 **
 **   upgrade  [{ code = bytes, replaces = n, close_first = false,
-**               timeout_us = n, limits = { sessions = n, … } }]
+**               lead = false, timeout_us = n, limits = { sessions = n, … } }]
 **            -> { number, hash, index, changed }
 **
-** Only 'code' is required. Limits that are not named stay as they are. */
+** Only 'code' is required. Limits that are not named stay as they are. With
+** 'lead', a voter that follows takes over leadership first. */
 
 #include <string.h>
 
@@ -66,6 +67,10 @@ static const char *read_field (struct wire_cursor *cursor, struct wire_view key,
     return wire_cursor_boolean (cursor, &request->closes_first) == RAFT_OK
              ? NULL : "a boolean";
   }
+  if (is_key (key, "lead")) {
+    return wire_cursor_boolean (cursor, &request->takes_lead) == RAFT_OK
+             ? NULL : "a boolean";
+  }
   if (is_key (key, "timeout_us")) {
     return read_positive (cursor, &request->timeout_us) ? NULL
                                                         : "a number from 1";
@@ -76,7 +81,8 @@ static const char *read_field (struct wire_cursor *cursor, struct wire_view key,
              ? NULL : "numbers from 1 for any of:" WIRE_SESSION_LIMITS (X);
 #undef X
   }
-  return "one of the keys code, replaces, close_first, timeout_us, limits";
+  return "one of the keys code, replaces, close_first, lead, timeout_us, "
+         "limits";
 }
 
 static int read_request (struct wire_view params,
@@ -127,9 +133,21 @@ static int check_code (const struct replica *replica, struct wire_view bytes,
   return RAFT_OK;
 }
 
-static int check_leader (const struct replica *replica,
+/* A leader with a higher priority would take it back during the upgrade. */
+static bool can_take_lead (const struct replica *replica) {
+  const struct wire_configuration *all = replica_configuration (replica);
+  const struct wire_member *own
+    = wire_configuration_find (all, replica->identity.member);
+  const struct wire_member *leader
+    = wire_configuration_find (all, replica->leader);
+  return own != NULL && leader != NULL && (own->roles & WIRE_VOTER) != 0
+         && own->priority >= leader->priority;
+}
+
+static int check_leader (const struct replica *replica, bool takes_lead,
                          struct raft_detail *why) {
-  if (replica->role != RAFT_LEADER) {
+  if (replica->role != RAFT_LEADER
+      && !(takes_lead && can_take_lead (replica))) {
     return RAFT_ENOT_LEADER;
   }
   if (replica_is_upgrading (replica)) {
@@ -152,7 +170,7 @@ void replica_admin_upgrade (struct replica *replica,
     status = check_code (replica, code, &request.hash, &why);
   }
   if (status == RAFT_OK) {
-    status = check_leader (replica, &why);
+    status = check_leader (replica, request.takes_lead, &why);
   }
   if (status == RAFT_OK) {
     status = raft_slice_copy (replica->memory, code.data, code.size,

@@ -60,6 +60,8 @@ void replica_on_upgrade_report (struct replica *replica, raft_id from,
   if (report->subject == WIRE_UPGRADE_RUNS
       || report->subject == WIRE_UPGRADE_NO_VERSION) {
     replica_first_on_report (replica, from, report);
+  } else if (report->subject == WIRE_UPGRADE_WANTS_LEAD) {
+    replica_decide_hand_over (replica, from);
   } else if (replica_is_member (replica, from)) {
     replica_decide_on_report (replica, from, report);
   }

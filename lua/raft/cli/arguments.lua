@@ -48,6 +48,9 @@ local function add_serve(parser)
   command:argument("machine", "A module name (raft.kv) or a Lua file; default:"
     .. " the version in the log."):args("?")
   command:flag("--upgrade", "For development: propose the file if it is new.")
+  command:option("--repair", "Run the file in place of version N, whose code"
+    .. " stops the member.")
+    :args(1):argname("N"):convert(named("--repair", a_number))
   command:option("--dir", "The directory that init made.")
     :args(1):count(1):argname("DIR"):convert(named("--dir", directory))
   command:option("--listen", "Address to listen at; default: the member's own.")

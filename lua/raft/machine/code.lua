@@ -106,6 +106,23 @@ local function is_code(stored)
     and type(stored.sandbox) == "boolean" and type(stored.semantics) == "number"
 end
 
+-- The member's file with all else from the version that it repairs.
+---@param host table
+---@param options raft.machine.Options
+---@param templates string
+---@return raft.machine.Origin
+local function repaired(host, options, templates)
+  local stored = assert(options.code)
+  local kv = stored.sources[stored.module == "raft.kv" and "" or "raft.kv"]
+  local first_kv = files.installed(files.KV_MODULES[1], templates)
+  local origin = code.from_files({ machine = options.machine,
+    sandbox = options.sandbox or stored.sandbox,
+    unversioned = kv == first_kv or kv == host.hash(first_kv) }, templates)
+  origin.name, origin.module, origin.semantics = stored.name, stored.module,
+    stored.semantics
+  return origin
+end
+
 --- The sources of a version.
 ---@param host table functions from bindings/machine/host.c
 ---@param options raft.machine.Options
@@ -119,6 +136,8 @@ function code.from_version(host, options, templates)
   elseif stored.semantics > semantics.NEWEST then
     host.halt(stored.name .. " needs a newer luaraft: it has semantics "
       .. stored.semantics .. ", this build knows " .. semantics.NEWEST)
+  elseif options.is_repair then
+    return repaired(host, options, templates)
   end
   local texts, path, beside = stored.sources, stored.name, nil
   if not stored.sandbox then

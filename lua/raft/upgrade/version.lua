@@ -106,7 +106,7 @@ end
 ---@param ask raft.upgrade.Ask
 ---@param code string
 ---@param replaces integer? default: the version in force
----@param given { close_first: boolean?, timeout: number?, limits: table? }
+---@param given table close_first, timeout, limits; lead: a follower takes over
 ---@return true?
 ---@return any result or the error message
 ---@return string? error_code
@@ -115,7 +115,8 @@ function version.propose(ask, code, replaces, given)
   local timeout = given.timeout or TIMEOUT_US
   local ok, result, why, detail = ask("upgrade", { {
     code = code, replaces = replaces, close_first = given.close_first,
-    timeout_us = timeout, limits = given.limits } }, timeout + ANSWER_US)
+    lead = given.lead, timeout_us = timeout, limits = given.limits } },
+    timeout + ANSWER_US)
   if ok then
     return true, result
   elseif why == "too_large" then

@@ -99,6 +99,18 @@ local function command_for(given, code, now)
   return table.concat(words, " ")
 end
 
+---@param code string
+---@param now raft.upgrade.InForce
+---@return boolean
+local function is_kv_outdated(code, now)
+  local function kv_of(bytes)
+    local decoded = version.decode(bytes)
+    return decoded.sources[decoded.module == "raft.kv" and "" or "raft.kv"]
+  end
+  local old, new = kv_of(now.code), kv_of(code)
+  return old ~= nil and new ~= nil and old ~= new
+end
+
 -- Sets self.code if the file is to be proposed.
 ---@param self raft.upgrade.Watch
 ---@param now raft.upgrade.InForce
@@ -113,12 +125,17 @@ local function compare(self, now)
   elseif hashes_of(code)[now.hash] then
     return nil
   end
+  if given.repair == now.number then
+    text = text .. " and runs in its place"
+  elseif is_kv_outdated(code, now) then
+    text = text .. ", which has an earlier raft.kv"
+  end
   local was = earlier_number(given, code, now)
   if was then
     text = ("%s; it was version %.0f, to go back"):format(text, was)
   elseif given.upgrade then
     self.code, self.replaces = code, now.number
-    return text .. ": this member proposes it as soon as it leads"
+    return text .. ": this member proposes it"
   end
   return text .. ": " .. command_for(given, code, now)
 end
@@ -147,11 +164,13 @@ function Watch:step(handle)
     local ok, now = ask("version", {}, ANSWER_US)
     report(self, status, ok and compare(self, now) or nil)
     return ok == true and not self.code
-  elseif status.machine_version ~= self.replaces or status.role ~= "leader" then
-    return status.machine_version ~= self.replaces
+  elseif status.machine_version ~= self.replaces then
+    return true
   end
-  local ok, message, code = version.propose(ask, self.code, self.replaces, {})
+  local ok, message, code = version.propose(ask, self.code, self.replaces,
+    { lead = true })
   if ok or IS_TEMPORARY[code] then
+    self.due = core.now() + LONGEST_PAUSE_US
     return ok == true
   end
   report(self, status, self.given.machine .. ": " .. message)

@@ -32,6 +32,11 @@ describe("a real member", function ()
     return (select(2, assert(client:propose(command))))
   end
 
+  local function send(method, params)
+    return raft.core.ask(cluster.addresses[1], method,
+      select(2, raft.core.encode(params)), 60e6)
+  end
+
   local function await_line(pattern)
     cluster:wait(pattern, function ()
       return cluster:log_of(1):find(pattern)
@@ -44,7 +49,7 @@ describe("a real member", function ()
     assert.matches(pattern, message)
   end
 
-  it("keeps its version after an upgrade that fails #tsan", function ()
+  it("keeps its version after an upgrade that fails", function ()
     local path = ledger.write(cluster, 1)
     start { machine = path }
     propose "a"
@@ -54,6 +59,8 @@ describe("a real member", function ()
       { cluster:luaraft("upgrade %s --dir %s --close-first", path, dir) })
     assert_refused("machine", "^ledger.lua:17: not today",
       { machine = path, dry_run = true })
+    assert.equal(2, (cluster:luaraft("upgrade %s --dir %s --commands 5", path,
+      dir)))
     assert_refused("conflict", "1", { machine = path, replaces = 2 })
     assert_refused("machine", "version 1 stays", { timeout = "100ms",
       machine = ledger.write(cluster, 2, "while true do end") })
@@ -82,6 +89,33 @@ describe("a real member", function ()
     start { machine = ledger.write(cluster, 3, ")") }
     await_line "does not load"
     assert.equal(2, propose("c")[2])
+  end)
+
+  it("whose version cannot restore starts with a repaired file", function ()
+    local path = ledger.write(cluster, 1)
+    Cluster.sh("sed -i 's/assert(image.FIELD.)/error \"typo\"/' " .. path)
+    start { machine = path }
+    propose "a"
+    assert(raft.admin(dir):snapshot())
+    propose "b"
+    ledger.write(cluster, 1)
+    local code, _, err = cluster:luaraft("serve --dir %s --repair 1", dir)
+    assert.equal(2, code, err)
+    start { machine = path, repair = 2 }
+    assert.equal(1, cluster:exit_code(1))
+    start { machine = path, repair = 1 }
+    await_line "version 1 .* runs in its place"
+    local _, result = assert(ledger.upgrade(cluster, { machine = path }))
+    await_line(("snapshot index=%d "):format(result.index))
+    start {}
+    assert.equal(3, propose("c")[4])
+  end)
+
+  it("says why an unchanged raft.kv differs", function ()
+    start { machine = "raft.kv", format = 1 }
+    propose { "set", "x" }
+    start { machine = "raft.kv" }
+    await_line "which has an earlier raft.kv: luaraft upgrade raft.kv"
   end)
 
   it("of a new cluster begins with the newest raft.kv", function ()
@@ -125,15 +159,26 @@ describe("a real member", function ()
       report.differences[1].old.value, report.differences[1].new.value })
   end)
 
+  it("replays no command of a session that an upgrade expired", function ()
+    local path = workshop.write("return { new = function () return {"
+      .. " migrate = type, apply = type, snapshot = type } end }",
+      cluster.dir .. "/m.lua")
+    start { machine = path }
+    cluster:leader()
+    local older, newer = send("open_session", {}), send("open_session", {})
+    assert(ledger.upgrade(cluster,
+      { machine = path, limits = { sessions = 1 } }))
+    assert.is_nil((send("propose", { "a", assert(older), 1, 1 })))
+    assert(send("propose", { "b", newer, 1, 1 }))
+    assert.equal(1, select(2, assert(ledger.upgrade(cluster,
+      { machine = path, dry_run = true }))).commands)
+  end)
+
   it("has a log without a version checked against a file", function ()
     local path = ledger.write(cluster, 1)
     start { machine = path, format = 1 }
     propose "a"
     assert(raft.admin(dir):snapshot())
-    local function send(method, params)
-      return raft.core.ask(cluster.addresses[1], method,
-        select(2, raft.core.encode(params)), 60e6)
-    end
     local session = assert(send("open_session", {}))
     for _, id in ipairs { session, session, session + 99 } do
       send("propose", { "b", id, 1, 1 })

@@ -76,6 +76,61 @@ describe("upgrades under load with SIGKILL", function ()
   end)
 end)
 
+describe("a follower under load", function ()
+  it("accepts an upgrade, and proposes its own file", function ()
+    local cluster = Cluster.new {}
+    finally(function () cluster:close() end)
+    local path = ledger.write(cluster, 1)
+    for id = 1, 3 do
+      cluster:start(id, nil, { machine = path })
+    end
+    ledger.await(cluster, 1)
+    local load = ledger.load(cluster)
+    ledger.write(cluster, 2)
+    local ok, second
+    cluster:wait("an upgrade at a follower", function ()
+      ok, second = raft.admin(cluster:dir_of(cluster:leader() % 3 + 1))
+        :upgrade { machine = path }
+      return ok
+    end)
+    restart(cluster, cluster:leader() % 3 + 1,
+      { machine = ledger.write(cluster, 3), upgrade = true })
+    ledger.await(cluster, 3)
+    local _, third = assert(ledger.upgrade(cluster, { machine = path }))
+    load:check { 0, second.index, third.index }
+  end)
+end)
+
+describe("the change to format 2 under load #full", function ()
+  for round = 0, 11 do
+    it("survives SIGKILL after " .. round * 2 .. " answers", function ()
+      local cluster = Cluster.new {}
+      finally(function () cluster:close() end)
+      local member = { machine = ledger.write(cluster, 1) }
+      cluster:start(1, nil, member)
+      cluster:start(2, nil, member)
+      local load = ledger.load(cluster)
+      load:advance(50)
+      local leader, status = cluster:leader()
+      assert.equal(1, status.format)
+      local victims = round % 2 == 0 and { 1, 2, 3 } or { leader }
+      cluster:start(3, nil, member) -- its greeting begins the change
+      cluster:wait("member 3", function ()
+        return cluster:status(3)
+      end)
+      load:advance(round * 2)
+      for _, id in ipairs(victims) do
+        cluster:kill(id)
+      end
+      for _, id in ipairs(victims) do
+        restart(cluster, id, member)
+      end
+      ledger.await(cluster, 1)
+      load:check { 0 }
+    end)
+  end
+end)
+
 describe("a cluster of the first release #full #once", function ()
   local old
 
