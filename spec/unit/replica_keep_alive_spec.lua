@@ -53,10 +53,12 @@ describe("replica: keep-alives", function ()
       desk.cut_off(made, leader, true)
       client:propose("again", session, 1, 1)
       client:propose "once"
+      desk.client(made, leader, 2):propose("plain", session, 2, 1)
       made:run(2e6)
       local counts = counted(made)
       assert.equal(1, counts["1 unknown"])
       assert.is_nil(counts["1 result"])
+      assert.is_nil(counts["2 unknown"]) -- it asked for no keep-alives
       desk.cut_off(made, leader, false)
       made:run(2e6)
       assert.equal(1, counted(made)["1 unknown"]) -- its entry was replaced

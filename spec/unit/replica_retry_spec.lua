@@ -85,4 +85,21 @@ describe("replica: a retry", function ()
       answers[2].code })
     assert.equal(2, #answers)
   end)
+
+  it("is answered with 'unknown' when the member closes", function ()
+    local made = desk.new { members = 3 }
+    local leader = desk.leader(made, 3)
+    local client = desk.client(made, leader)
+    local session = client:open_session()
+    desk.cut_off(made, leader, true)
+    for _ = 1, 2 do
+      client:propose("waits", session, 1, 1)
+      made:run(1000)
+    end
+    made:close(leader)
+    made:run(10e6)
+    local answers = desk.answers(made)
+    assert.equal(2, #answers)
+    assert.same({ "unknown", "unknown" }, { answers[1].code, answers[2].code })
+  end)
 end)

@@ -1,0 +1,41 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The leader ends while one follower still replays its log.
+
+local Cluster = require "spec.real.cluster"
+
+describe("a member that replays its log #once", function ()
+  for signal, tag in pairs { TERM = "", KILL = " #full" } do
+    it("leaves leadership to another after SIG" .. signal .. tag, function ()
+      -- The replay never counts as a stall, which would cause a transfer, too.
+      local cluster = Cluster.new { member = { sandbox = false,
+        machine = "spec/real/machines/held.lua",
+        limits = { apply_stall = "1h" } } }
+      local client = cluster:client { timeout = "30s" }
+      local held = cluster.dir .. "/held"
+      finally(function ()
+        os.remove(held)
+        client:close()
+        cluster:close()
+      end)
+      for id = 1, 3 do
+        cluster:start(id, nil, { options = cluster.dir .. "/absent" })
+      end
+      local leader = cluster:leader()
+      local slow = leader == 1 and 2 or 1 -- the first choice among equals
+      assert(client:propose "hold")
+      cluster:kill(slow)
+      cluster:wait_end(slow)
+      assert(io.open(held, "w")):close()
+      cluster:start(slow, nil, { options = held })
+      assert(client:propose "hold") -- a snapshot may contain the first one
+      cluster:wait("the restarted member to have all entries", function ()
+        local row, other = cluster:status(slow), cluster:status(leader)
+        return row and other and row.commit == other.last
+      end)
+      cluster:kill(leader, signal)
+      cluster:wait_end(leader)
+      assert.same({ true, 3 }, { client:propose "go" })
+    end)
+  end
+end)
