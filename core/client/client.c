@@ -424,13 +424,16 @@ static bool may_hang_up (const struct client *client, unsigned endpoint) {
 }
 
 /* Members of older versions send no keep-alives. They get more time for the
-** next attempt, so that a slow response arrives in the end. */
-static void be_patient (const struct client *client, unsigned endpoint) {
+** next attempt, so that a slow response arrives in the end. Such an attempt at
+** a dead member costs more, so it comes later. */
+static void be_patient (struct client *client, unsigned endpoint) {
   struct client_request *request = client_first (client, CLIENT_SENT);
   for (; request != NULL; request = client_next (client, request)) {
     if (request->endpoint == endpoint
         && request->silence_us < CLIENT_SILENCE_DOUBLED_MAX) {
       request->silence_us *= 2;
+      client->endpoints[endpoint].silent_until
+        = client->now + 2 * request->silence_us;
     }
   }
 }

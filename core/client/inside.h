@@ -108,6 +108,7 @@ struct client_endpoint {
   const char *reason;
   const char *denial;     /* equals 'reason' if a certificate was refused */
   bool failed_to_connect; /* 'reason' is why connecting failed */
+  raft_time silent_until; /* it fell silent: avoided until then (target.c) */
 };
 
 struct client {

@@ -64,6 +64,21 @@ bool client_dial (struct client *client, unsigned endpoint) {
   return at->state == ENDPOINT_CONNECTED;
 }
 
+/* A member that fell silent is skipped while another one is connected: that
+** one will name the leader, also if it is the silent member. */
+static bool is_avoided (const struct client *client, unsigned endpoint) {
+  if (client->endpoints[endpoint].silent_until <= client->now) {
+    return false;
+  }
+  for (unsigned i = 0; i < client->endpoint_count; i++) {
+    if (client->endpoints[i].state == ENDPOINT_CONNECTED
+        && client->endpoints[i].silent_until <= client->now) {
+      return true;
+    }
+  }
+  return false;
+}
+
 /* Returns the next endpoint that is not in a pause, or the one whose pause
 ** ends first. */
 static unsigned choose (const struct client *client, unsigned *next) {
@@ -71,6 +86,9 @@ static unsigned choose (const struct client *client, unsigned *next) {
   for (i = 0; i < client->endpoint_count; i++) {
     unsigned at = (*next + i) % client->endpoint_count;
     const struct client_endpoint *endpoint = &client->endpoints[at];
+    if (is_avoided (client, at)) {
+      continue;
+    }
     if (endpoint->pause_until <= client->now) {
       best = at;
       break;
@@ -128,6 +146,7 @@ void client_endpoint_failed (struct client *client, unsigned endpoint,
 void client_endpoint_succeeded (struct client *client, unsigned endpoint) {
   client->endpoints[endpoint].failures = 0;
   client->endpoints[endpoint].pause_until = 0;
+  client->endpoints[endpoint].silent_until = 0;
   client->endpoints[endpoint].reason = NULL;
 }
 

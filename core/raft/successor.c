@@ -83,13 +83,22 @@ bool raft_knows_better_candidate (const struct raft *raft) {
   return false;
 }
 
+/* Whether split votes are expensive, or frequent because a round trip is more
+** than a tenth of the random part of the timeout. */
+static bool are_elections_slow (const struct raft *raft) {
+  return raft_vote_us (raft) > raft->options.election_us
+         || (!raft->options.has_fixed_timeouts
+             && 10 * raft->timing.own.round_trip_us
+                  > raft_election_spread_us (raft));
+}
+
 /* On slow links pre-votes often cross. Both members would win theirs and split
 ** the vote, which costs another long timeout. The one with the older log, or
 ** else with the higher id, gives way. It does so once per term, because the
 ** other member may be unable to reach a majority. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m) {
   return raft->role == RAFT_PRE_CANDIDATE && raft->gave_way_in != raft->term
-         && raft_vote_us (raft) > raft->options.election_us
+         && are_elections_slow (raft)
          && raft_report_of (raft, m->from) != NULL
          && (m->as.vote.last_index != raft->log.last
              || m->as.vote.last_term != raft_log_last_term (&raft->log)

@@ -59,6 +59,26 @@ describe("client: patience", function()
     assert.same({ "disconnect", endpoint }, { unpack(world:did()[1], 1, 2) })
   end)
 
+  it("skips a silent member while the others elect a leader", function()
+    local world, silent = World.ready()
+    world.client:propose(encode "x", 60e6)
+    world:did_one "send"
+    local again
+    for ms = 1, 2500 do
+      world.client:advance(1000)
+      for _, row in ipairs(world:did()) do
+        if row[1] == "connect" and row[2] == silent then
+          again = again or ms
+        elseif row[1] == "connect" then
+          world.client:connected(row[2])
+        elseif row[1] == "send" then
+          world:refuse(row[2], row[3].id, "not_leader")
+        end
+      end
+    end
+    assert.near(2050, again, 60)
+  end)
+
   it("gives a silent member two round trips more", function()
     local world = World.new { addresses = { "a:1" } }
     world.client:query(encode "x", "linear", 60e6)
