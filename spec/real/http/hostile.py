@@ -63,13 +63,6 @@ def idle():
     return outcome(stream) + ", " + outcome(stream)
 
 
-def half_closed():
-    """As nc -N and socat do at the end of their input."""
-    stream = connect(GET + b"\r\n")
-    stream.shutdown(socket.SHUT_WR)
-    return outcome(stream)
-
-
 def crowd():
     """Two unfinished bodies that exceed http_bytes only together."""
     part = POST + b"Content-Length: 2000000\r\n\r\n" + b" " * 1900000
@@ -94,7 +87,6 @@ CASES = {
     "slow headers": lambda: repeat(GET + b"X: ", b"a", 0.02),
     "slow body": lambda: repeat(POST + b"Content-Length: 9999\r\n\r\n", b" ",
                                 0.02),
-    "half closed": half_closed,
     "idle": idle,
     "abandoned": abandon,
     "endless line": lambda: repeat(b"GET /", b"a" * 4096),

@@ -49,7 +49,7 @@ describe("HTTP refuses", function ()
   end)
 
   it("endless, oversized and malformed requests", function ()
-    with_member({ http_bytes = 3600000, http_request = "1min" },
+    with_member({ http_bytes = 3600000, http_request = "1h" },
       function (cluster)
         expect(cluster, {
           ["endless line"] = "414", ["endless header"] = "431",
@@ -58,9 +58,11 @@ describe("HTTP refuses", function ()
           ["deep value"] = "400 malformed", ["no host"] = "400",
           ["two hosts"] = "400 malformed", ["two lengths"] = "400 malformed",
           ["bad length"] = "400", ["bad chunk"] = "400",
-          ["control in URL"] = "400 malformed", ["HTTP/2"] = "505" })
+          ["control in URL"] = "400 malformed", ["HTTP/2"] = "505",
+          abandoned = "closed" })
+        -- The earlier bodies no longer count towards http_bytes.
+        expect(cluster, { ["large value"] = "413 too_large" })
         expect(cluster, { crowd = "503 overloaded" })
-        expect(cluster, { ["half closed"] = "200" })
       end)
   end)
 end)

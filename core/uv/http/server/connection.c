@@ -239,12 +239,13 @@ static void expire_phase (struct http_connection *connection) {
   cut_connection (connection);
 }
 
-/* The library overlooks an end of file that arrives together with a request. */
+/* The library overlooks an end of file that arrives together with data. The
+** shutdown only makes it read again. */
 static void probe_end_of_file (struct http_connection *connection) {
   char byte;
-  connection->is_probed = true;
+  connection->is_probed = connection->phase == HTTP_IDLE;
   if (recv (connection->descriptor, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0) {
-    cut_connection (connection);
+    (void)shutdown (connection->descriptor, SHUT_RD);
   }
 }
 
@@ -254,7 +255,7 @@ void http_connections_sweep (struct http_daemon *daemon) {
     next = connection->next;
     if (connection->deadline_ms < uv_now (&daemon->loop)) {
       expire_phase (connection);
-    } else if (connection->phase == HTTP_IDLE && !connection->is_probed) {
+    } else if (connection->phase <= HTTP_BODY && !connection->is_probed) {
       probe_end_of_file (connection);
     }
   }

@@ -80,7 +80,7 @@ struct http_connection {
   uint64_t suspend_ms;  /* when HTTP_POLLED ends */
   uint64_t deadline_ms; /* of the phase, in the loop's time */
   bool is_read;         /* the last request was read to its end */
-  bool is_probed;       /* for an end of file, in this phase */
+  bool is_probed;       /* for an end of file; once is enough when idle */
   uint32_t call;        /* the id of its latest call */
   struct http_request request;
   uv_poll_t lingering;
