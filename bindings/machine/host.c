@@ -131,7 +131,7 @@ static bool is_overflow (lua_State *L, int index) {
   return ends_with (L, index, "stack overflow");
 }
 
-/* Lua 5.3 raises the second text like an ordinary error. */
+/* Lua 5.3 reports a failed buffer allocation as an ordinary error. */
 static bool is_lack_of_memory (lua_State *L, int index) {
   return ends_with (L, index, "not enough memory")
          || ends_with (L, index, "not enough memory for buffer allocation");

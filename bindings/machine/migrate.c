@@ -196,7 +196,7 @@ static void start_compiler (lua_State *L) {
   lua_getfield (L, -1, "jit");
   if (lua_istable (L, -1)) {
     lua_getfield (L, -1, "on");
-    (void)lua_pcall (L, 0, 0, 0); /* fails on a system without the compiler */
+    (void)lua_pcall (L, 0, 0, 0); /* fails if the JIT is not available */
   }
 }
 

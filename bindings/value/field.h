@@ -63,8 +63,8 @@ uint64_t field_bits_item (const struct field_table *list, uint32_t position);
 /* A string, or NULL when absent. Pushes the string. */
 const char *field_string (const struct field_table *table, const char *name);
 bool field_boolean (const struct field_table *table, const char *name);
-/* One of the words, as its number; 'fallback' when absent. -1: the field is
-** required. */
+/* Reads a field that must be one of 'words', and returns that word's number.
+** Returns 'fallback' if it is absent; a fallback of -1 makes it required. */
 int field_word (const struct field_table *table, const char *name,
                 const struct field_words *words, int fallback);
 

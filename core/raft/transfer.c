@@ -4,7 +4,7 @@
 **
 ** The leader stops accepting commands, waits until the other member has all
 ** entries, and tells it to start an election immediately. If this has not
-** succeeded after an election timeout, the leader continues as before. The
+** succeeded after a vote timeout, the leader continues as before. The
 ** vote requests of that election are marked, so that members vote although
 ** they still receive messages from the leader (Diss. 4.2.3).
 **

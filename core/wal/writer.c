@@ -530,7 +530,7 @@ void wal_writer_continue (struct wal *wal) {
 /* ---- time -------------------------------------------------------------- */
 
 /* Returns when a mark has to be written if no other batch comes first. It
-** proves the last batch, or contains new positions of peers. */
+** records that the last batch was synced, or new positions of peers. */
 static raft_time mark_deadline (const struct wal *wal) {
   if (wal->state != WAL_OPEN || wal->writing != NULL || wal->queue != NULL
       || wal->is_full || !fits_current (wal, wal->mark)) {

@@ -9,6 +9,7 @@
 --   3    propose, upgrade: unknown whether it was applied
 --   4    internal error of luaraft
 --   5    serve: the member was removed from its cluster
+--   6    serve: the member's directory is an older copy
 --   7    serve: the member diverged at its last run
 --   130  interrupted by Ctrl-C; serve, sim and chaos end normally then
 

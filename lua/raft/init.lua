@@ -53,7 +53,7 @@ local raft = {
 ---@field is_refusal boolean a command whose call ended with this code was not
 --- applied and never will be
 
--- Field -> module that is its value.
+-- Fields of raft that are modules, with the name of each module.
 local MODULES = {
   backup = "raft.backup",
   cert = "raft.cert",
@@ -73,7 +73,7 @@ local MODULES = {
   workload = "raft.workload",
 }
 
--- Field -> module and name of the function that is its value.
+-- Fields of raft that are functions, with their module and their name there.
 local FUNCTIONS = {
   admin = { "raft.admin", "open" },
   init = { "raft.node", "init" },

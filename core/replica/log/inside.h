@@ -30,7 +30,7 @@ struct replica_log {
 
   uint64_t ticket;         /* of the newest write */
   uint64_t durable;        /* writes up to this ticket are durable */
-  uint64_t stepped;        /* ... and the engine knows it */
+  uint64_t stepped;        /* the last durable ticket given to the engine */
   uint64_t voted;          /* term and vote of this write are durable,
                               before its entries; 0: nothing to report */
   raft_time write_since;   /* start of the oldest pending write */

@@ -20,9 +20,10 @@
 #include "replica/status_map.h"
 
 #define REPEAT_US RAFT_SECOND
-/* Between the decision to stop and the stop, so that the own hash leaves. */
+/* Between the decision to stop and the stop, to send this member's hash. */
 #define STOP_US (20 * RAFT_MILLISECOND)
-#define REQUESTS_MAX 5 /* each costs all members a snapshot */
+/* Limits requests for a mark: each mark makes all members take a snapshot. */
+#define REQUESTS_MAX 5
 
 /* ---- hashes of members ------------------------------------------------- */
 

@@ -15,7 +15,7 @@ struct status_map;
 struct replica_marks {
   uint64_t bytes;     /* of entries applied since the last mark */
   raft_index due;     /* a snapshot is to begin at this index; 0: none */
-  bool is_required;   /* ... even if entries must wait for another one */
+  bool is_required;   /* do not skip it while another one is being taken */
   bool is_wanted;     /* propose a mark, whatever the size of the log */
   raft_term term;     /* in which a mark was appended, until it is applied */
   raft_time again_at; /* no proposal before this time */

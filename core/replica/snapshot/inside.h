@@ -37,7 +37,7 @@ enum replica_take_state {
   TAKE_PAUSING,   /* waiting for the rate limit, or for a child process */
   TAKE_NAMING,    /* the file gets its last bytes and its name */
   TAKE_CANCELLING,/* the file is deleted */
-  TAKE_DROPPING,  /* ... and the machine drops its snapshot */
+  TAKE_DROPPING,  /* cancelled: the machine drops its snapshot */
   TAKE_REPORTING,   /* durable: the engine has to be told */
   TAKE_FREEING,/* the encoded sessions are freed, some in each loop
                   iteration */
@@ -185,7 +185,7 @@ struct replica_receive {
   raft_time ask_at;         /* when to request a snapshot from the leader
                                again */
   bool keeps_log;           /* the log continues after the snapshot */
-  uint64_t ticket;          /* of the restart of the log */
+  uint64_t ticket;          /* identifies the write that restarts the log */
   uint64_t installed;       /* since the process started */
   struct wal_snapshot_writer writer;
   bool has_meta;

@@ -47,7 +47,7 @@ struct real_stream {
   uint64_t received;       /* total number of bytes from the socket */
   struct raft_buffer in; /* uses raft_memory_plain: an incomplete object */
   struct wire_scan scan;
-  /* The bytes at which all expected messages begin. NULL: anything may be
+  /* The prefix that every expected message has. NULL: anything may be
   ** received. */
   const char *opening;
   /* Number of reads that started with 'opening' since the unfinished object

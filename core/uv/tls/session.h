@@ -23,7 +23,7 @@ enum tls_state {
   TLS_STATE_OPEN,
   TLS_STATE_ENDED,     /* the peer has sent close_notify */
   /* One side has refused the certificate of the other. The server has read no
-  ** plain byte. */
+  ** application data. */
   TLS_STATE_DENIED,
   TLS_STATE_FAILED     /* any other error */
 };
