@@ -155,10 +155,23 @@ static void begin_quiet_phase (struct simulation *sim, void *argument) {
   }
 }
 
+static void end_dead_connections (struct simulation *sim, void *argument) {
+  (void)argument;
+  sim_connection_end_dead (sim->net);
+}
+
 /* Without faults the leader must stay, and must answer every call. */
 static bool run_quiet_phase (struct simulation *sim) {
   struct activity before = { 0 };
   struct activity after = { 0 };
+  /* Clocks that jump may have expired sessions. A command that is first sent on
+  ** a dead connection is then in doubt, and rightly fails. */
+  if (sim->counters.jumps > 0 && sim->provider == NULL) {
+    sim_guarded (sim, end_dead_connections, NULL);
+    if (!converge (sim)) {
+      return false;
+    }
+  }
   sim_guarded (sim, begin_quiet_phase, &before);
   if (!run_for (sim, sim->options.calm_us)
       || !converge (sim)) {
