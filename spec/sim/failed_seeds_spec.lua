@@ -16,7 +16,9 @@ local FULL = {
 local FAILED = {
   { "upgrades", 6602, "version 1 stopped a member that was being removed" },
   { "upgrades", 8724, "the same, with one member down" },
+  { "upgrades", 14732, "a failed sync removed the only snapshot's name" },
   { "upgrades", 7152, "the checks missed a sync just before a stop" },
+  { "slow", 6453, "the quiet phase began with a dead connection" },
   { "full_disks", 533, "a term below that of the log's last entry" },
   { "contested_five", 133, "a term below that of the last entry", FULL },
   { "contested_five", 216, "two log segments closed at once", FULL },

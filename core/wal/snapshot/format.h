@@ -126,6 +126,7 @@ struct wal_snapshot_writer {
   /* Syncing the directory failed. Recent renames of other files, such as log
   ** segments, may be lost as well. */
   bool is_directory_lost;
+  bool replaces; /* a file has this name already; set by the owner */
   struct raft_detail detail;
   /* The requested operation has finished: more content can be added, or the
   ** snapshot is complete. After an error the file was removed, if possible. If

@@ -165,7 +165,8 @@ bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
 ** as the next segment of the log, and a later successful sync does not restore
 ** them (Rebello et al., USENIX ATC 2020). The member therefore has to stop, as
 ** after a failed sync of the log. The snapshot is removed, so that the next
-** run does not use a file whose name is not durable. */
+** run does not use a file whose name is not durable. A name that existed before
+** stays, because it says which entries the log may lack. */
 static void on_directory_synced (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (request->status == RAFT_OK) {
@@ -176,7 +177,11 @@ static void on_directory_synced (struct fs_request *request) {
     (void)raft_fail (&writer->detail, request->status, "%s: %s failed: %s",
                      writer->name, writer->step,
                      raft_error_text (request->status));
-    submit (writer, FS_REMOVE, "remove", on_removed);
+    if (writer->replaces) {
+      tell (writer, writer->status);
+    } else {
+      submit (writer, FS_REMOVE, "remove", on_removed);
+    }
   }
 }
 
