@@ -144,6 +144,14 @@ describe("sim: an upgrade", function ()
     world:kill(other)
   end)
 
+  it("is refused if only a minority has converted in time", function ()
+    open()
+    for _, id in ipairs(world:others(leader)) do
+      world:slow(id, 2000 * MS)
+    end
+    assert_refused(".* timeout of 500 ms", "third", "beside", 500 * MS)
+  end)
+
   it("excludes another upgrade, and a change of members", function ()
     open { spares = 1 }
     world:upgrade(leader, "endless", "beside", 500 * MS)

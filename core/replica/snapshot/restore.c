@@ -79,6 +79,12 @@ static void machine_failed (struct replica *replica, int status) {
              (int)sizeof restore->request.message - 1,
              restore->request.message[0] != '\0'
                ? restore->request.message : raft_error_text (status));
+  if (status != RAFT_ENOMEM && replica_code_number (replica) != 0) {
+    struct raft_detail cause = restore->detail;
+    raft_fail (&restore->detail, status, "%.200s; a corrected file needs "
+               "--repair %llu", cause.text,
+               (unsigned long long)replica_code_number (replica));
+  }
   fail (replica, status);
 }
 

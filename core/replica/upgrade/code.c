@@ -21,6 +21,10 @@ bool replica_code_is (const struct replica *replica,
          && code->running.code.hash == version->code.hash;
 }
 
+uint64_t replica_code_number (const struct replica *replica) {
+  return replica->upgrade->code.running.number;
+}
+
 bool replica_code_is_missing (const struct replica *replica) {
   return replica->upgrade->code.is_missing;
 }

@@ -66,6 +66,8 @@ void replica_versions_adopt (struct replica *replica,
 ** failure the member has stopped by then. */
 void replica_code_load (struct replica *replica, struct raft_slice stored,
                         void (*done) (struct replica *replica));
+/* The number of the version that the machine runs; 0: the member's own file. */
+uint64_t replica_code_number (const struct replica *replica);
 /* The member was started without a file, and knows no version yet. */
 bool replica_code_is_missing (const struct replica *replica);
 /* Stops the member for that reason. */

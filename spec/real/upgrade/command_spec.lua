@@ -103,6 +103,7 @@ describe("a real member", function ()
     assert.equal(2, code, err)
     start { machine = path, repair = 2 }
     assert.equal(1, cluster:exit_code(1))
+    await_line "typo; a corrected file needs %-%-repair 1"
     start { machine = path, repair = 1 }
     await_line "version 1 .* runs in its place"
     local _, result = assert(ledger.upgrade(cluster, { machine = path }))

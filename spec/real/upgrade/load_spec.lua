@@ -76,7 +76,7 @@ describe("upgrades under load with SIGKILL", function ()
   end)
 end)
 
-describe("a follower under load", function ()
+describe("a follower", function ()
   it("accepts an upgrade, and proposes its own file", function ()
     local cluster = Cluster.new {}
     finally(function () cluster:close() end)
@@ -98,6 +98,28 @@ describe("a follower under load", function ()
     ledger.await(cluster, 3)
     local _, third = assert(ledger.upgrade(cluster, { machine = path }))
     load:check { 0, second.index, third.index }
+  end)
+
+  it("does not interrupt the leader's upgrade #full", function ()
+    local cluster = Cluster.new {}
+    finally(function () cluster:close() end)
+    local path = ledger.write(cluster, 1)
+    for id = 1, 3 do
+      cluster:start(id, nil, { machine = path })
+    end
+    ledger.await(cluster, 1)
+    local leader = cluster:leader()
+    local command = assert(io.popen(("%s upgrade %s --dir %s 2>&1"):format(
+      Cluster.COMMAND, ledger.write(cluster, 2, "while true do end"),
+      cluster:dir_of(leader))))
+    cluster:wait("the upgrade", function ()
+      return (cluster:status(leader) or {}).upgrade
+    end)
+    local _, _, code = raft.admin(cluster:dir_of(leader % 3 + 1))
+      :upgrade { machine = ledger.write(cluster, 3) }
+    cluster:kill(leader)
+    command:close()
+    assert.equal("not_leader", code)
   end)
 end)
 
