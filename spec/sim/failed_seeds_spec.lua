@@ -18,6 +18,7 @@ local FAILED = {
   { "upgrades", 8724, "the same, with one member down" },
   { "upgrades", 14732, "a failed sync removed the only snapshot's name" },
   { "upgrades", 7152, "the checks missed a sync just before a stop" },
+  { "upgrades", 41775, "the checks missed an agreement just before a stop" },
   { "slow", 6453, "the quiet phase began with a dead connection" },
   { "full_disks", 533, "a term below that of the log's last entry" },
   { "contested_five", 133, "a term below that of the last entry", FULL },

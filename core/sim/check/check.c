@@ -160,11 +160,15 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
 }
 
 /* The event in which a member stops is not checked. It may have completed a
-** sync, and acknowledged entries that the checks know. */
+** sync, and acknowledged entries that the checks know, or applied an
+** agreement. */
 void sim_check_ended (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   if (own->is_open && member->state == SIM_MEMBER_STOPPED) {
+    struct replica_status stopped;
     struct raft_status status;
+    replica_get_status (member->replica, &stopped);
+    sim->checks->agreed |= stopped.features_agreed;
     raft_get_status (replica_raft (member->replica), &status);
     if (status.stable > own->stable && status.stable <= own->last
         && status.stable < own->dirty) {
