@@ -147,9 +147,10 @@ describe("sim: an upgrade", function ()
   it("is refused if only a minority has converted in time", function ()
     open()
     for _, id in ipairs(world:others(leader)) do
-      world:slow(id, 2000 * MS)
+      world:slow_link(leader, id, 100 * MS) -- they see the commit at 200 ms
     end
-    assert_refused(".* timeout of 500 ms", "third", "beside", 500 * MS)
+    assert_refused(".* timeout of 150 ms %(member [^" .. leader .. "]", "third",
+      "beside", 150 * MS)
   end)
 
   it("excludes another upgrade, and a change of members", function ()
