@@ -58,7 +58,8 @@ local SET = {
 }
 
 ---@class raft.join.Options
----@field id integer of the new member; ids of removed members cannot be reused
+---@field id integer id of the new member; ids of removed members cannot be
+--- reused
 ---@field dir string a directory that is empty or does not exist
 ---@field to string[] addresses of members of the cluster
 ---@field tls string? a folder with the new member's certificate, or a client's
@@ -95,7 +96,8 @@ local ask = admin_request.send
 --   assert(members:set { voters = { 1, 2, { 4, "127.0.0.1:7104" } },
 --                        expected = now.index })
 --
----@param given string|raft.admin.Options or the directory that raft.init made
+---@param given string|raft.admin.Options options, or the directory that
+--- raft.init made
 ---@return raft.Admin
 function admin.open(given)
   if type(given) == "table" then
@@ -121,7 +123,7 @@ end
 
 --- The current configuration of the cluster.
 ---@return true?
----@return raft.admin.Members|string members or the error message
+---@return raft.admin.Members|string members on failure: the error message
 ---@return string? code
 function Admin:members()
   return ask(self, "members", {}, ANSWER_TIMEOUT_US)
@@ -215,7 +217,7 @@ end
 
 --- Makes the leader step down without a chosen successor.
 ---@return true?
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Admin:step_down()
@@ -236,8 +238,8 @@ end
 
 ---@class raft.admin.Upgrade
 ---@field machine string a module name, or the path of a Lua file
----@field machine_options any? default: those of the version in force
----@field sandbox boolean? default: as the version in force
+---@field machine_options any? default: the options of the version in force
+---@field sandbox boolean? default: the setting of the version in force
 ---@field limits table? sessions, session_bytes and session_expire
 ---@field replaces integer? refused unless this version is in force
 ---@field close_first boolean? members free the old state before they convert
@@ -260,8 +262,9 @@ local UPGRADE = {
   timeout = { "duration" },
 }
 
---- Changes the machine's code on all members (docs/upgrade.md). A follower
--- that is named by its directory takes over leadership for that.
+--- Changes the machine's code on all members (docs/upgrade.md). If the admin
+--- object was opened with a follower's directory, that follower becomes the
+--- leader first.
 ---@param given raft.admin.Upgrade
 ---@return true?
 ---@return any result { number = 2, hash = "…", index = 9, changed = true }; or

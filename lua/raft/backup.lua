@@ -13,30 +13,33 @@ local output = require "raft.support.output"
 
 local backup = {}
 
-local TIMEOUT_US = 60e6 -- for one answer; the first needs a whole snapshot
-local PAUSE_US, ROUNDS = 100e3, 50 -- attempts outlast an election
+-- Timeout of one answer; the first answer waits for a whole snapshot.
+local TIMEOUT_US = 60e6
+-- Together, the attempts last longer than an election.
+local PAUSE_US, ROUNDS = 100e3, 50
 local NAME_BYTES = 63
--- Refusals that end by themselves.
+-- Error codes of temporary refusals: a later attempt may succeed.
 local PASSING = { busy = true, not_leader = true, overloaded = true }
 
 ---@class raft.backup.Info
 ---@field file string
----@field name string of the cluster
----@field cluster string its id
----@field member integer that has written the state
----@field index integer of the last entry that the state contains
----@field time_us integer of that entry, since 1970
----@field machine_version integer? nil: the cluster had none yet
+---@field name string name of the cluster
+---@field cluster string id of the cluster
+---@field member integer id of the member that has written the state
+---@field index integer index of the last entry that the state contains
+---@field time_us integer time of the entry at 'index', since 1970
+---@field machine_version integer? nil: the cluster had no machine version yet
 ---@field machine_hash string?
 ---@field bytes integer
 ---@field checksum string
----@field dir string? after a restore; name, cluster and member are the new ones
+---@field dir string? the restored directory; after a restore, name, cluster and
+--- member describe the new cluster
 
 -- Verifies a file; with 'init', also makes a directory from it.
 ---@param file string
 ---@param init table? as for core.node_init
 ---@return true?
----@return any info or the error message
+---@return any info on failure: the error message
 ---@return string? code
 local function read(file, init)
   local directory, name = file:match "^(.-)([^/]*)$"
@@ -55,7 +58,7 @@ end
 --- Reads a whole backup and verifies its checksums.
 ---@param file string
 ---@return true?
----@return raft.backup.Info|string info or the error message
+---@return raft.backup.Info|string info on failure: the error message
 ---@return string? code "corrupt", "not_found", "unsupported", …
 function backup.verify(file)
   options.check("raft.backup.verify", { file = file },
@@ -73,7 +76,8 @@ end
 -- ---- saving ----------------------------------------------------------------
 
 ---@class raft.backup.SaveOptions
----@field to string|string[] members; the first one that can is used
+---@field to string|string[] addresses of members; the first member that can
+--- send a backup is used
 ---@field file string an earlier backup of this name is replaced
 ---@field stale boolean? accepts a state that no leader confirms as current
 ---@field timeout string|number? for each answer; default "60s"
@@ -88,7 +92,7 @@ local SAVE = {
 }
 
 ---@param o table checked options
----@param member string its address
+---@param member string the member's address
 ---@param method string
 ---@param params any[]
 ---@return any result
@@ -101,10 +105,10 @@ end
 
 -- Copies the snapshot of one member to 'path', and verifies it.
 ---@param o table checked options
----@param member string its address
+---@param member string the member's address
 ---@param path string
 ---@return true?
----@return any info or the error message
+---@return any info on failure: the error message
 ---@return string? code
 local function fetch(o, member, path)
   local begun, message, code = ask(o, member, "backup",
@@ -128,9 +132,9 @@ local function fetch(o, member, path)
   return read(path)
 end
 
--- Says once what several members have answered alike.
+-- Joins the error messages of the members; equal messages appear once.
 ---@param members string[] addresses
----@param messages string[] of each
+---@param messages string[] the error message of each member
 ---@return string
 local function summarize(members, messages)
   local parts, senders = {}, {}
@@ -149,11 +153,12 @@ local function summarize(members, messages)
   return table.concat(parts, "; ")
 end
 
--- Tries the members in order; again while one of them may succeed later.
+-- Tries the members in order, and repeats the round while one of them may
+-- succeed later.
 ---@param o table checked options
 ---@param path string
 ---@return true?
----@return any info or the error message
+---@return any info on failure: the error message
 ---@return string? code
 local function fetch_any(o, path)
   local messages, codes = {}, {}
@@ -174,7 +179,8 @@ local function fetch_any(o, path)
     end
     core.poll({}, {}, PAUSE_US)
   end
-  while codes[1] == "unreachable" and codes[2] do -- an answer says more
+  -- Prefer the error code of a member that answered.
+  while codes[1] == "unreachable" and codes[2] do
     table.remove(codes, 1)
   end
   return nil, summarize(o.to, messages), codes[1]
@@ -183,9 +189,10 @@ end
 --- Saves a state with all commands that were acknowledged before the call.
 ---@param given raft.backup.SaveOptions
 ---@return true?
----@return raft.backup.Info|string info or the error message
----@return string? code "exists": it is no backup; "no_method": the machine
---- takes no snapshots; "denied", "not_leader", "unreachable", …
+---@return raft.backup.Info|string info on failure: the error message
+---@return string? code "exists": the file exists and is not a backup;
+--- "no_method": the machine takes no snapshots; "denied", "not_leader",
+--- "unreachable", …
 function backup.save(given)
   local o = options.check("raft.backup.save", given, SAVE)
   local is_free, why = output.check(o.file, "backup")
@@ -216,8 +223,9 @@ end
 ---@field file string
 ---@field dir string the directory to make, which must not exist
 ---@field id integer one of 'members'
----@field members string|table<integer, string> of the new cluster
----@field name string? of the new cluster; default: the old one and "-restored"
+---@field members string|table<integer, string> members of the new cluster
+---@field name string? name of the new cluster; default: the old one and
+--- "-restored"
 ---@field limits table? as for raft.node
 
 local RESTORE = {
@@ -250,7 +258,7 @@ end
 --- with the same file, members and name.
 ---@param given raft.backup.RestoreOptions
 ---@return true?
----@return raft.backup.Info|string info or the error message
+---@return raft.backup.Info|string info on failure: the error message
 ---@return string? code "exists", "invalid", and those of verify
 function backup.restore(given)
   local o = options.check("raft.backup.restore", given, RESTORE)

@@ -66,7 +66,7 @@ local function store(made, key, certificate)
   check(core.file_store(made.key, key, true))
   local ok, message, code = core.file_store(made.certificate, certificate)
   if not ok then
-    os.remove(made.key) -- nobody uses it, and it would block the next attempt
+    os.remove(made.key) -- the unused key would block the next attempt
   end
   check(ok, message, code)
 end
@@ -94,7 +94,7 @@ end
 
 ---@class raft.cert.Authority
 ---@field tls string the folder; it is made if necessary
----@field name string? of the cluster, as for raft.init; default "raft"
+---@field name string? name of the cluster, as for raft.init; default "raft"
 ---@field valid string? for how long; default "3650d"
 
 local AUTHORITY = { tls = TLS, name = { "string", default = "raft" },
@@ -103,7 +103,7 @@ local AUTHORITY = { tls = TLS, name = { "string", default = "raft" },
 --- Makes ca.key and ca.crt.
 ---@param given raft.cert.Authority
 ---@return true?
----@return raft.cert.Made|string made or the error message
+---@return raft.cert.Made|string made on failure: the error message
 ---@return string? code
 function cert.authority(given)
   local where = "raft.cert.authority"
@@ -135,7 +135,7 @@ local MEMBER = { tls = TLS, id = { "id", required = true }, hosts = { "list" },
 --- Makes member-ID.key and member-ID.crt.
 ---@param given raft.cert.Member
 ---@return true?
----@return raft.cert.Made|string made or the error message
+---@return raft.cert.Made|string made on failure: the error message
 ---@return string? code
 function cert.member(given)
   local where = "raft.cert.member"
@@ -162,7 +162,7 @@ local CLIENT = { tls = TLS, name = { "string", required = true },
 --- Makes client-NAME.key and client-NAME.crt.
 ---@param given raft.cert.Client
 ---@return true?
----@return raft.cert.Made|string made or the error message
+---@return raft.cert.Made|string made on failure: the error message
 ---@return string? code
 function cert.client(given)
   local where = "raft.cert.client"

@@ -25,12 +25,13 @@ local SEGMENT_BYTES = 512 * 1024
 ---@class ChaosOptions
 ---@field dir string an empty directory for the members
 ---@field seed integer?
----@field members integer? instead of the scenario's number
----@field duration string? of the workload, instead of the scenario's
+---@field members integer? overrides the scenario's number
+---@field duration string? duration of the workload, instead of the scenario's
 ---@field bug string? a known bug to switch on, such as "skip_sync"
 ---@field level string? records of members: "info" (the default), "debug" or
 --- "wire"
----@field port integer? members listen at the ports after it; default: 7100
+---@field port integer? members listen at the ports after this one; default:
+--- 7100
 ---@field keep_traces integer? how many records are kept; default: 200000
 ---@field namespaces boolean? true: each member has a network namespace; needs
 --- root
@@ -60,7 +61,7 @@ local RUN = {
 
 -- ---- options of a scenario ------------------------------------------------
 
--- Options of the simulator that members have too, with their names there.
+-- Maps options of the simulator to the matching options of raft.node.
 local OF_MEMBER = { heartbeat_us = "heartbeat",
   election_us = "election_timeout",
   election_spread_us = "election_spread",

@@ -23,7 +23,7 @@ local check = {}
 ---@field counterexample boolean? default: true: finds the reason for "not"
 ---@field states integer? limit of states for one search; default: 20000000
 ---@field bytes string? limit of memory for one search; default: "1GiB"
----@field time string? limit of processor time for all; default: none
+---@field time string? limit of processor time for all searches; default: none
 
 local SCHEMA = {
   model = { "any" },
@@ -56,7 +56,7 @@ local function each(history)
   end
 end
 
--- Models in Lua, made for one history.
+-- Models written in Lua; each history gets a new instance.
 local MADE = { bank = check_jepsen.bank,
   ["versioned-register"] = check_jepsen.versioned_register }
 
@@ -81,7 +81,7 @@ end
 --- Finds a model.
 ---@param given string|table?a name, the path of a Lua file, or a table
 ---  (check/user.lua)
----@param history History? which is checked; nil: there is none yet
+---@param history History? the history to check; nil: there is none yet
 ---@return table? model
 ---@return string? message
 function check.model(given, history)
@@ -184,7 +184,7 @@ end
 --- Checks a history; the same as history:check().
 ---@param history History
 ---@param given CheckOptions?
----@param level integer? whose line an error names, as in error()
+---@param level integer? stack level that an error names, as in error()
 ---@return CheckResult
 function check.run(history, given, level)
   level = level or 1

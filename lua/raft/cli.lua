@@ -317,7 +317,8 @@ local STANDARD = {
   end,
 }
 
--- Subcommands that run Lua code of users in this process: it has a time limit.
+-- Subcommands that run Lua code of users in this process: that code has a time
+-- limit.
 local RUNS_USER_CODE = { chaos = true, check = true, sim = true }
 
 -- Replaces the error that Lua raises for Ctrl-C.

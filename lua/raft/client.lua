@@ -29,8 +29,8 @@ local messages = require("raft.support.messages")
 --- A client of one cluster.
 ---@class raft.Client
 ---@field handle raft.core.Client
----@field addresses string[] of the members
----@field deadline integer microseconds; of requests that set none
+---@field addresses string[] addresses of the members
+---@field deadline integer default timeout of requests, in microseconds
 ---@field calls table<integer, raft.Call> calls that have not ended, by number
 ---@field count integer how many calls have not ended
 ---@field refused table[] calls that the C client refused, with their results
@@ -91,7 +91,7 @@ local STATUS = {
   timeout = { "duration", min = 1 },
 }
 
--- The options of a request that sets none, by schema.
+-- Default options of requests, by schema.
 local DEFAULTS = {}
 for _, schema in ipairs { PROPOSE, QUERY, STATUS } do
   DEFAULTS[schema] = options.check("raft.client", nil, schema)
@@ -134,7 +134,7 @@ end
 --- Starts a coroutine, which runs until it first waits. Inside it, requests
 -- without a callback suspend only this coroutine.
 ---@param fn function
----@param ... any its arguments
+---@param ... any arguments for the function
 ---@return thread
 function Client:go(fn, ...)
   calls.check_self(self, Client, "go", "client")
@@ -254,7 +254,7 @@ end
 ---@param callback function? receives the results; then this returns a raft.Call
 --- at once
 ---@return true|raft.Call|nil ok
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Client:propose(command, given, callback)
@@ -269,7 +269,7 @@ end
 ---@param given raft.client.QueryOptions?
 ---@param callback function? as for client:propose
 ---@return true|raft.Call|nil ok
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Client:query(question, given, callback)
@@ -284,7 +284,7 @@ end
 ---@param given raft.client.StatusOptions?
 ---@param callback function? as for client:propose
 ---@return true|raft.Call|nil ok
----@return any status or the error message
+---@return any status on failure: the error message
 ---@return string? code
 ---@return table? detail
 function Client:status(at, given, callback)

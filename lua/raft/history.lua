@@ -30,8 +30,8 @@ local messages = require "raft.support.messages"
 ---@field running table<any, table> the unfinished operation of each process
 ---@field initial any the first state
 ---@field known table? see check.known
----@field no_model string? of a file: why no model fits its operations
----@field notes string[]? of a file: warnings for the user
+---@field no_model string? if read from a file: why no model fits its operations
+---@field notes string[]? if read from a file: warnings for the user
 local History = {}
 History.__index = History
 
@@ -150,7 +150,7 @@ end
 --- Allows a stale read to see old data: its answer is right if it was the
 --- state at any time in the given period before its call. All events of such a
 --- history need times.
----@param number integer of the operation
+---@param number integer number of the operation
 ---@param age_us integer microseconds
 function History:allow_age(number, age_us)
   local operation = self.operations[number]
@@ -169,7 +169,7 @@ function History:allow_age(number, age_us)
 end
 
 --- Ends an operation that took effect.
----@param number integer of the operation
+---@param number integer number of the operation
 ---@param value any what was seen; nil: nothing, or the answer nil
 ---@param time_us integer?
 function History:ok(number, value, time_us)
@@ -177,7 +177,7 @@ function History:ok(number, value, time_us)
 end
 
 --- Ends an operation that had no effect.
----@param number integer of the operation
+---@param number integer number of the operation
 ---@param time_us integer?
 ---@param reason string?
 function History:fail(number, time_us, reason)
@@ -186,7 +186,7 @@ end
 
 --- Ends an operation whose outcome is unknown. The process may continue, but
 --- as in Jepsen it is clearer to continue under another process number.
----@param number integer of the operation
+---@param number integer number of the operation
 ---@param time_us integer?
 ---@param reason string?
 function History:info(number, time_us, reason)

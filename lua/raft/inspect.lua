@@ -32,7 +32,8 @@ local inspect = {}
 local Directory = {}
 Directory.__index = Directory
 
-local READS_MAX = 5 -- of a directory in use, before damage is reported
+-- How often a directory in use is read before damage is reported.
+local READS_MAX = 5
 local ALL_ENTRIES = 2 ^ 53 - 1 -- an index above that of any entry
 
 -- ---- files -----------------------------------------------------------------
@@ -210,7 +211,7 @@ end
 ---@param given { blocks: boolean? }? true: also verifies the content of each
 --- snapshot, not only its header
 ---@return true?
----@return raft.inspect.Directory|string found or the error message
+---@return raft.inspect.Directory|string found on failure: the error message
 ---@return string? code
 function inspect.open(dir, given)
   local o = options.check("raft.inspect", { dir = dir,
@@ -233,7 +234,8 @@ end
 ---@field kind string "command", "configuration", …
 ---@field session integer? the client's session
 ---@field sequence integer? number of the command within the session
----@field client string? its name; of a session only in the first entry
+---@field client string? the client's name; only the first entry of a session
+--- has it
 ---@field key string? idempotency key
 ---@field value any? what was proposed
 ---@field members table[]? of a configuration: its members, as in the log

@@ -35,7 +35,7 @@ local SCHEMA = {
   sandbox = { "boolean", default = true },
 }
 
-local CLUSTER_COMMANDS = 60 -- that the simulated cluster applies
+local CLUSTER_COMMANDS = 60 -- commands that the simulated cluster applies
 
 -- Crashes or pauses one member for a while, or restarts all of them.
 local function inject_fault(cluster, generator)
@@ -147,7 +147,7 @@ end
 ---@field ok boolean no problem was found
 ---@field finding table? the problem: { kind = "diverges", text = "…", index =
 --- 7, command = the value, shown = the value as JSON }
----@field machine string path of its file
+---@field machine string path of the machine's file
 ---@field seed integer
 ---@field commands integer applied to the three instances
 ---@field errors integer how many of these commands raised an error

@@ -103,8 +103,8 @@ local function check_weights(where, weights, count, level)
   return total
 end
 
--- Combines the 'lack' of several nemeses. Returns the first lack, and whether
--- every nemesis lacks something.
+-- Combines the 'lack' functions of several nemeses. The result returns the
+-- first missing requirement, and whether every nemesis misses one.
 local function lack_of(list)
   return function (cluster)
     local first, count = nil, 0
@@ -222,7 +222,7 @@ function nemesis.at_random(span, one)
 end
 
 --- Runs a nemesis only during a part of the run. A fault that has begun before
---- the end lasts as long as always.
+--- the end lasts for its full time.
 ---@param from string time since the beginning of the run
 ---@param to string
 ---@param one Nemesis

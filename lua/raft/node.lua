@@ -18,7 +18,7 @@ local node = {}
 ---@class raft.Node
 ---@field handle raft.core.Node? nil: the node is closed
 ---@field on_log fun(record: raft.node.Record)?
----@field watch raft.upgrade.Watch? until its file was compared with the log
+---@field watch raft.upgrade.Watch? compares the machine file with the log
 local Node = {}
 Node.__index = Node
 
@@ -55,7 +55,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field listen string? "host:port"; default: the member's own address
 ---@field http string? "host:port" of a further port, for HTTP only
 ---@field http_hosts string? further names for the header Host: "a.example,b"
----@field http_token_file string? with a token for /metrics and the live page
+---@field http_token_file string? a file with a token for /metrics and the live
+--- page
 ---@field tls string? a folder of certificates, see docs/secure.md
 ---@field tls_allow_plain boolean? also accepts members and clients without TLS
 ---@field insecure boolean? allows an address that other computers can reach,
@@ -67,7 +68,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field limits table<string, string|integer>? { entry_bytes = "64KiB", close =
 --- "10s" }, see docs/limits.md
 ---@field heartbeat string? default "50ms"
----@field election_timeout string? default: from "250ms", by round trips
+---@field election_timeout string? default: at least "250ms", adapted to
+--- measured round trips
 ---@field election_spread string? the longest random time that is added to the
 --- election timeout; default "250ms"
 ---@field check_quorum string? a leader without answers of a majority for this
@@ -77,8 +79,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- "info" (default), "debug" or "wire"
 ---@field format integer? 1 keeps the cluster at stored format 1, which older
 --- builds can read; default 2
----@field replace_state boolean? discards the machine's state, and gets that of
---- the leader
+---@field replace_state boolean? discards the machine's state, and gets the
+--- leader's state
 ---@field mixed_vm boolean? allows members that run on different Lua versions
 ---@field hold_unsynced boolean? for tests of power loss
 ---@field bug string? in a build with bugs: the bug to switch on
@@ -125,7 +127,8 @@ local NODE = {
 ---@field dir string a directory that is empty or does not exist
 ---@field members string|table<integer, string> "1=host:port,2=host:port" or
 --- { [1] = "host:port", [2] = "host:port" }; the same for every member
----@field name string? of the cluster, the same for every member; default "raft"
+---@field name string? name of the cluster, the same for every member; default
+--- "raft"
 ---@field limits table<string, string|integer>? as for raft.node
 
 local INIT = {
@@ -333,7 +336,7 @@ end
 -- fields.
 ---@param given { state_hash: boolean? }? true: adds a hash of the state
 ---@return true?
----@return any status or the error message
+---@return any status on failure: the error message
 ---@return string? code
 function Node:status(given)
   local handle = open_handle(self, "status")
@@ -366,7 +369,7 @@ end
 --- The member's status as metrics in the text format of Prometheus;
 -- docs/inspect.md lists them.
 ---@return true?
----@return string text or the error message
+---@return string text on failure: the error message
 ---@return string? code
 function Node:metrics()
   local ok, status, code = Node.status(self)

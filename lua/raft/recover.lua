@@ -47,7 +47,7 @@ local RECOVER = {
 ---@field dir string
 ---@field member integer
 ---@field cluster string
----@field name string of the cluster
+---@field name string name of the cluster
 ---@field term integer
 ---@field last integer index of the last log entry
 ---@field last_term integer term of the last log entry
@@ -212,7 +212,7 @@ end
 --
 ---@param given raft.recover.Options
 ---@return true?
----@return raft.recover.Found|string? found or the error message
+---@return raft.recover.Found|string? found on failure: the error message
 ---@return string? code "exists": 'into' exists, or a lost member answers, or a
 --- cluster that was recovered earlier answers; "locked": a member runs in a
 --- given directory; "not_initialised": a directory has no log, or an unfinished

@@ -50,15 +50,15 @@ local user_line = require "raft.support.user_line"
 ---@field name string
 ---@field place string "file.lua:12: ", where it was created
 ---@field folder string? directory of its file, with a slash at the end
----@field path string? its file
+---@field path string? the scenario's file
 ---@field base Scenario? the scenario that the option 'of' names
 local Scenario = {}
 Scenario.__index = Scenario
 
 ---@class RunOptions
 ---@field seed integer? default: that of the scenario, or 1
----@field members integer? instead of the scenario's number
----@field duration string? of a workload, instead of the scenario's
+---@field members integer? overrides the scenario's number
+---@field duration string? duration of a workload, instead of the scenario's
 ---@field record boolean? true: the result has the schedule of the run
 ---@field keep_traces integer? how many records are kept; default: 20000
 ---@field bug string? a known bug to switch on
@@ -163,7 +163,8 @@ function Scenario:run(given)
     given and given.world)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
     runtime)
-  -- Other scenarios keep format 1, so that their seeds keep their meaning.
+  -- Only a scenario that upgrades is run again with format 2. Others keep
+  -- format 1, so that their seeds give the same runs as before.
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2

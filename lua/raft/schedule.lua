@@ -103,8 +103,8 @@ local schedule = {}
 local ALIASES = { members = { alias = "nodes" },
                   sim_options = { alias = "options" } }
 
---- Gives the fields of a schedule their own names, if it was written with those
---- of raft.scenario: members and sim_options. Raises if it has both.
+--- Renames the fields members and sim_options, as raft.scenario calls them, to
+--- nodes and options. Raises if a field is given under both names.
 ---@param given Schedule
 ---@return Schedule
 function schedule.renamed(given)

@@ -3,11 +3,11 @@
 -- shrink.lua - makes a failing schedule small, so that what is left shows the
 -- reason.
 --
--- It repeats the run with fewer rows, members, clients and options, and keeps
--- a smaller schedule if it fails by the same name. Rows are removed in chunks
--- that get smaller (ddmin, Zeller & Hildebrandt 2002, on complements only).
--- The number of runs and events is limited, not the time, and nothing is
--- random, so the same schedule always gives the same result.
+-- It repeats the run with fewer rows, members, clients and options, and keeps a
+-- smaller schedule if it fails the same check. Rows are removed in chunks that
+-- get smaller (ddmin, Zeller & Hildebrandt 2002, on complements only). The
+-- number of runs and events is limited, not the time, and nothing is random, so
+-- the same schedule always gives the same result.
 --
 -- A random decision is about the Nth message of a kind, so removing one
 -- changes what all later ones are about. While a run has many of them, the
@@ -62,9 +62,9 @@ function Shrinker:is_spent()
   return self.runs >= self.budget or self.events >= self.events_budget
 end
 
---- Runs a candidate and keeps it if it fails by the same name. The kept
---- schedule is the one recorded in that run: without rows that had no effect,
---- and with its new random decisions.
+--- Runs a candidate and keeps it if it fails the same check. The kept schedule
+--- is the one recorded in that run: without rows that had no effect, and with
+--- its new random decisions.
 ---@param candidate Schedule
 ---@param is_smaller (fun(made: Schedule, best: Schedule): boolean)? a further
 ---  condition for keeping it
@@ -217,9 +217,11 @@ function Shrinker:polish()
   self:try_each(cut.smaller_values)
 end
 
-local LONG = 25 -- rows; a longer result is tried again in parts of its time
+-- A result with more rows is shrunk again in shorter time windows.
+local LONG = 25
 
-local CALM_EVENTS = 50000 -- for the first runs without random decisions
+-- Event budget of the first runs without random decisions.
+local CALM_EVENTS = 50000
 
 function Shrinker:all()
   self:calm_down(math.min(3, math.floor(CALM_EVENTS / (self.cost + 1))))

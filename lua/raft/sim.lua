@@ -30,8 +30,8 @@ local user_line = require "raft.support.user_line"
 ---@field nodes integer? how many members there were
 ---@field not_applicable string? why the scenario cannot run here
 ---@field unknown string? why the run has no verdict
----@field traceback string? of an error in the scenario
----@field check CheckResult? of the history
+---@field traceback string? traceback of an error in the scenario
+---@field check CheckResult? result of the check of the history
 ---@field detail table? from the workload's judge()
 ---@field verbs table<string, integer>? faults by method of the cluster
 ---@field nemeses { name: string, count: integer }[]?
@@ -56,7 +56,7 @@ end
 
 --- Checks options and converts them to plain numbers. Raises for a mistake.
 ---@param given table?
----@param level integer whose line an error names
+---@param level integer stack level that an error names
 ---@return table flat
 function sim.read_options(given, level)
   return sim_options.read("options", given, level)

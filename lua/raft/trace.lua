@@ -95,7 +95,7 @@ local function highest(members, records)
   return members
 end
 
-local LOG_ENTRIES = 16 -- the latest ones, of the longest log
+local LOG_ENTRIES = 16 -- how many final entries of the longest log are shown
 
 --- Returns the terms of the latest entries in the log of each member: { {
 --- member = 1, first = 1, last = 3, terms = { 1, 2, 2 }, commit = 2, down =
@@ -107,8 +107,8 @@ function trace.logs(handle)
   return handle.logs and handle:logs(LOG_ENTRIES)
 end
 
--- Adds the logs to a violation. They are those of the end, because a violation
--- ends the run.
+-- Adds the logs to a violation. These are the logs at the end of the run,
+-- because a violation ends the run.
 local function with_logs(violation, handle)
   return violation and { name = violation.name, text = violation.text,
     time = violation.time, logs = trace.logs(handle) }
@@ -181,7 +181,7 @@ local YES_NO = { granted = true, rejected = true }
 
 --- Names the numbers of a record raft.send or raft.receive: "previous=1
 --- entries=2 commit=0".
----@param fields table of the record
+---@param fields table fields of the record
 ---@return string
 function trace.numbers(fields)
   local parts = {}

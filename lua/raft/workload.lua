@@ -21,7 +21,8 @@ local workload = {}
 ---@class WorkloadOptions
 ---@field concurrency integer? clients, 1 to 50; default: 5
 ---@field keys integer? keys that are used at a time; default: 3
----@field max_age string? of the data that stale reads see; default: any
+---@field max_age string? maximum age of the data that stale reads see; default:
+--- any
 ---@field mix table<string, integer>? how often each operation is chosen,
 --- { read = 1, write = 2 }; an operation that is not given is never chosen
 ---@field pause string? average pause between two operations; default: "50ms"

@@ -2,8 +2,8 @@
 --
 -- dry_run.lua - tries an upgrade on the state of a running member.
 --
--- A member on this computer has its log in its directory. Another one sends a
--- backup, which has the state but no commands.
+-- A member on this computer has its log in its directory. A remote member sends
+-- a backup, which has the state but no commands.
 
 local backup = require "raft.backup"
 local rehearsal = require "raft.upgrade.rehearsal"
@@ -19,13 +19,13 @@ local ANSWER_US = 10 * 1000 * 1000
 ---@param folder string
 ---@param given table
 ---@return true?
----@return any report or the error message
+---@return any report on failure: the error message
 ---@return string? code
 local function on_backup(member, folder, given)
   local file, dir = folder .. "/backup", folder .. "/member"
   local ok, message, code = backup.save { to = member.to, tls = member.tls,
     file = file }
-  if ok then -- this member never starts
+  if ok then -- the restored member never starts, so any address will do
     ok, message, code = backup.restore { file = file, dir = dir, id = 1,
       members = "1=127.0.0.1:1", name = folder:match "[^/]*$" }
   end

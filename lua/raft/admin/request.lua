@@ -10,26 +10,27 @@ local core = require "raft.core"
 
 local request = {}
 
-local PROBE_US = 2 * 1000 * 1000 -- for one member to say who leads
-local SEARCH_US = 5 * 1000 * 1000 -- for an election to end
+local PROBE_US = 2 * 1000 * 1000 -- timeout for asking one member who leads
+local SEARCH_US = 5 * 1000 * 1000 -- how long to wait for an election to end
 local PAUSE_US = 50 * 1000
 
 --- Where requests go.
 ---@class raft.admin.Target
 ---@field dir string? the member's directory, with a slash in it: that is how
 --- core.ask distinguishes a directory from "host:port"
----@field to string[]? or addresses of members
+---@field to string[]? instead of 'dir': addresses of members
 ---@field tls string? with 'to': a folder of certificates
----@field member integer? with 'to': this member instead of the leader
+---@field member integer? with 'to': requests go to this member instead of the
+--- leader
 
 --- Sends a request to one member and waits for its answer.
 ---@param at string a directory with a slash in it, or "host:port"
 ---@param tls string?
----@param method string of the protocol, see docs/protocol.md
+---@param method string a method of the protocol, see docs/protocol.md
 ---@param params table
 ---@param timeout_us integer
 ---@return true?
----@return any answer or the error message
+---@return any answer on failure: the error message
 ---@return string? code
 ---@return table? detail
 function request.at(at, tls, method, params, timeout_us)
@@ -48,7 +49,8 @@ end
 ---@field problems string[]
 ---@field is_denied boolean?
 
---- Asks the given addresses, and those that their answers name.
+--- Asks the given addresses for the members, then the further addresses that
+--- the answers contain.
 ---@param target raft.admin.Target
 ---@return raft.admin.Search
 local function search(target)
@@ -109,7 +111,7 @@ end
 ---@param params table
 ---@param timeout_us integer
 ---@return true?
----@return any answer or the error message
+---@return any answer on failure: the error message
 ---@return string? code
 ---@return table? detail
 function request.send(target, method, params, timeout_us)

@@ -2,18 +2,19 @@
 --
 -- folder.lua - the files of an authority.
 --
--- Beside those of core/uv/tls/files.h it has ca.key, and in issued/ a copy of
--- each certificate: revoking a name must reach its earlier certificates, too.
+-- Besides the files listed in core/uv/tls/files.h, the folder has ca.key, and
+-- in issued/ a copy of each certificate: revoking a name must reach its earlier
+-- certificates, too.
 --
--- The functions end with folder.check after a failure, so they must run inside
--- folder.try.
+-- These functions report failures through folder.check, which raises, so they
+-- must run inside folder.try.
 
 local core = require "raft.core"
 
 local folder = {}
 
---- Returns its arguments, unless they are nil, message, code: then it makes
--- folder.try return those.
+--- Returns its arguments. If they are a failure (nil, message, code), it raises
+--- instead, and the enclosing folder.try returns that failure.
 ---@param value any
 ---@param ... any
 ---@return any ...
@@ -27,9 +28,9 @@ end
 local check = folder.check
 
 ---@param fn function
----@param ... any its arguments
+---@param ... any arguments for the function
 ---@return true?
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? code
 function folder.try(fn, ...)
   local ok, result = pcall(fn, ...)

@@ -43,7 +43,7 @@ end
 
 --- "nightly" -> "client-nightly"; 2, "2" or "member-2" -> "member-2"
 ---@param name string|integer
----@return string? stem of its files
+---@return string? stem the name of key and certificate file, without extension
 ---@return string? message
 function names.stem(name)
   local id = address.id(tostring(name):match "^member%-(%d+)$" or name)

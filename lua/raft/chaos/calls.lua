@@ -88,7 +88,7 @@ local function begin(client, kind, value, deadline, max_age_us)
 end
 
 --- Starts a call.
----@param number integer of the client
+---@param number integer number of the client
 ---@param kind string "write", "read", "stale", "bounded", "lease" or "follower"
 ---@param bytes string the encoded command or query
 ---@param deadline_us integer?
@@ -115,9 +115,9 @@ function Calls:invoke(number, kind, bytes, deadline_us, max_age_us)
   return kept.number
 end
 
---- Measures the longest time without an acknowledged write. It lasts from an
---- acknowledged write, or from the start of the first one, to the end of the
---- next, even if that fails.
+--- Measures the longest time without an acknowledged write. A gap begins at the
+--- last acknowledgement (at first: when the first write starts) and is measured
+--- whenever a write ends, even a failed write.
 function chaos_calls.note_write(self, call, is_done)
   self.written = self.written or call.from
   self.longest = math.max(self.longest, call.to - self.written)
@@ -166,7 +166,7 @@ local function collect(self, client)
 end
 
 --- Removes the oldest finished call of a client and returns it.
----@param number integer of the client
+---@param number integer number of the client
 ---@return table? done nil: no call has finished
 function Calls:take(number)
   local client = self.clients[number]

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- certificates.lua - the certificates of a run with TLS. They are renewed in
--- turn while it runs, so that each fault makes connections with new ones.
+-- turn during the run, so that connections reopened after a fault use new
+-- certificates.
 
 local cert = require "raft.cert"
 
@@ -16,7 +17,7 @@ Certificates.__index = Certificates
 local certificates = {}
 
 local RENEW_US = 250 * 1000
-local NAME = "chaos" -- of the cluster and its client
+local NAME = "chaos" -- name of the cluster and of its client
 
 ---@param ok true?
 ---@param message any
@@ -40,7 +41,7 @@ function certificates.new(dir, nodes)
 end
 
 --- Renews the next certificate if it is time. The pauses grow, because the
--- folder keeps a copy of each.
+--- folder keeps a copy of every certificate.
 ---@param now integer microseconds since the run began
 function Certificates:maybe_renew(now)
   if now < self.due then

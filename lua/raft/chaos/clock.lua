@@ -23,9 +23,9 @@ local core = require "raft.core"
 ---@field check_members fun(self)
 local RealClock = {}
 
-local CHECK_US = 5 * 1000 -- between two checks of logs and processes
-local RECORDS_MAX = 60000 -- for a report
-local PROGRESS_US = 200 * 1000 -- between two calls of 'progress'
+local CHECK_US = 5 * 1000 -- interval between checks of logs and processes
+local RECORDS_MAX = 60000 -- the most records that a report gets
+local PROGRESS_US = 200 * 1000 -- interval between calls of 'progress'
 
 -- ---- time -----------------------------------------------------------------
 

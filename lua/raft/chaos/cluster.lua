@@ -50,7 +50,8 @@ local chaos_cluster = {}
 local TROUBLE = { address_in_use = true, denied = true, invalid = true }
 
 local POLL_US = 1000
-local OPENING_US = 10 * 1000 * 1000 -- until the first member listens
+-- How long to wait for the first member to listen.
+local OPENING_US = 10 * 1000 * 1000
 
 local function violate(self, name, text)
   self.violation = self.violation

@@ -19,7 +19,7 @@ local trace = require "raft.trace"
 local directory = {}
 
 local BEFORE_US = 3 * 1000 * 1000 -- how much is shown before a failure
-local AFTER_US = 2 * 1000 * 1000 -- how much is shown after it
+local AFTER_US = 2 * 1000 * 1000 -- how much is shown after a failure
 local LONGEST_US = 30 * 1000 * 1000 -- longest time that a page shows
 
 -- ---- collecting -----------------------------------------------------------
@@ -41,8 +41,8 @@ local function moment_of(result)
   return last and math.min(first or last, last), last
 end
 
--- Returns the time that the report shows, { from, to }, if the failure is
--- older than the records that were kept. nil: they include it.
+-- Returns the time that the report shows, { from, to }, if the failure is older
+-- than the records that were kept. nil: the kept records include the failure.
 local function window_of(result, since)
   local first, last = moment_of(result)
   if last and math.max(first, last - LONGEST_US) - BEFORE_US < since then

@@ -128,8 +128,8 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
--- Notes the end of a process. Its log is read first, so that no record of it
--- comes later.
+-- Notes the end of a process. Its log is read first, so that none of its
+-- records appears after its end.
 local function ended(self, id, kind, count)
   self.records:read(id)
   self.records:note(self:now(), kind, id)
@@ -285,7 +285,8 @@ function RealCluster:may_lose(id)
   return true
 end
 
---- Notes a loss in the simulator. Here wipe and rot do it.
+--- Does nothing. Only the simulator needs this call; for real processes, wipe
+--- and rot mark the member as lost themselves.
 function RealCluster:lose() -- luacheck: no self
 end
 

@@ -9,9 +9,9 @@
 --
 -- The original namespace of this process is not changed; it is attached as
 -- luaraft-PID-home. A link is cut at the receiver, which drops the packets of
--- the sender. TCP needs both directions, so one that is cut stops the other
--- after a while, too. Names contain the id of this process; namespaces of a
--- process that no longer runs are removed by the next one (sweep).
+-- the sender. TCP needs both directions, so cutting one direction stops the
+-- other after a while, too. Names contain the id of this process; namespaces of
+-- a process that no longer runs are removed by the next run (sweep).
 
 local core = require "raft.core"
 local output = require "raft.support.output"
@@ -21,10 +21,10 @@ local shell = require "raft.support.shell"
 ---@field dir string
 ---@field tag string prefix of the names of the namespaces
 ---@field log string the file with the output of the shells
----@field file file*? reads that file
----@field shells table[] one in each member's namespace
+---@field file file*? the file 'log', open for reading
+---@field shells table[] one shell in each member's namespace
 ---@field asked integer commands sent to the shells
----@field heard integer commands that they have completed
+---@field heard integer commands that the shells have completed
 local Hosts = {}
 Hosts.__index = Hosts
 
@@ -33,7 +33,8 @@ local chaos_hosts = {}
 local CLIENTS = 0
 local HUB = 254 -- last byte of the hub's address
 local NETWORK = "10.77.0."
-local ANSWER_US = 5 * 1000 * 1000 -- for nft, also on a busy computer
+-- Timeout for nft, long enough for a busy computer.
+local ANSWER_US = 5 * 1000 * 1000
 local POLL_US = 1000
 
 local function address_of(id)
@@ -136,7 +137,7 @@ local function enter(self, name)
 end
 
 --- Calls a function in the namespace of a member.
----@param id integer 0: that of the clients
+---@param id integer 0: the namespace of the clients
 ---@param fn function
 ---@return any ... up to three results of fn
 function Hosts:within(id, fn)

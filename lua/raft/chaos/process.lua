@@ -20,20 +20,22 @@ local output = require "raft.support.output"
 ---@field starts integer how often it was started
 ---@field set_faults table<string, string|false> commands sent at each start
 ---@field names string[] the keys of set_faults, in order
----@field options table of raft.node
+---@field options table options of raft.node
 ---@field options_path string the file that passes them to the process
 ---@field modules string package.cpath of the process
 ---@field within fun(fn: function): ... calls fn in its network namespace
 ---@field wall integer? offset of its wall clock, in microseconds
 ---@field is_lost boolean? a fault has destroyed data on its disk
----@field must_refuse boolean? it must refuse to start with that damage
+---@field must_refuse boolean? the member must refuse to start with its damaged
+--- disk
 ---@field upgrader any? see chaos/upgrade.lua
 local Process = {}
 Process.__index = Process
 
 local chaos_process = {}
 
-local DYING_US = 500 * 1000 -- until a process that loses power has ended
+-- How long to wait for the process to exit after a simulated power failure.
+local DYING_US = 500 * 1000
 local STATUS_US = 300 * 1000 -- longest time to wait for an answer
 local NOTHING = "\144" -- an empty array in MessagePack
 
@@ -133,7 +135,7 @@ function Process:send(line)
 end
 
 --- Sets or ends a fault that lasts over restarts.
----@param name string of the fault
+---@param name string name of the fault
 ---@param line string|false|nil the command that sets it; false: ends it
 ---@param undo string the command that ends it
 function Process:set_fault(name, line, undo)
@@ -258,7 +260,7 @@ function Process:observe(record)
   self.term = math.max(self.term, record.term)
 end
 
---- The end of its log, for error messages.
+--- The end of the member's log, for error messages.
 ---@return string
 function Process:last_lines()
   local file = io.open(self.log, "rb")

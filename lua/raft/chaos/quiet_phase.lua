@@ -12,7 +12,7 @@ local core = require "raft.core"
 local RealCluster = {}
 
 local SETTLE_US = 60 * 1000 * 1000
-local PAUSE_US = 20 * 1000 -- between two checks
+local PAUSE_US = 20 * 1000 -- pause between two checks
 
 -- ---- agreement ------------------------------------------------------------
 
@@ -90,7 +90,8 @@ local function end_faults(self)
   end
 end
 
--- Starts members again that a late effect of a fault has stopped.
+-- Restarts members that a late effect of a fault has stopped, unless they have
+-- lost data.
 local function start_sound(self)
   for id, member in ipairs(self.members) do
     if not member.is_lost then

@@ -89,7 +89,7 @@ local function see_leader(self, record)
   end
 end
 
--- Converts a line of a log to a record; nil: it is none.
+-- Converts a line of a log to a record; nil: the line is not a record.
 local function record_of(self, line)
   local wall, member, term, text, rest = line:match(LINE)
   return wall and { member = tonumber(member), term = tonumber(term),
@@ -138,7 +138,7 @@ local function read_log(self, id)
 end
 
 --- Reads what was added to the logs.
----@param id integer? of one member; nil: all
+---@param id integer? reads only this member's log; nil: all logs
 function Records:read(id)
   for one = id or 1, id or self.nodes do
     read_log(self, one)

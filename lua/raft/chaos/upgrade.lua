@@ -40,8 +40,8 @@ function upgrade.outcome(member)
   return outcome[1], outcome[2]
 end
 
---- What that process runs.
----@param dir string of the member
+--- The main function of the process that sends the upgrade.
+---@param dir string directory of the member
 function upgrade.run(dir)
   local request = version.decode((files.read(dir .. ".upgrade")))
   local ok, message, code = version.propose(function(method, params, us)

@@ -15,18 +15,19 @@ local check_counterexample = {}
 
 local TRY_STATES = 5000 -- limit of one attempt to remove something
 local ALL_STATES = 200000 -- limit of all attempts together
-local STEPS = 2000 -- the last ones of the longest order that are kept
+local STEPS = 2000 -- how many final steps of the longest order are kept
 
--- A part with more events than LARGE is cut: only the events around the place
--- where the search got stuck count, so many BEFORE and AFTER it.
+-- A part with more than LARGE events is cut down to BEFORE events before and
+-- AFTER events after the place where the search got stuck.
 local LARGE, BEFORE, AFTER = 4000, 100, 1000
 
 -- ---- cutting large parts ---------------------------------------------------
 
 -- Finds the operations that the longest order has before event 'first': all
--- that returned before it, and those that come before them in the order.
+-- that returned before that event, and those that come before them in the
+-- order.
 -- @return integer count; table taken; integer[] waiting: operations that were
---  called before it, and neither returned nor are in the order
+-- called before that event, and neither returned nor are in the order
 local function before(part, first, order)
   local returned, taken, waiting, count = {}, {}, {}, 0
   local events = part:list(1, first - 1)
@@ -47,10 +48,10 @@ local function before(part, first, order)
   return count, taken, waiting
 end
 
--- Returns the part as a slice with tables. Of a large part it has only the
--- events around event 'stuck'. Whatever order the earlier operations have, the
--- history cannot go on from it; so the state after the longest order may be the
--- first one of the slice.
+-- Returns the part as a slice with tables. For a large part, the slice has only
+-- the events around event 'stuck'. Whatever order the earlier operations have,
+-- the history cannot get past that event; so the slice may start from the state
+-- that the longest order gives them.
 -- @return Slice slice; any initial; integer earlier: operations left out
 local function slice_of(part, setting, furthest, count, stuck)
   local first, last, initial = 1, count, setting.initial
@@ -147,10 +148,11 @@ local function fails(self, last, freed)
   return one.verdict == "not"
 end
 
--- Finds the shortest prefix that no order explains, at least 'low' events
--- long. It may be longer than the search got, because an operation that the
--- search used already may return later.
--- @return integer last; boolean is_proven: the attempts could show it
+-- Finds the shortest prefix that no order explains, at least 'low' events long.
+-- The prefix may extend past the event where the search got stuck, because an
+-- operation that the search used already may return later.
+-- @return integer last; boolean is_proven: the attempts showed that the prefix
+-- fails
 local function shortest(self, low)
   local high, step = #self.part.events, 8
   if fails(self, low, {}) then
@@ -215,8 +217,8 @@ local function free_operations(self, last)
   return freed
 end
 
--- Copies an operation for the result; without 'returned' as one of unknown
--- outcome.
+-- Copies an operation for the result. Unless 'returned' is set, the copy has an
+-- unknown outcome.
 local function copy_of(operation, returned)
   local output -- may be false
   if returned then
@@ -273,24 +275,25 @@ local function return_of(slice, number)
   return #slice.events
 end
 
---- Operations of which no order explains what was seen.
+--- A set of operations whose results no order can explain.
 ---@class Counterexample
 ---@field operations table[] { number = 7, process = 1, f = "read", output = 3,
 ---  outcome = "ok" | "unknown", call = 12, finish = 15, line = 12 }, …
----@field blocked table one of them: its return cannot be explained
+---@field blocked table the operation whose return cannot be explained
 ---@field others integer how many operations were left out, since they do not
 ---  matter
----@field earlier integer how many came before, in a long history
----@field first_state any after those; else the initial state
+---@field earlier integer how many operations came before, in a long history
+---@field first_state any the state after the earlier operations; without any,
+--- the initial state
 ---@field order table[] { operation = {…}, state = 3 }, …: the longest order
 ---@field skipped integer how many steps 'order' lacks at its beginning
----@field state any after the longest order
+---@field state any the state after the longest order
 
 --- Makes the counterexample of a part that no order explains.
 ---@param part Part see check/parts.lua
 ---@param model table
 ---@param setting table see check_search.solve
----@param furthest Furthest of the search
+---@param furthest Furthest how far the search got
 ---@return Counterexample?
 function check_counterexample.make(part, model, setting, furthest)
   if not furthest.blocked then

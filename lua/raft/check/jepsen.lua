@@ -52,7 +52,7 @@ local function balances_of(operation, first)
 end
 
 -- The balances before the first read are not known. Until then a state has only
--- the sums of the transfers, and the lowest sums that there were.
+-- the sums of the transfers, and the lowest sums reached so far.
 local function read_first(state, balances)
   for account, sum in pairs(state.sums) do
     local balance = balances[account] or 0
@@ -180,7 +180,8 @@ end
 
 -- ---- models ----------------------------------------------------------------
 
--- Makes a model whose words are known and whose values are checked.
+-- Makes a model that accepts only the operations in 'words', and validates
+-- their values with 'check'.
 local function model(name, words, check, given)
   given.name = name
   given.key = function (input)
@@ -217,7 +218,8 @@ function jepsen.bank(...)
       end
       return (state.balances and read or read_first)(state, output.value)
     end,
-    -- A read that may be the first one changes what is known.
+    -- A read that may be the first one sets the balances, so it is not
+    -- read-only.
     looks = { read = function (operation)
       return operation.call > (ends[name_of(operation.key)] or 0)
     end },

@@ -14,7 +14,7 @@ local check_parts = {}
 
 local STEP = 50000 -- operations between two calls of 'watch'
 
---- A history that is divided.
+--- A history divided into parts that are searched separately.
 ---@class Parts
 ---@field count integer how many parts there are
 ---@field ids table see models.new_ids
@@ -152,11 +152,11 @@ end
 --- Divides a history into parts, one for each key.
 ---@param history History
 ---@param model table
----@param unite boolean whether to make one part of all
+---@param unite boolean whether to put all operations into one part
 ---@param watch fun(count: integer, bytes: integer): boolean is called now and
 ---  then with the operations that were added, and the memory they need; false
 ---  ends the division
----@return Parts? parts nil without a message: it was ended
+---@return Parts? parts nil without a message: 'watch' ended the division
 ---@return string? message
 ---@return table? operation that does not fit the model
 function check_parts.divide(history, model, unite, watch)
@@ -233,7 +233,7 @@ function Part:key()
   return key_of(self.parts.model, self:operation(1))
 end
 
---- Returns the number of events, and the position of one of them.
+--- Returns the number of events, and the position of the given event.
 ---@param event integer see Slice
 ---@return integer count
 ---@return integer? position
@@ -260,8 +260,8 @@ function Part:entry(position)
   return entry
 end
 
---- A part of a part, as tables. 'events' has the numbers of the entries that
---- are called, and negative ones for their returns.
+--- A section of a Part, held in Lua tables. 'events' has the numbers of the
+--- entries that are called, and negative ones for their returns.
 ---@class Slice
 ---@field entries { action: string, first: any, second: any, operation: table,
 ---  component: integer? }[]

@@ -15,8 +15,8 @@ local check_report = {}
 
 local WIDTH = 48 -- columns of the timeline
 local VALUE = 36 -- longest value, in characters
-local STEPS = 12 -- the last ones of an order that are shown
-local ROWS = 24 -- the last ones of the timeline that are shown
+local STEPS = 12 -- how many final steps of an order are shown
+local ROWS = 24 -- how many final rows of the timeline are shown
 
 local function shown(value)
   local text = value == nil and "nil" or json.encode(value)

@@ -36,7 +36,7 @@ local function run(search, part, model, limits)
   end
 end
 
---- How far a search came that found no order.
+--- How far a search got before it failed to find an order.
 ---@class Furthest
 ---@field order integer[] positions of operations: the longest order
 ---@field blocked integer? position of the operation whose return no order

@@ -57,7 +57,7 @@ local function input_of(operation)
   return { f = operation.f, key = operation.key, value = operation.input }
 end
 
--- A list has no nil.
+-- Replaces nil by core.null, because a list cannot hold nil.
 local function or_null(value)
   if value == nil then
     return core.null
@@ -65,8 +65,8 @@ local function or_null(value)
   return value
 end
 
--- Gives each different byte string a number, from 0, so that equal states are
--- one.
+-- Gives each different byte string a number, from 0, so that equal states have
+-- the same number.
 local function numbered(list, of, bytes)
   local number = of[bytes]
   if not number then

@@ -45,7 +45,7 @@ end
 ---@param raft table
 ---@param given table the options
 ---@return true?
----@return any info or the error message
+---@return any info on failure: the error message
 ---@return string? code
 local function perform(raft, given)
   if given.verify then

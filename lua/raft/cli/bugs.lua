@@ -4,7 +4,7 @@
 -- implementations.
 --
 -- Each bug is a patch for luaraft in spec/bugs; the rock installs that
--- directory beside the one of the command.
+-- directory beside the directory of the command.
 
 local messages = require "raft.support.messages"
 local shell = require "raft.support.shell"
@@ -23,7 +23,8 @@ function bugs.add(parser, read)
   command:argument("name", "Name of the bug."):args("?"):argname("NAME")
 end
 
--- Beside the folder of the command: scripts/ in a checkout, bin/ in a rock.
+-- Finds the installed patches. They are beside the folder of the command, which
+-- is scripts/ in a checkout, bin/ in a rock.
 local function installed()
   return ((arg and arg[0] or ""):match("^.*/") or "./") .. "../spec/bugs"
 end
@@ -64,10 +65,11 @@ local function print_list(console, list)
   return 0
 end
 
---- Runs it.
----@param console table out and err, as of raft.cli
+--- Runs the subcommand.
+---@param console table out and err, as for raft.cli
 ---@param given table the arguments
----@param folder string|nil of the patches; default: where they are installed
+---@param folder string|nil folder of the patches; default: where they are
+--- installed
 ---@return integer code the exit code
 function bugs.run(console, given, folder)
   folder = folder or installed()

@@ -31,7 +31,8 @@ local function name_of(model)
   return type(model) == "table" and model.name or model
 end
 
--- The model, and where it begins if that is not usual: "register from 0".
+-- The model, and its initial state if that is not the default:
+-- "register from 0".
 local function shown_model(checked)
   local initial = checked.initial
   return name_of(checked.model)
@@ -118,8 +119,8 @@ local function check_history(h, path, given, progress)
            ms = (os.clock() - started) * 1000 }
 end
 
--- Reads the histories of a file. If several workloads have written it, each
--- has its own.
+-- Reads the histories of a file. If several workloads have written it, each has
+-- its own history.
 -- @return nil, message, code: the file cannot be read
 local function histories_of(io, path, given)
   local show = progress_of(io, path)

@@ -4,8 +4,9 @@
 --
 -- After a restart, for example by a service manager, the member would answer
 -- from its wrong state until the next comparison. So serve leaves the file
--- "diverged" in the directory: a line with the reason, then the machine's text.
--- With another text the member may start, since that may be the repair.
+-- "diverged" in the directory: a line with the reason, then the machine's
+-- source. If the source has changed, the member may start, since the change may
+-- be the repair.
 
 local output = require("raft.support.output")
 local shell = require("raft.support.shell")
@@ -30,8 +31,8 @@ local function path_of(given)
   return given.dir .. "/diverged"
 end
 
---- Records why the member stopped. If that fails, only a restart is not
---- refused: the next comparison stops the member again.
+--- Records why the member stopped. If that fails, the member can restart, but
+--- the next comparison stops it again.
 ---@param given table the options of serve
 ---@param reason string
 function diverged.record(given, reason)

@@ -62,12 +62,12 @@ function parsers.remove_marks(given)
   return given
 end
 
--- How messages of argparse begin that do not say what an option expects.
+-- Patterns for the argparse messages that do not say what was expected.
 local UNEXPLAINED = { "^a command is required", "^missing ", "^too many ",
   "^unknown " }
 
 --- An error message of argparse on one line, without marks. If it does not say
---- what was expected, it ends with the command that does.
+--- what was expected, it ends with the command that shows the help.
 ---@param text any
 ---@param subcommand string? the subcommand that the mistake is in
 ---@return string

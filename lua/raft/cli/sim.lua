@@ -192,7 +192,7 @@ local function run_one(io, subject, given)
   end
   print_text(totals.summary(total, subject, core.now() - began))
   if needs_output(given, failure) then
-    prints.mute(true) -- the runs below repeat one that has printed
+    prints.mute(true) -- the first run has already printed the scenario's output
     local ok, message = require("raft.cli.sim.views").show(
       { io = io, print_text = print_text, progress = io.progress,
         files = files },

@@ -60,7 +60,7 @@ end
 
 --- The argument for raft.admin.
 ---@param given table the options
----@param member integer? instead of the leader
+---@param member integer? the member to ask instead of the leader
 ---@return string|raft.admin.Options
 function target.of(given, member)
   return given.dir or { to = given.to, tls = given.tls, member = member }

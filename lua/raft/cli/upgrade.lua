@@ -101,8 +101,8 @@ local function report_text(report)
   return table.concat(lines)
 end
 
---- Prints the report of a replay. Other answers are what an upgrade is for, so
--- they are no failure.
+--- Prints the report of a replay. Changed answers are not a failure: an upgrade
+--- may be meant to change them.
 ---@param console raft.cli.Console
 ---@param report raft.upgrade.Report
 ---@param given table the parsed arguments

@@ -16,9 +16,11 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@class raft.Call
 ---@field client raft.Client
 ---@field callback function? receives the results
----@field number integer? of the call in the C client; nil: refused at once
----@field result any of a call that succeeded; PENDING until the call ends
----@field failure table? the results of one that failed, with their count 'n'
+---@field number integer? number of the call in the C client; nil: refused at
+--- once
+---@field result any result of a call that succeeded; PENDING until the call
+--- ends
+---@field failure table? the results of a call that failed, with their count 'n'
 ---@field tasks thread[]? coroutines that wait for the results
 local Call = {}
 Call.__index = Call
@@ -32,7 +34,7 @@ calls.WAIT_MAX_US = 100 * 1000
 -- a dot in place of the colon.
 ---@param self any
 ---@param class table metatable of such objects
----@param name string of the method
+---@param name string name of the method
 ---@param noun string what the object is: "client"
 function calls.check_self(self, class, name, noun)
   if getmetatable(self) ~= class then
@@ -76,7 +78,7 @@ end
 -- not run before the caller has the Call.
 ---@param client raft.Client
 ---@param callback function?
----@param number integer? of the request; nil: it was refused
+---@param number integer? number of the request; nil: it was refused
 ---@param message string? why it was refused
 ---@param code string? the error code of the refusal
 ---@return raft.Call
@@ -115,7 +117,7 @@ end
 --- Waits until the call ends. In a coroutine of client:go the other coroutines
 -- of the client continue meanwhile; elsewhere this blocks the thread.
 ---@return true? ok nil: the call failed
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? code
 ---@return table? detail { leader = { … }, retry_ms = 50 }, where known
 function Call:wait()
@@ -176,8 +178,8 @@ function calls.resume(client, task, ...)
   end
 end
 
--- Empties a queue of the client and calls fn(client, item) for each item in
--- it. If fn raises, the items after that one stay for the next iteration.
+-- Empties a queue of the client and calls fn(client, item) for each item in it.
+-- If fn raises, the remaining items stay for the next iteration.
 local function drain(client, queue_name, fn)
   local queue = client[queue_name]
   if #queue == 0 then

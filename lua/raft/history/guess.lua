@@ -30,7 +30,7 @@ local TRANSACTIONS = 'expected operations on one object each, got'
 ---@param record raft.core.History
 ---@return string|table? model
 ---@return string? message why there is none
----@return integer? number of the operation that shows it
+---@return integer? number of the operation that no model fits
 function guess.model(record)
   local words, first = {}, {} -- values of the first operation of each name
   for _, word in ipairs(record:words()) do

@@ -12,7 +12,7 @@ local recorded = {}
 
 local History = history.History
 
--- The fields of a history that are made of the record.
+-- Fields of a history that are built from the C record on first use.
 local LAZY = { operations = true, list = true, running = true }
 
 -- Copies an operation from the record into a table. 'has_map' tells that the

@@ -166,7 +166,7 @@ end
 
 --- Notes whether a question was answered. self.refusal is the first error, and
 -- false as soon as the machine has answered a question.
----@param status string "ok" or another one
+---@param status string "ok" or an error code
 ---@param message any the error
 function Commands:note_answer(status, message)
   if status == "ok" then

@@ -18,7 +18,7 @@ local shorten = require "raft.support.shorten"
 ---@field opened integer how many instances were made
 ---@field handles raft.core.Machine[] instances that are open
 ---@field entries table[] the log: { index, time, random, command }
----@field results table[] of instance 1, by index
+---@field results table[] results of instance 1, by index
 ---@field answers string[] the same results in a form that can be compared
 ---@field states (string|false)[] state hashes of instance 1, by index
 ---@field errors integer how many commands raised an error
@@ -32,9 +32,11 @@ local Drive = {}
 Drive.__index = Drive
 
 local MEMBERS = 3
-local INSTRUCTIONS_MAX = 10000000 -- of one command; more is an endless loop
-local SLOW = 1000000 -- instructions of one command that are reported
-local FAILING = 0.9 -- share of commands; with more, too little was tested
+-- Limit for one command; exceeding it counts as an endless loop.
+local INSTRUCTIONS_MAX = 10000000
+local SLOW = 1000000 -- a command with more instructions is reported as slow
+-- If a larger share of commands fails, too little was tested.
+local FAILING = 0.9
 local NO_METHOD = "has no method"
 
 -- Errors that show a mistake in the machine: part of the error text, kind of
@@ -111,7 +113,7 @@ end
 --- Sets self.finding.
 ---@param kind string "diverges", "halts", …
 ---@param text string
----@param index integer? of the entry that shows the problem
+---@param index integer? index of the entry that shows the problem
 ---@return nil
 function Drive:found(kind, text, index)
   local entry = index and self.entries[index]
@@ -278,7 +280,7 @@ function Drive:members(commands, count, has_time)
   return true
 end
 
---- Reports commands that all fail, and commands that take long.
+--- Reports a problem if all commands failed, or if a command took too long.
 ---@return true? ok
 function Drive:check_commands()
   if #self.entries > 0 and self.errors == #self.entries then
@@ -292,7 +294,7 @@ function Drive:check_commands()
   return true
 end
 
---- Reports commands of which nearly all fail.
+--- Reports a problem if nearly all commands failed.
 ---@return true? ok
 function Drive:check_failures()
   if self.errors > #self.entries * FAILING then

@@ -21,7 +21,7 @@ end
 -- values of digest() or snapshot() are equal, because they may contain caches.
 ---@param handle raft.core.Machine
 ---@param original raft.core.Machine has applied the same commands
----@param method "apply"|"snapshot" which of them is suspected
+---@param method "apply"|"snapshot" the method that is suspected
 ---@return string
 function explain.states(handle, original, method)
   local place = difference(handle, original, "state")

@@ -11,8 +11,8 @@ local explain = require "raft.lint.explain"
 
 local replay = {}
 
-local QUESTIONS = 100 -- random ones to a restored machine
-local REPEATS = 40 -- of one command in the test for growth
+local QUESTIONS = 100 -- random questions that a restored machine is asked
+local REPEATS = 40 -- how often the test for growth repeats one command
 local SNAPSHOT_LATE = 5 -- commands between snapshot() and reading its pieces
 
 -- ---- replays ----------------------------------------------------------------
@@ -152,7 +152,8 @@ end
 
 -- ---- questions --------------------------------------------------------------
 
--- Each word of the machine alone, and random questions.
+-- Makes the questions: one for each word in the machine's source, and random
+-- ones.
 local function questions_of(commands)
   local questions = {}
   for _, word in ipairs(commands.vocabulary.words) do
@@ -172,7 +173,8 @@ local function answer_to(handle, question)
 end
 
 -- Without a sandbox an answer may rightly depend on the member, for example by
--- the order of pairs. It counts only if other members answer like the original.
+-- the order of pairs. A differing answer counts as a problem only if other
+-- members answer like the original.
 local function is_steady(drive, index, question, answer)
   for _ = 1, drive.options.sandbox and 0 or 12 do
     local other = original_at(drive, index)

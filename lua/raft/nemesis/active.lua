@@ -57,7 +57,7 @@ end
 
 --- Whether a part of a member is broken by a fault.
 ---@param what string "process", "disk", "clock", "link", "vote" or "network"
----@param id integer|string the member; of "network": the option
+---@param id integer|string the member; for "network": the name of the option
 ---@return boolean
 function ActiveFaults:is_held(what, id)
   return self.held[key_of(what, id)] == true

@@ -8,7 +8,8 @@ local quantity = require "raft.support.quantity"
 
 ---@class NemesisParts
 ---@field act fun(cluster: Cluster) causes the fault and ends it
----@field pause integer[] time from one begin to the next, { least, most }
+---@field pause integer[] time between the starts of two actions, { least, most
+--- }
 ---@field lack fun(cluster: Cluster): string? says what is missing if the
 --- nemesis can never act in this cluster
 
@@ -25,9 +26,9 @@ local FINE_US = 2 ^ 30 -- longer times are random in whole milliseconds only
 
 --- Converts "2s" or { "1s", "2s" } to { least, most } in microseconds.
 ---@param where string name of the called function, for the message
----@param name string of the option
+---@param name string name of the option
 ---@param value string|string[]
----@param level integer whose line an error names, as in error()
+---@param level integer stack level that an error names, as in error()
 ---@return integer[]
 function cycle.read_time(where, name, value, level)
   local list = type(value) == "table" and value or { value, value }
@@ -78,7 +79,7 @@ function Nemesis:once(cluster)
   self.act(cluster)
 end
 
---- Acts again and again. A pause is counted from the begin of the previous
+--- Acts again and again. A pause is counted from the start of the previous
 --- action.
 ---@param cluster Cluster
 ---@param ends integer? no action begins after this time; nil: until the

@@ -3,9 +3,9 @@
 -- faults.lua - the functions of raft.nemesis for single faults.
 --
 -- Each takes a table of options and returns a nemesis. Two options are common:
--- 'every', the time from one begin to the next ("1s"), and 'lasts', how long
--- the fault lasts ("500ms"). Both may be a range, { "100ms", "2s" }. 'target'
--- is "any", "leader", "follower", "random" or the id of a member.
+-- 'every', the time between the starts of two faults ("1s"), and 'lasts', how
+-- long the fault lasts ("500ms"). Both may be a range, { "100ms", "2s" }.
+-- 'target' is "any", "leader", "follower", "random" or the id of a member.
 
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
@@ -118,7 +118,7 @@ end
 ---@class NetworkOptions: FaultOptions
 ---@field kind string? "loss" (the default), "duplicate", "reorder", "corrupt",
 --- "delay" (random), "latency" (constant) or "tail"
----@field amount string? a share of the messages, "5%"; of delays: a time
+---@field amount string? a share of the messages, "5%"; for delays: a time
 
 --- Makes all messages of the cluster unreliable.
 ---@param given NetworkOptions?

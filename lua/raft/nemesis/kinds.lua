@@ -19,7 +19,7 @@ local kinds = {}
 ---@field targets integer[] the members that it concerns
 ---@field name string? shown in reports; default: the kind
 ---@field what string? the part of the targets that is broken until the end
----@field held any[]? whose part is broken, if not that of the targets
+---@field held any[]? the ids for which 'what' is broken; default: the targets
 ---@field is_momentary boolean? true: the fault is over at once
 ---@field finish function? ends the fault
 ---@field hold fun(length: integer)? runs between begin and end; default: sleeps
@@ -207,7 +207,7 @@ local function signed(cluster, us)
   return (cluster:random(2) == 1 and "-" or "") .. text_of(us)
 end
 
-local STROBE_US = 20 * 1000 -- between two jumps of the clock
+local STROBE_US = 20 * 1000 -- interval between two jumps of the clock
 
 local function strobe(cluster, id, by)
   return function (length)
@@ -215,7 +215,8 @@ local function strobe(cluster, id, by)
     while cluster:now() < ends and cluster:is_running() do
       cluster:clock(id, { jump = sign .. by })
       sign = sign == "" and "-" or ""
-      local left = math.max(ends - cluster:now(), 1) -- a real clock may be past
+      -- A real clock may already be past 'ends'.
+      local left = math.max(ends - cluster:now(), 1)
       cluster:sleep(text_of(math.min(STROBE_US, left)))
     end
     if sign == "-" then
@@ -291,7 +292,7 @@ local function lose(cluster, active, id, verb)
      or verb == "wipe" and not active:take("wipe", 1) then
     return nil
   elseif not cluster[verb](cluster, id) then
-    cluster:restart(id) -- the method may have stopped it before it failed
+    cluster:restart(id) -- the failed method may have stopped the member
     return nil
   end
   active:lose(id)
@@ -328,8 +329,8 @@ add("wipe", {}, function (cluster, active, o)
   return what and { targets = { id }, what = what, finish = finish }
 end)
 
--- The member must stop while the fault lasts, so another one that knows its
--- newer log has to be reachable.
+-- The member must stop while the fault lasts, so another member that has seen
+-- its newer log has to be reachable.
 add("set_back", {}, function (cluster, active, o)
   local id = active:pick(cluster, o.target, "process")
   if not id or not lose(cluster, active, id, "set_back") then

@@ -13,8 +13,8 @@ local members = {}
 
 members.KINDS = { "vote", "replace" }
 
-local REQUESTS_MAX = 20  -- while there is no leader
-local PAUSE = "100ms"    -- between two requests
+local REQUESTS_MAX = 20  -- attempts while there is no leader
+local PAUSE = "100ms"    -- pause between two requests
 
 -- Which processes shall be members: at first all except the spares.
 local function plan_of(cluster, active)

@@ -20,8 +20,9 @@ local function voters(cluster)
   return all(cluster) - spares(cluster)
 end
 
--- For each fault, or fault and kind: how many are needed, and of what. With
--- fewer, no member could be cut off, or a majority would not survive the loss.
+-- For each fault, or fault and kind: the number needed, and whether it counts
+-- all members, voters or spares. With fewer, no member could be cut off, or a
+-- majority would not survive the loss.
 local NEEDS = {
   ["partition halves"] = { 2, all }, ["partition majority"] = { 3, all },
   ["partition isolate"] = { 2, all }, ["partition one_way"] = { 2, all },
@@ -44,7 +45,7 @@ local function text_of(name, o, need, got)
 end
 
 --- Says in one line what a cluster lacks for a fault; nil: nothing.
----@param name string of the fault
+---@param name string name of the fault
 ---@param o table the options of the fault
 ---@param cluster Cluster
 ---@return string?

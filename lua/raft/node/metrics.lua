@@ -206,7 +206,7 @@ local function labels_of(status)
 end
 
 -- The labels of raft_up. Cluster and member are those of the other metrics; if
--- the member did not answer, another one may know who it is.
+-- the member did not answer, the status of another member may give its id.
 local function labels_of_address(list, address)
   local labels = { { "address", address } }
   for _, status in ipairs(list) do

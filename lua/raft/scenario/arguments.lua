@@ -82,7 +82,7 @@ end
 
 --- Converts a duration such as "150ms" to microseconds.
 ---@param where string
----@param name string of the option
+---@param name string name of the option
 ---@param value any nil: nil is returned
 ---@return integer?
 function arguments.read_duration(where, name, value)

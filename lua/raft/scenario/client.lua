@@ -26,7 +26,8 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 ---@class QueryOptions
 ---@field read string? "linear" (the default), "lease", "follower" or "stale"
----@field max_age string? of the data that a stale read may see, "100ms"
+---@field max_age string? maximum age of the data that a stale read may see,
+--- "100ms"
 ---@field timeout string? longest time of this call
 
 ---@class Call a call that was started and may have ended

@@ -26,7 +26,7 @@ local user_line = require "raft.support.user_line"
 ---@field handle raft.core.Sim or a real cluster with the same methods
 ---@field nodes integer how many members there are, spares included
 ---@field spare_count integer
----@field place string "file.lua:1: ", of the scenario
+---@field place string "file.lua:1: ", where the scenario is defined
 ---@field generator raft.support.Random
 ---@field clients Client[]
 ---@field processes Processes
@@ -35,7 +35,7 @@ local user_line = require "raft.support.user_line"
 ---@field initial table the options that the network begins with
 ---@field notes table[]
 ---@field has_rare_fault table<integer, boolean> by member
----@field skews table<integer, integer> of wall clocks, by member
+---@field skews table<integer, integer> offsets of wall clocks, by member
 ---@field is_stopping boolean
 ---@field keep_traces integer
 ---@field ties Ties|false
@@ -43,7 +43,7 @@ local user_line = require "raft.support.user_line"
 ---@field takes_snapshots fun(): boolean?, string?
 local Cluster = {}
 
-local POLL_US = 1000 -- between two checks of a condition
+local POLL_US = 1000 -- interval between two checks of a condition
 
 local NETWORK_OPTIONS = { "loss", "duplicate", "reorder", "corrupt",
   "reorder_us", "delay_min_us", "delay_max_us", "tail", "tail_us" }
@@ -195,7 +195,7 @@ end
 --- Starts fn(...) as a process that runs concurrently. A scenario ends when
 --- all its processes have ended.
 ---@param fn function
----@param ... any its arguments
+---@param ... any arguments for the function
 ---@return Process process has the methods wait(), stop() and is_done()
 function Cluster:spawn(fn, ...)
   processes.check_function("cluster:spawn", fn)
@@ -282,7 +282,7 @@ end
 ---@param given ScenarioUpgrade?
 ---@return true?
 ---@return any result { number = 2, hash = "…" }, or the error message
----@return string? code as of admin:upgrade
+---@return string? code as for admin:upgrade
 function Cluster:upgrade(machine, given)
   if type(machine) ~= "string" then
     self:not_applicable("the simulator has no upgrade")
@@ -341,7 +341,7 @@ local scenario_cluster = {}
 ---@field spares integer?
 ---@field seed integer
 ---@field bound integer when the run must have ended, in microseconds
----@field place string "file.lua:1: ", of the scenario
+---@field place string "file.lua:1: ", where the scenario is defined
 ---@field options table the options that the network begins with
 ---@field history History
 ---@field ties Ties? records which call belongs to which operation

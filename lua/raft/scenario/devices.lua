@@ -179,7 +179,8 @@ end
 
 --- Gives a member that has stopped with rolled_back its own directory again.
 ---@param id integer
----@return boolean is_done false in the simulator, which does not keep it
+---@return boolean is_done false in the simulator, which does not keep the
+--- original directory
 function Cluster:undo_set_back(id)
   check_id(self, "cluster:undo_set_back", id)
   local handle = self.handle ---@type any

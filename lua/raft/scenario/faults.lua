@@ -144,11 +144,13 @@ end
 ---@field loss string|integer|false? share of messages that are lost
 ---@field duplicate string|integer|false? share that arrive twice
 ---@field reorder string|integer|false? share that later messages may overtake
----@field reorder_by string|false? how much later those arrive at most
+---@field reorder_by string|false? how much later reordered messages arrive at
+--- most
 ---@field corrupt string|integer|false? share with flipped bits
 ---@field delay string|string[]|false? { "1ms", "20ms" }: shortest and longest
 ---@field tail string|integer|false? share that take far longer, in order
----@field tail_by string|false? how much longer; twice that is half as frequent
+---@field tail_by string|false? the extra delay of 'tail' messages; twice this
+--- delay is half as frequent
 
 --- Changes the fault rates of the whole network. An option that is not given
 --- keeps its value.

@@ -42,7 +42,7 @@ local INSTEAD = {
   ["io.write"] = "print",
 }
 
--- The same for modules of this library that need a real cluster.
+-- Replacements for the modules of this library that need a real cluster.
 local INSTEAD_OF_REAL = {
   ["raft.client"] = "cluster:client()",
   ["raft.node"] = "the members of the cluster",
@@ -150,7 +150,8 @@ local function environment(folder)
   return env
 end
 
-local PER_BYTE = 50 -- instructions; the rows of a recorded run need about 7
+-- Instructions allowed per byte of the file; a recorded run needs about 7.
+local PER_BYTE = 50
 
 -- The limit of instructions grows with the file, because a recorded run can
 -- have a great many rows.

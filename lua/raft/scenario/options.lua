@@ -14,7 +14,7 @@ local messages = require "raft.support.messages"
 
 local scenario_options = {}
 
--- As the level of an error it is beyond every stack, so that Lua puts no place
+-- An error level deeper than any stack, so that Lua puts no file and line
 -- before the message.
 scenario_options.NO_PLACE = 1000000
 
@@ -29,7 +29,7 @@ scenario_options.NO_PLACE = 1000000
 ---@field run fun(cluster: Cluster)?
 ---@field workload Workload? clients that run for the duration
 ---@field nemesis Nemesis|ScenarioNemesis? faults beside the workload
----@field duration string? of a workload; default: "10s"
+---@field duration string? duration of a workload; default: "10s"
 ---@field concurrency integer? clients of a workload; default: 5
 ---@field schedule table[]? a recorded run, see lua/raft/schedule.lua
 ---@field starts boolean? schedule: false: members do not start by themselves
@@ -37,8 +37,9 @@ scenario_options.NO_PLACE = 1000000
 ---@field live boolean? schedule: runs that scenario again, and takes only the
 --- random decisions from the schedule
 ---@field seed integer? the seed, unless the caller names one
----@field driver any a service of another make, see lua/raft/chaos/driver.lua
----@field sim_options table? of the simulator, see raft.sim.options()
+---@field driver any runs a service other than luaraft, see
+--- lua/raft/chaos/driver.lua
+---@field sim_options table? options of the simulator, see raft.sim.options()
 ---@field timeout string? longest run; default: "10min"
 ---@field settle boolean? false: the cluster need not settle at the end
 ---@field bug string? a known bug to switch on
@@ -132,7 +133,8 @@ local function check_model(workload)
   end
 end
 
-local MEMBERS_MAX = 15 -- of a simulated cluster, spares included
+-- The most members of a simulated cluster, spares included.
+local MEMBERS_MAX = 15
 
 --- Raises an error if a cluster with these options would have too many members.
 ---@param flat table options of the simulator

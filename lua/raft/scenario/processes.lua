@@ -42,7 +42,8 @@ Process.__index = Process
 
 local processes = {}
 
-local RESUMES_MAX = 100000 -- at one moment: more are an endless loop
+-- More resumes than this without time passing count as an endless loop.
+local RESUMES_MAX = 100000
 
 --- Creates the processes of one run.
 ---@param driver { now: function, advance: function }? now() returns the time;
@@ -294,7 +295,7 @@ function Processes:run(is_over)
   end
 end
 
-processes.INTERRUPTED = "interrupted!" -- as interpreters say it
+processes.INTERRUPTED = "interrupted!" -- the Lua interpreter's text for Ctrl-C
 
 --- Raises an error if the user has interrupted the command.
 function processes.check_interrupt()

@@ -116,7 +116,7 @@ local function each_invoke(rows, call)
 end
 
 --- Adds the operation to each recorded row "invoke".
----@param rows table[] of the schedule
+---@param rows table[] rows of the schedule
 function Ties:mark(rows)
   local calls = {} -- a list without holes
   for client = 1, 64 do
@@ -222,8 +222,8 @@ end
 local GENERATION = 100 -- as in workload.lua
 
 --- Makes the history of a replay.
----@param rows table[] of the schedule, with 'op' in them
----@param operations table[] of the world, see world:operations
+---@param rows table[] rows of the schedule, with 'op' in them
+---@param operations table[] operations of the world, see world:operations
 ---@param workload Workload its model, initial and observe are used
 ---@return History
 function recorder.of(rows, operations, workload)

@@ -14,7 +14,8 @@ local verdict = require "raft.scenario.verdict"
 
 local run = {}
 
-local LAST_CALLS_US = 10000000 -- for calls that end after a replay
+-- How long to wait for calls that are still open after a replay.
+local LAST_CALLS_US = 10000000
 
 -- The network's options at the beginning, which cluster:heal_all restores.
 local function initial_network(flat)
@@ -182,7 +183,8 @@ function run.play(self, read, runtime)
 end
 
 --- Large states are compared at random indexes. If a run has found a difference
---- in that way, this repeats it, and compares after each command in question.
+--- in that way, this function repeats the run and compares after each command
+--- that may have caused it.
 ---@param self Scenario
 ---@param source Scenario as for run.new_runtime
 ---@param read table the options of the scenario

@@ -12,7 +12,8 @@ local version = require "raft.upgrade.version"
 local upgrade = {}
 
 local WHERE = "cluster:upgrade"
-local READY_US = 10 * 1000 * 1000 -- until a leader has a version
+-- How long to wait for a leader with a machine version.
+local READY_US = 10 * 1000 * 1000
 
 ---@class ScenarioUpgrade
 ---@field machine_options any? default: those of the version in force
@@ -28,10 +29,11 @@ local SCHEMA = {
 --- What a cluster knows of its machine.
 ---@class ScenarioVersions
 ---@field machine table? as scenario_machine.of returns it
----@field folder string? of the scenario's file
+---@field folder string? folder of the scenario's file
 ---@field is_supported boolean the members store versions
----@field is_needed boolean? they do not, and the scenario has asked to upgrade
----@field codes table<string, string> all that were proposed, by hash
+---@field is_needed boolean? the scenario asked for an upgrade, but the members
+--- store no versions
+---@field codes table<string, string> the code of each proposed version, by hash
 
 -- Waits for a leader that has applied a version and the entries of its term.
 ---@param cluster Cluster
@@ -50,7 +52,7 @@ end
 ---@param path string
 ---@param o table checked options
 ---@return true?
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? code
 local function propose(cluster, path, o)
   local versions, status = cluster.versions, await_version(cluster)
@@ -86,7 +88,7 @@ end
 ---@param name string
 ---@param given ScenarioUpgrade?
 ---@return true?
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? code
 function upgrade.run(cluster, name, given)
   local versions = cluster.versions

@@ -120,7 +120,7 @@ end
 --- recorded operations if a workload checks it.
 ---@param handle raft.core.Sim
 ---@param read table the options of the scenario
----@param place string "file.lua:12: ", of the scenario
+---@param place string "file.lua:12: ", where the scenario is defined
 ---@return SimResult
 function verdict.of_replay(handle, read, place)
   local result = handle:result()

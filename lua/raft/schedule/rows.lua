@@ -171,8 +171,8 @@ subjects(SUBJECTS, shape "client=client member=?other", [[connect connected
 subjects(SUBJECTS, shape "member=other", [[sync write change apply claim process
   run]])
 
--- Fields of every action; of every decision; and those that only schedule.lua
--- uses.
+-- TIMED: fields of every action. COUNTED: fields of every decision. OWN: fields
+-- that only schedule.lua uses.
 local TIMED = shape("at=number after=?number").fields
 local COUNTED = shape("nth=number").fields
 local OWN = { op = true, bytes = true }

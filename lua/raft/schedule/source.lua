@@ -63,8 +63,8 @@ end
 
 local text_of
 
--- In a row, these fields come first, then the list, then these, then all
--- others.
+-- In a row, the fields of HEAD come first, then the list items, then those of
+-- TAIL, then all others.
 local HEAD = { "at", "after" }
 local TAIL = { "from", "to", "client", "member", "nth", "by" }
 

@@ -37,7 +37,7 @@ local CALM = {
   { delay_min_us = 5000 }, { sync_min_us = 10000 },
 }
 
-local MANY = 60 -- decisions
+local MANY = 60 -- threshold of has_many_decisions
 
 --- Whether a run has so many random decisions that removing one of them would
 --- change all later ones.
@@ -76,7 +76,8 @@ local WINDOW_MIN_US = 100000
 local PARTS = { 16, 8, 4, 2 }
 local PLACES = 8
 local MOST_SEEDS = 2000
-Shrinker.WINDOW_EVENTS = 1000000 -- how long windows of one length are tried
+-- Event budget for the time windows of one length.
+Shrinker.WINDOW_EVENTS = 1000000
 
 local function is_shorter(made, best)
   return made.options.duration_us * 4 < best.options.duration_us * 3

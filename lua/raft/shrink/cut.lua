@@ -5,8 +5,8 @@
 --
 -- A reduction returns a new schedule and never changes the given one. A
 -- function such as plainer_options returns a list of reductions, made from the
--- best schedule at that time. Each is later applied to the best schedule of
--- then, and returns nil if it no longer fits.
+-- best schedule at that time. Each is later applied to whichever schedule is
+-- best by then, and returns nil if it no longer fits.
 
 local rows = require "raft.shrink.rows"
 

@@ -79,8 +79,8 @@ local function drop_member(schedule, gone)
   return copy
 end
 
---- Reductions that remove two members, so that a majority of the others
---- remains one; then reductions that remove one.
+--- Reductions that remove two members, which keeps an odd cluster size odd;
+--- then reductions that remove one member.
 ---@param schedule Schedule
 ---@return function[]
 function members.fewer_members(schedule)

@@ -3,13 +3,13 @@
 -- sample.lua - a step of the shrinker for long runs: it tries a few of the
 -- actions, at other times.
 --
--- Most failures need few actions, but these at the right moment of each other,
--- for example a change of members just before the first commit of a leader.
--- Removing a row from a long run moves all later moments, so hardly any row
--- can be removed alone. Here each attempt chooses at random which actions
--- stay, when they happen, and the random decisions. Most attempts pass, and
--- short ones take less than a millisecond; one that fails is much smaller than
--- the run before.
+-- Most failures need few actions, but with the right timing between them, for
+-- example a change of members just before the first commit of a leader.
+-- Removing a row from a long run moves all later moments, so hardly any row can
+-- be removed alone. Here each attempt chooses at random which actions stay,
+-- when they happen, and the random decisions. Most attempts pass, and short
+-- ones take less than a millisecond; one that fails is much smaller than the
+-- run before.
 
 local cut = require "raft.shrink.cut"
 local random = require "raft.support.random"

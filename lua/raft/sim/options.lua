@@ -26,7 +26,7 @@ for _, row in ipairs(core.sim_options()) do
   ROWS[row.name] = row
   SCHEMA[row.name] = SCHEMA[row.name] or { "any" }
 end
--- Names that raft.node and raft.scenario have for the same options.
+-- Other names of options, as raft.node and raft.scenario spell them.
 local ALIASES = {
   check_quorum = { alias = "check_quorum_us" },
   duration = { alias = "duration_us" },
@@ -56,7 +56,7 @@ end
 --- Converts the value of one option to a number.
 ---@param name string an option of the simulator
 ---@param value any as the user wrote it
----@param level integer whose line an error names, as in error()
+---@param level integer stack level that an error names, as in error()
 ---@return any
 function sim_options.value_of(name, value, level)
   if name == "heal" and type(value) == "string" then
@@ -142,7 +142,7 @@ end
 --- Checks options and converts them to plain numbers. Raises for a mistake.
 ---@param where string name of the called function, for messages
 ---@param given table? options as people write them
----@param level integer whose line an error names; 1: the caller's caller
+---@param level integer stack level that an error names; 1: the caller's caller
 ---@return table flat
 function sim_options.read(where, given, level)
   if type(given) == "table" then

@@ -62,8 +62,9 @@ profiles.set_backs = {
   crash = 3, kill = 2, isolate = 1, transfer = 1, set_back = 6,
 }
 
---- Slow is not dead: syncs of 0.4 to 5 s, round trips of up to 400 ms, clocks
---- that jump by days, and directories that are restored from older copies.
+--- Members that are slow but alive: syncs of 0.4 to 5 s, round trips of up to
+--- 400 ms, clocks that jump by days, and directories that are restored from
+--- older copies.
 profiles.slow = {
   clients = 2, operation_us = 400 * MS, deadline_us = 20000 * MS,
   duration_us = 30000 * MS, fault_us = 1200 * MS, fault_length_us = 6000 * MS,
@@ -109,7 +110,8 @@ end
 --- Three members that change leaders all the time.
 profiles.contested = contested {}
 
---- Five such members, with small limits and power failures.
+--- Five members that change leaders all the time, with small limits and power
+--- failures.
 profiles.contested_five = contested {
   members = 5, crash = 3, crash_all = 1, fault_us = 30 * MS,
   limits = SMALL,
@@ -268,7 +270,7 @@ end
 --- complete it (obey).
 profiles.members = changing { obey = 1, heal = "some" }
 
---- The same, with members that have different priorities as leaders.
+--- Membership changes, with members that have different priorities as leaders.
 profiles.priorities = changing { priorities = 1 }
 
 --- Upgrades between machines whose answers differ, amid every other fault.

@@ -8,7 +8,7 @@ local core = require "raft.core"
 local recorded = {}
 
 ---@param handle raft.core.Sim
----@param pattern string? for the kind
+---@param pattern string? a Lua pattern for the kind of a record
 ---@param first integer?
 ---@param last integer?
 ---@return table[]
@@ -39,7 +39,7 @@ function recorded.operations(handle)
 end
 
 ---@param handle raft.core.Sim
----@param pattern string? for the text
+---@param pattern string? a Lua pattern for the text of a record
 ---@return string[]
 function recorded.lines(handle, pattern)
   local lines, at = {}, (handle:trace_span())

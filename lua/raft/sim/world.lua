@@ -267,7 +267,7 @@ end
 
 -- ---- admin requests --------------------------------------------------------
 
---- Asks a member for other members of the cluster.
+--- Asks a member to change the membership of the cluster.
 ---@param id integer the member that receives the request; 0: the leader
 ---@param voters Side
 ---@param learners Side?

@@ -12,9 +12,9 @@ local address = {}
 
 -- Limits, as in core/wire/configuration.h, core/client/client.h and
 -- core/base/limit.h:
-address.BYTES_MAX = 127 -- of one address "host:port"
+address.BYTES_MAX = 127 -- length of one address "host:port"
 address.LIST_MAX = 64 -- addresses for one client
-address.MEMBERS_MAX = 15 -- of one cluster
+address.MEMBERS_MAX = 15 -- members of one cluster
 
 local expected = messages.expected
 

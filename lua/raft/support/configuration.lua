@@ -6,7 +6,7 @@
 local configuration = {}
 
 local VOTER, LEARNER, OUTGOING = 1, 2, 4 -- as in core/wire/configuration.h
-local PRIORITY = 100 -- of a member without a stored priority
+local PRIORITY = 100 -- default for a member without a stored priority
 
 -- Whether the sum of roles contains the role.
 local function has(roles, role)

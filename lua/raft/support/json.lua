@@ -276,7 +276,7 @@ end
 -- text that is only null becomes nil.
 ---@param text string
 ---@return true?
----@return any value or the error message
+---@return any value on failure: the error message
 function json.decode(text)
   local dkjson = require("dkjson")
   local wrong, why = forbidden(text)

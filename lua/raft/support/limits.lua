@@ -48,7 +48,7 @@ local current -- the limits of the user code that runs now; nil: none runs
 
 --- Resumes a coroutine with user code, with limits.
 ---@param limit raft.support.Limit
----@param source string? "@file.lua": the file whose line an error names
+---@param source string? "@file.lua": the file stack level that an error names
 ---@param thread thread
 ---@return boolean ok as from coroutine.resume
 ---@return any result the first value, or the error
@@ -84,7 +84,7 @@ local NO_WAIT = "waiting is not possible inside of table.sort and other C"
 
 --- Converts the error that ended user code to text.
 ---@param problem any the value that was raised
----@param limit raft.support.Limit of the code that raised it
+---@param limit raft.support.Limit limits of the code that raised it
 ---@return string
 function limits.text(problem, limit)
   local kind = type(problem)
@@ -107,7 +107,7 @@ end
 --- Calls a function without LuaJIT's compiler: compiled code does not call the
 -- hooks that count instructions.
 ---@param fn function
----@param ... any its arguments
+---@param ... any arguments for the function
 ---@return any result
 ---@return any more
 function limits.interpreted(fn, ...)

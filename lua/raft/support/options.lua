@@ -71,7 +71,7 @@ local function path(value)
   return value
 end
 
--- Names that end with _us say what a plain number means.
+-- Parses an option whose name ends with _us: a plain number means microseconds.
 local function microseconds(value)
   if type(value) == "number" and value >= 0 and value % 1 == 0 then
     return math.floor(value)
@@ -112,8 +112,8 @@ local TYPES = {
 }
 
 -- The options of a schema, sorted.
----@param which "public"|"own"|"all" without inner options; without other names
---- of options; with them
+---@param which "public"|"own"|"all" "own" leaves out aliases; "public" leaves
+--- out inner options too
 local function names_of(schema, which)
   local names = {}
   for name, row in pairs(schema) do
@@ -158,7 +158,7 @@ local function is_same(one, other)
   return true
 end
 
---- Replaces other names of options, such as earlier ones, by their own names.
+--- Replaces aliases of options, such as earlier names, by the current names.
 --
 --   local SCHEMA = { timeout = { "duration" },
 --                    deadline = { alias = "timeout" } }

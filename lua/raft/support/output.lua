@@ -10,7 +10,8 @@ local core = require "raft.core"
 
 local output = {}
 
-local HEAD_BYTES = 65536 -- of an existing file: enough to recognise its kind
+-- Bytes read from an existing file to recognise its kind.
+local HEAD_BYTES = 65536
 
 -- Kind of result -> its name in messages, and a function that recognises the
 -- beginning of such a file.
@@ -92,10 +93,10 @@ end
 
 --- Writes a result. It replaces an earlier one of the same kind.
 ---@param path string
----@param kind string as above
+---@param kind string a key of KINDS
 ---@param chunks string[]|fun(): string? the text, in parts
 ---@return boolean? ok
----@return string? path or the error message
+---@return string? path on failure: the error message
 function output.write(path, kind, chunks)
   ---@type any, string?
   local ok, message = output.check(path, kind)

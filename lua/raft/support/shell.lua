@@ -71,7 +71,7 @@ function shell.line(format, ...)
 end
 
 --- Runs a command.
----@param format string as of shell.line
+---@param format string as for shell.line
 ---@return boolean is_done whether its exit code is 0
 function shell.run(format, ...)
   local status = os.execute(formatted(format, ...))
@@ -79,7 +79,7 @@ function shell.run(format, ...)
 end
 
 --- Runs a command and returns a file from which its output can be read.
----@param format string as of shell.line
+---@param format string as for shell.line
 ---@return file* pipe
 function shell.open(format, ...)
   return assert(io.popen(formatted(format, ...)))
@@ -87,7 +87,7 @@ end
 
 --- Runs commands, one per line, until one fails. Ctrl-C does not interrupt
 -- them.
----@param format string as of shell.line
+---@param format string as for shell.line
 ---@return boolean is_done whether the exit code of all of them is 0
 ---@return string output stdout and stderr, without white space at the end
 function shell.finish(format, ...)

@@ -66,7 +66,8 @@ local function begins_with_ours(text)
   local folder = text:match("^([^\n]-/)[^/\n]*:%d+: ")
   local cut = folder and folder:match("^%.%.%.(.+)")
   if cut then
-    -- What is left begins within the prefix, and may go on to a subdirectory.
+    -- The shortened file name begins within the prefix, and may go on to a
+    -- subdirectory.
     for size = math.min(#cut, #user_line.prefix), #"/raft/", -1 do
       if cut:sub(1, size) == user_line.prefix:sub(-size) then
         return true

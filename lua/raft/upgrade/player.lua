@@ -26,7 +26,7 @@ local player = {}
 ---@field machine raft.core.Machine
 ---@field stored raft.upgrade.Stored? the version in force; nil: the file runs
 ---@field proposed table? the last entry, if it is a version
----@field index integer of the last entry
+---@field index integer index of the last entry
 local Player = {}
 Player.__index = Player
 
@@ -61,7 +61,7 @@ end
 ---@return raft.core.Replay sessions
 ---@return string? state of the machine
 ---@return raft.upgrade.Stored?
----@return table? proposed its last entry, if that is a version
+---@return table? proposed the snapshot's last entry, if that is a version
 function player.snapshot(directory, index)
   local sessions = core.replay { cluster = directory.log.cluster }
   if index == 0 then
@@ -78,7 +78,7 @@ end
 
 --- Starts at a snapshot.
 ---@param directory raft.inspect.Directory
----@param index integer of the snapshot; 0: at the first entry
+---@param index integer index of the snapshot; 0: at the first entry
 ---@param options table for core.machine_open
 ---@param first raft.upgrade.Stored? version 1, if it is in the log
 ---@return raft.upgrade.Player

@@ -21,17 +21,17 @@ local rehearsal = {}
 local need = player.need
 
 local COMMANDS = 500
-local SHOWN = 10 -- differences in a report
+local SHOWN = 10 -- the most differences that a report lists
 
 ---@class raft.upgrade.Report
 ---@field machine string
----@field version integer in force; 0: the log has none
+---@field version integer number of the version in force; 0: the log has none
 ---@field first integer? the first entry whose answers were compared
 ---@field last integer the last entry
 ---@field commands integer how many commands were compared
 ---@field differing integer? how many of their answers differ
----@field differences table[]? the first: { index, command, old, new }, where an
---- answer is { status = "ok" or "apply_failed", value }
+---@field differences table[]? the first differences: { index, command, old, new
+--- }, where an answer is { status = "ok" or "apply_failed", value }
 ---@field pause_us integer? how long the conversion of the last state took
 ---@field bytes integer? memory of the converted state
 ---@field matches boolean? without a version: the file gives the stored results
@@ -190,12 +190,12 @@ local function compare_versions(run)
 end
 
 --- Tries a machine's files on the state and the latest commands in a directory.
----@param dir string of a member, which may be running
+---@param dir string directory of a member, which may be running
 ---@param given table machine, machine_options and sandbox as for admin:upgrade;
 --- commands: how many are compared; may_leave_sandbox: the old code may run
 --- without the sandbox
 ---@return true?
----@return raft.upgrade.Report|string report or the error message
+---@return raft.upgrade.Report|string report on failure: the error message
 ---@return string? code
 function rehearsal.run(dir, given)
   local ok, directory, code = inspect.open(dir)

@@ -7,7 +7,8 @@ local core = require "raft.core"
 
 local version = {}
 
--- For one call of a machine on the operator's computer: some seconds.
+-- Instruction limit for one call of a machine on the operator's computer; it
+-- allows some seconds.
 version.INSTRUCTIONS = 2 ^ 30
 
 local ANSWER_US = 10 * 1000 * 1000
@@ -22,10 +23,10 @@ local RETRY_US = 50 * 1000
 ---@class raft.upgrade.InForce
 ---@field number integer 0: the log has no version yet
 ---@field hash string?
----@field index integer? of the entry with this version
+---@field index integer? index of the entry with this version
 ---@field code string? an encoded raft.machine.Code
----@field semantics integer? the highest number that all members know
----@field earlier table[]? the versions before it
+---@field semantics integer? the highest semantics number that all members know
+---@field earlier table[]? the versions before the version in force
 
 ---@param value any
 ---@return string
@@ -108,7 +109,7 @@ end
 ---@param replaces integer? default: the version in force
 ---@param given table close_first, timeout, limits; lead: a follower takes over
 ---@return true?
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? error_code
 ---@return table? detail
 function version.propose(ask, code, replaces, given)
@@ -131,7 +132,7 @@ end
 ---@param ask raft.upgrade.Ask
 ---@param given table the options of admin:upgrade, checked
 ---@return true?
----@return any result or the error message
+---@return any result on failure: the error message
 ---@return string? error_code
 ---@return table? detail
 function version.upgrade(ask, given)

@@ -22,10 +22,10 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 
 ---@class raft.upgrade.Watch
 ---@field given table the options of raft.node
----@field pause_us number until the next step is useful
+---@field pause_us number time until the next step is useful
 ---@field due number
 ---@field seen table? the status at the step before
----@field code string? to be proposed
+---@field code string? the encoded code to propose
 ---@field replaces integer?
 local Watch = {}
 Watch.__index = Watch
@@ -65,8 +65,8 @@ local function hashes_of(code)
   return hashes
 end
 
--- The earlier version that the file was, with the options in force or with the
--- member's own.
+-- Finds the earlier version that equals the member's file, with either the
+-- options in force or the member's own options.
 ---@param given table
 ---@param code string
 ---@param now raft.upgrade.InForce
@@ -140,7 +140,7 @@ local function compare(self, now)
   return text .. ": " .. command_for(given, code, now)
 end
 
---- Does what is due.
+--- Takes the next step of comparing or proposing the file.
 ---@param handle raft.core.Node
 ---@return boolean is_done no further step is needed
 function Watch:step(handle)

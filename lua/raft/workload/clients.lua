@@ -26,8 +26,8 @@ local refusal = require "raft.support.refusal"
 local Workload = {}
 Workload.__index = Workload
 
--- A client continues under its process number plus this, which is more than
--- the number of clients.
+-- After an unknown outcome, a client adds this to its process number. It
+-- exceeds the number of clients, so process numbers stay unique.
 local GENERATION = 100
 
 -- ---- state of a run --------------------------------------------------------
@@ -45,7 +45,8 @@ Run.__index = Run
 local runs = setmetatable({}, { __mode = "k" })
 
 ---@class WorkloadPart a workload that shares its cluster with others
----@field name string its name there: "bank", or "bank2" for the second one
+---@field name string its name in that cluster: "bank", or "bank2" for the
+--- second one
 ---@field room string the machine that it uses, of raft.machines.rooms
 
 -- Returns the state of a workload in a cluster and creates it if necessary.
@@ -77,8 +78,8 @@ end
 
 -- ---- operations ------------------------------------------------------------
 
--- Members measure the age of data by their clocks, the history by another one.
--- So the history allows a little more.
+-- Members measure the age of data by their clocks, the history by another
+-- clock. So the history allows a slightly greater age.
 local CLOCK_FACTOR, CLOCK_MARGIN_US = 17 / 16, 1000
 
 -- The greatest age of data that a read may see; nil: any that its kind allows.

@@ -8,7 +8,7 @@
 local json = require "raft.support.json"
 local values = require "raft.chaos.driver.values"
 
-local PEER_PORT = 1000 -- above that of clients
+local PEER_PORT = 1000 -- added to the client port to get the peer port
 
 local etcd = { name = "etcd", binaries = { "etcd" }, cuts = "doors",
                peer_port = PEER_PORT }

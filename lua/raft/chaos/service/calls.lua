@@ -18,7 +18,8 @@ local wire = require "raft.chaos.service.wire"
 ---@field now fun(): integer
 ---@field place fun(id: integer): table what driver.connect receives
 ---@field target fun(id: integer): integer? the member that gets the request
----@field is_cut fun(id: integer): boolean whether clients cannot reach it
+---@field is_cut fun(id: integer): boolean whether clients cannot reach the
+--- member
 
 ---@class ServiceCalls: ServiceCallsOptions
 ---@field clients table[]

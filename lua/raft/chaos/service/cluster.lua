@@ -42,8 +42,10 @@ end
 local service_cluster = {}
 
 local CLIENTS = 0
-local OPENING_US = 30 * 1000 * 1000 -- until all members listen
-local SETTLE_US = 5 * 1000 * 1000 -- for a service to recover after faults
+-- How long to wait for all members to listen.
+local OPENING_US = 30 * 1000 * 1000
+-- Time that a service gets to recover after faults.
+local SETTLE_US = 5 * 1000 * 1000
 
 -- ---- processes ------------------------------------------------------------
 
@@ -74,9 +76,9 @@ function ServiceCluster:place_of(id)
     end }
 end
 
--- A service may start further processes. They end with this process: a shell
--- in their group waits for that. It is not a child of the service, because the
--- service may count its children.
+-- A service may start further processes. A shell in their process group ends
+-- them when this process exits. The shell is not a child of the service,
+-- because the service may count its children.
 local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL 0) &);'
   .. ' exec 3<&-; exec "$0" "$@"'
 
@@ -279,7 +281,8 @@ local function refuse(self, name)
   not_applicable(("%s has no %s"):format(self.driver.name, name))
 end
 
--- Ending such a fault is allowed, since there is none.
+-- A call that switches an unsupported fault off is allowed: the fault was never
+-- on.
 local function refuse_unless_off(self, name, value)
   if value and value ~= 0 and value ~= "off" then
     refuse(self, name)

@@ -39,7 +39,7 @@ local function check_links(self, from, to)
   end
 end
 
--- Changes how often a link is cut.
+-- Changes the number of active cuts of a link.
 local function change(self, from, to, by)
   local was, key = self:is_cut(from, to), link_key(from, to)
   self.cuts[key] = math.max((self.cuts[key] or 0) + by, 0)

@@ -79,7 +79,7 @@ function ServiceCluster:send_pending()
 end
 
 --- Makes another member the leader.
----@param to integer? nil: the next one
+---@param to integer? nil: the next member
 function ServiceCluster:transfer(_, to)
   if not self.driver.promote then
     not_applicable("the driver of " .. self.driver.name

@@ -16,7 +16,8 @@ local totals = require "raft.cli.sim.totals"
 local jobs = {}
 
 local SEEDS_FIRST, SEEDS_MAX = 8, 512 -- seeds that one process runs at a time
-local SEEDS_MANY = 200 -- from here on, all cores are used by default
+-- With this many seeds or more, all cores are used by default.
+local SEEDS_MANY = 200
 
 -- The interpreter and the script of this command line.
 local function command()

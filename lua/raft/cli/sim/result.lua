@@ -10,10 +10,12 @@ local json = require "raft.support.json"
 
 local result = {}
 
--- Names of failures that are none: nothing was wrong, but nothing was proven.
+-- Outcomes that are not real failures: nothing was wrong, but nothing was
+-- proven.
 local UNDECIDED = { unknown = "unknown", ["not applicable"] = "not_applicable" }
 
--- A copy that JSON shows as an object also if it is empty, without zeros.
+-- Copies the counts that are not zero. JSON shows the copy as an object even if
+-- it is empty.
 local function counts(given)
   local copy = {}
   for name, count in pairs(given or {}) do

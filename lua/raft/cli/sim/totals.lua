@@ -9,7 +9,7 @@ local core = require "raft.core"
 
 local totals = {}
 
--- From this number of seeds on, only --time ends a command.
+-- This many seeds mean "no limit": only --time ends the command.
 local UNLIMITED = 2 ^ 53 - 1
 
 -- Faults that the simulator counts, in the order in which they are shown.
@@ -139,7 +139,7 @@ end
 
 --- Counts a failure.
 ---@param all raft.cli.sim.All
----@param name string of the check that has found it
+---@param name string name of the check that has found it
 ---@param is_decided boolean false: the result is unknown or not applicable
 function totals.add_failure(all, name, is_decided)
   local counts = is_decided and all.failures or all.undecided
@@ -165,7 +165,7 @@ function totals.last_line(all)
     undecided and "; undecided: " .. undecided or "")
 end
 
-local PROGRESS_US = 200000 -- between two lines of progress
+local PROGRESS_US = 200000 -- interval between two lines of progress
 
 --- Makes a function that shows the progress of a total.
 ---@param io { progress: function }

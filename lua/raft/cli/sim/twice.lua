@@ -42,7 +42,7 @@ end
 ---@param subject table see cli/sim/subjects.lua
 ---@param seed integer
 ---@return SimResult result of the first run
----@return string? difference the first one; nil: there is none
+---@return string? difference the first difference; nil: there is none
 function twice.run(subject, seed)
   local one, result = lines_of(subject, seed)
   local two = lines_of(subject, seed)

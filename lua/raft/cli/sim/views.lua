@@ -31,7 +31,8 @@ function views.of(result)
 end
 
 -- How much longer an operation of a history took than a call of a client; nil:
--- the call was not made for it, because it began earlier or ended later.
+-- the call was not made for this operation, because it began earlier or ended
+-- later.
 local function difference(operation, call)
   local before = call.from - (operation.call_time or math.huge)
   local after = operation.end_time
