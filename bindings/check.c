@@ -283,7 +283,7 @@ static struct handle *new_handle (lua_State *L,
 }
 
 /* Begins the search with the initial state on top of the stack, which is
-** popped. 'status' is the result of what came before. */
+** popped. 'status' is the result of the steps that built the search. */
 static int begin_search (lua_State *L, struct handle *handle,
                          struct call *call, int status) {
   if (status == RAFT_OK) {

@@ -28,7 +28,7 @@ typedef int binding_check_fill (struct check *check, const void *context);
 int binding_check_push (lua_State *L, int options, uint32_t count,
                         binding_check_fill *fill, const void *context);
 
-/* The action at 'index' of the stack, from its word. */
+/* Returns the action that the string at 'index' of the stack names. */
 int binding_check_action (lua_State *L, int index);
 
 RAFT_HIDDEN_END

@@ -41,12 +41,12 @@ struct inspection {
   struct real_disk disk;
   struct fs_request *request; /* submitted, but not performed yet */
   struct wal_survey survey;
-  struct raft_buffer bytes;   /* of the segment that was read last */
+  struct raft_buffer bytes;   /* contents of the segment read last */
   struct wal_bytes view;
-  uint64_t number;            /* of that segment */
+  uint64_t number;            /* number of the segment read last */
   struct wal_snapshot_reader reader;
   int status;                 /* result of the last request to the reader */
-  struct raft_buffer *contents; /* gets the blocks that it reads, or NULL */
+  struct raft_buffer *contents; /* receives the snapshot's blocks, or NULL */
   bool is_open;
 };
 

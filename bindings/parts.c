@@ -26,13 +26,13 @@
 struct handle {
   struct raft_arena arena;
   struct check_parts parts;
-  struct raft_buffer key; /* of the operation that is being added */
+  struct raft_buffer key; /* key of the operation that is being added */
   char why[200];          /* the failed assertion */
 };
 
 struct call {
   struct parts_operation operation;
-  const char *values[2]; /* of 'first' and 'second'; NULL: they are numbers */
+  const char *values[2]; /* bytes of 'first' and 'second'; NULL: a number */
   size_t sizes[2];
   const struct history *history;
   uint32_t number;

@@ -33,14 +33,14 @@
 
 struct exchange {
   struct port_clock clock;
-  /* from connecting on; resolving a name has its own limit */
+  /* time limit, counted from connecting; resolving a name has its own limit */
   raft_time patience;
   raft_time deadline;
   int socket;
   struct tls_folder *folder;
   struct tls_session *tls; /* NULL: plain text */
   uint8_t chunk[16384];
-  size_t size;             /* of the bytes in 'chunk' */
+  size_t size;             /* number of bytes in 'chunk' */
   struct raft_detail why;
 };
 
@@ -237,7 +237,7 @@ static bool is_denied (const struct exchange *exchange) {
          && tls_session_state (exchange->tls) == TLS_STATE_DENIED;
 }
 
-/* The last message of the handshake is left for the request's write. */
+/* The last message of the handshake is sent together with the request. */
 static int secure (struct exchange *exchange, const char *name) {
   int status = RAFT_OK;
   exchange->tls = tls_session_connect (exchange->folder, RAFT_ID_NONE);
@@ -254,7 +254,7 @@ static int secure (struct exchange *exchange, const char *name) {
   if (tls_session_state (exchange->tls) == TLS_STATE_OPEN) {
     return RAFT_OK;
   }
-  (void)put_records (exchange); /* an alert */
+  (void)put_records (exchange); /* sends the TLS alert */
   return raft_fail (&exchange->why,
                     is_denied (exchange) ? RAFT_EDENIED : RAFT_EUNREACHABLE,
                     "%s: %s", name, status == RAFT_ETIMEOUT

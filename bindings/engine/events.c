@@ -20,7 +20,7 @@ static void *new_array (lua_State *L, uint32_t count, size_t element_size) {
   return array;
 }
 
-/* Leaves its array on the stack. */
+/* Leaves the array of entries on the Lua stack. */
 static const struct raft_entry *read_entries (const struct field_table *table,
                                               uint32_t *count) {
   lua_State *L = table->L;

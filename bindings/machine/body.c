@@ -133,7 +133,7 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
   set_number (L, "time", entry->time);
   lua_pushvalue (L, MACHINE_SLOT_RANDOM);
   lua_setfield (L, -2, "random");
-  /* version 1 may apply entries from before there were versions */
+  /* Version 1 may apply entries that were written before versions existed. */
   if (self->has_files && self->number > 1) {
     set_number (L, "version", self->number);
   }

@@ -25,11 +25,12 @@
 struct heap_page {
   _Alignas (16) struct heap_page *next; /* in a list of machine_heap.pages */
   struct heap_page *previous;
-  struct heap_page *next_chunk; /* these two: in the first page of a chunk */
+  /* This field and 'chunk_bytes' are valid in the first page of a chunk. */
+  struct heap_page *next_chunk;
   size_t chunk_bytes;
   void *freed;     /* a list of blocks, linked through their first bytes */
   uint32_t fresh;  /* offset of the first block that was never used */
-  uint32_t size;   /* of each block */
+  uint32_t size;   /* size of each block */
   uint32_t used;   /* number of blocks */
   uint32_t capacity;
 };

@@ -25,7 +25,7 @@ struct machine_heap {
   /* Pages with a free block, by size / HEAP_STEP. 0: empty pages. */
   struct heap_page *pages[HEAP_SMALL_MAX / HEAP_STEP + 1];
   struct heap_page *chunks; /* the first page of each chunk, newest first */
-  size_t bytes;             /* of all chunks */
+  size_t bytes;             /* total size of all chunks */
   size_t unused;            /* pages at the end of the newest chunk */
   size_t strays;            /* blocks of malloc that shrank to a small size */
 };

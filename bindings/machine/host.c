@@ -196,7 +196,8 @@ static int host_caught (lua_State *L) {
   return self->halted != RAFT_OK ? raise_halted (L, self) : 0;
 }
 
-/* xpcall (fn, handler, ...) for Lua 5.1, whose own accepts no arguments. */
+/* xpcall (fn, handler, ...) for Lua 5.1, where the built-in xpcall passes no
+** arguments to fn. */
 static int host_xpcall (lua_State *L) {
   int status;
   lua_pushvalue (L, 1);

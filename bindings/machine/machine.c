@@ -276,7 +276,7 @@ static int answer_error (struct machine_job *job) {
   static const char plain[] = "an error without a text";
   struct raft_buffer *bytes = &job->request->bytes;
   int status = machine_protected_call (job, machine_body_message);
-  /* converting the error to a string raised another one */
+  /* converting the error to a string raised another error */
   if (status == RAFT_EAPPLY_FAILED) {
     job->offset = bytes->size;
     status = wire_value_string (bytes, plain, sizeof plain - 1);

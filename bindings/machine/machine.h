@@ -43,7 +43,7 @@ struct binding_machine_options {
   /* The file may have to apply a log without a version, so it gets the first
   ** raft.kv and the first semantics. Otherwise it gets the newest raft.kv. */
   bool unversioned;
-  uint64_t semantics; /* for the file; 0: the newest */
+  uint64_t semantics; /* semantics that the file gets; 0: the newest */
   uint64_t repairs;   /* the file runs in place of this version; 0: none */
   bool describes;     /* OPEN loads the file, but does not call new() */
 };
@@ -55,10 +55,10 @@ RAFT_HIDDEN_BEGIN
 int binding_machine_new (struct machine **machine,
                          const struct binding_machine_options *options);
 
-/* The same with options from the table at 'index' { machine = "kv", options =
-** …, sandbox = true, memory = 2^30, instructions = 0 } and the package.path of
-** 'L'. Raises an error for an invalid option. Returns RAFT_OK or
-** RAFT_ENOMEM. */
+/* Like binding_machine_new, with options from the table at 'index' { machine =
+** "kv", options = …, sandbox = true, memory = 2^30, instructions = 0 } and the
+** package.path of 'L'. Raises an error for an invalid option. Returns RAFT_OK
+** or RAFT_ENOMEM. */
 int binding_machine_from_lua (lua_State *L, int index,
                               struct machine **machine);
 

@@ -17,7 +17,7 @@ static struct machine_upgrade *upgrade_of (struct machine_job *job) {
   return ((struct upgrade_job *)job)->upgrade;
 }
 
-/* Runs 'body' in a state. An error becomes that of the request. */
+/* Runs 'body' in a state. An error is stored in the request. */
 static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
                   void (*body) (lua_State *, struct machine_job *)) {
   struct machine_request *request = upgrade->request;
@@ -121,8 +121,8 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
   bool is_value = image->size > 0 && image->data[0] == MACHINE_IMAGE_VALUE;
   upgrade->request->hash
     = is_value ? raft_checksum (image->data, image->size, 0) : 0;
-  /* A digest() that raises an error, for a large state perhaps, must not keep
-  ** its code in force for ever. */
+  /* An error in digest(), perhaps because the state is large, must not block
+  ** upgrades for ever. */
   return (is_value && upgrade->from->options.sandbox)
          || read_old (upgrade, body_digest)
          || upgrade->request->status == RAFT_EAPPLY_FAILED;
@@ -160,8 +160,9 @@ static void migrate (lua_State *L, struct machine_job *job) {
   self->in_apply = false;
 }
 
-/* After a crash, only what opened() returns says which code the files are for.
-** So an upgrade is refused unless that is right. */
+/* After a crash, only the result of opened() says which version the files
+** belong to. So an upgrade is refused unless opened() reports the right
+** version. */
 static void import_files (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   const struct lua_machine *from = upgrade_of (job)->from;

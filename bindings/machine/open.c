@@ -94,7 +94,8 @@ static void append (struct lua_machine *self, struct raft_buffer *to,
   }
 }
 
-/* A string in the table on top of the stack, which keeps it alive. */
+/* Returns a string field of the table on top of the stack. The table keeps the
+** string alive. */
 static const char *read_text (lua_State *L, const char *name, size_t *size) {
   const char *text;
   *size = 0;

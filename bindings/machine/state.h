@@ -38,14 +38,14 @@ enum machine_image {
 };
 
 struct lua_machine {
-  const struct binding_machine_options *given; /* by the member */
-  /* the same, but 'sandbox' is that of the version */
+  const struct binding_machine_options *given; /* the member's options */
+  /* a copy of 'given', with 'sandbox' as the version specifies it */
   struct binding_machine_options options;
-  struct raft_buffer code; /* of the version (wire/machine_version.h) */
-  struct raft_buffer label; /* the field 'version' of its table, encoded */
-  uint64_t number;        /* of the version */
-  uint64_t source_hash;   /* what members of earlier builds compare */
-  bool has_files;         /* it stores its state itself: see opened() */
+  struct raft_buffer code; /* the version's code (wire/machine_version.h) */
+  struct raft_buffer label; /* the machine's field 'version', encoded */
+  uint64_t number;        /* version number */
+  uint64_t source_hash;   /* the hash that older builds compare */
+  bool has_files;         /* the machine stores its own state: see opened() */
   bool has_migrate;
   bool has_raised;        /* OPEN failed with an error of the code */
   _Atomic bool *cancelled; /* while true, calls halt the machine */
@@ -53,7 +53,7 @@ struct lua_machine {
   lua_State *L;           /* NULL before OPEN and after CLOSE */
   /* the locale "C", so that setlocale in the program changes no result */
   locale_t locale;
-  uint64_t limit;         /* for 'bytes' */
+  uint64_t limit;         /* maximum for 'bytes' */
   uint64_t bytes;         /* memory that the state uses */
   uint64_t peak;
   struct machine_heap heap;
@@ -62,14 +62,15 @@ struct lua_machine {
   struct machine_job *job; /* the current protected call */
   bool handled;           /* the handler has seen the current error */
   uint64_t instructions;  /* run in this request, approximately */
-  uint64_t spent; /* the largest number of a request, until it is queried */
+  /* most instructions in one request since this field was last read */
+  uint64_t spent;
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;        /* bytes read so far */
   struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
   bool has_pieces;        /* snapshot() has returned a function */
   bool has_lost_child;    /* the next snapshot does not fork */
   bool in_apply;          /* random numbers may be drawn */
-  uint64_t random;        /* of the entry */
+  uint64_t random;        /* random seed of the current entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */
 };
 
@@ -86,7 +87,7 @@ struct machine_job {
   size_t offset;    /* where the result begins in request->bytes */
 };
 
-/* What opened() returns; 0 for what it does not return. */
+/* The results of opened(); a missing result is 0. */
 struct machine_held {
   raft_index index;
   uint64_t version;
@@ -98,8 +99,8 @@ struct machine_upgrade {
   struct lua_machine *from;
   struct lua_machine *to;
   struct raft_buffer image; /* the old state, as in a snapshot; may be empty */
-  bool has_snapshot;        /* false: it holds the fields of the instance */
-  raft_index held_index;    /* of the old state, if that is in files */
+  bool has_snapshot;        /* false: 'image' has the instance's fields */
+  raft_index held_index;    /* index of the old state, if it is kept in files */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -111,14 +112,17 @@ void machine_state_free (struct lua_machine *self); /* accepts NULL */
 /* Performs any request except those of upgrades. */
 void machine_state_perform (struct lua_machine *self,
                             struct machine_request *request);
-/* Ends later calls as soon as *cancelled is true. NULL: no longer. */
+/* Makes later calls end as soon as *cancelled is true. Passing NULL switches
+** this off. */
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
 /* The version that was opened last. */
 struct machine_version machine_state_version (const struct lua_machine *self);
-/* The state that applies the commands of a binding_machine_new. */
+/* Returns the state that applies commands. 'machine' was made by
+** binding_machine_new. */
 struct lua_machine *machine_running (const struct machine *machine);
 
-/* The steps of an upgrade (migrate.c). False: the request has the error. */
+/* The steps of an upgrade (migrate.c). After a failure they return false and
+** store the error in the request. */
 /* Encodes the old state into 'image'. */
 bool machine_upgrade_export (struct machine_upgrade *upgrade);
 /* Sets the hash of the request, and 'held_index'. */
@@ -144,11 +148,11 @@ int machine_hash_text (lua_State *L);
 /* Halts the machine: later requests fail. The first reason is kept. */
 void machine_halt (struct lua_machine *self, int status, const char *why);
 
-/* The same, because memory has run out. */
+/* Halts the machine because memory has run out. */
 void machine_halt_memory (struct lua_machine *self);
 
-/* The same for an error at 'index' that no handler has seen: memory has run
-** out, or the handler itself had no stack left. Allocates no memory. */
+/* Halts the machine for an error at 'index' that no handler has seen: memory
+** has run out, or the handler itself had no stack left. Allocates no memory. */
 void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
                              int index);
 
@@ -167,7 +171,8 @@ void machine_body_check_metatables (lua_State *L, struct machine_job *job);
 /* Appends the last error as an encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job);
 
-/* Pushes a method and the instance; false, and nothing, without the method. */
+/* Pushes a method and the instance. Returns false, and pushes nothing, if there
+** is no such method. */
 bool machine_push_method (lua_State *L, const char *name);
 /* Appends the value on top of the stack to the bytes of the request. */
 void machine_encode_top (lua_State *L, struct machine_job *job);

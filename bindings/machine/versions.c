@@ -22,7 +22,7 @@ struct versioned_machine {
   struct binding_machine_options options;
   struct lua_machine *running;
   struct lua_machine *next; /* from PREPARE until SWITCH or DISCARD, or NULL */
-  lua_State *active;        /* of the state that was called last, or NULL */
+  lua_State *active;        /* the Lua state that was called last, or NULL */
 };
 
 /* ---- upgrades ---------------------------------------------------------- */
@@ -47,7 +47,7 @@ static bool refuse (struct machine_request *request, int status,
   return false;
 }
 
-/* Opens a state with a version. An error becomes that of 'request'. */
+/* Opens a state with a version. An error is stored in 'request'. */
 static bool open_state (struct lua_machine *state,
                         struct machine_version version,
                         struct machine_request *request) {
@@ -60,8 +60,8 @@ static bool open_state (struct lua_machine *state,
                     open.message);
 }
 
-/* The old version has files of its own and the new one has none, which is known
-** only when the new one is open. */
+/* Exports the state when the old version has files of its own and the new
+** version has none. This is known only after the new version is opened. */
 static bool export_files (struct machine_upgrade *upgrade) {
   struct machine_request *request = upgrade->request;
   bool ok;

@@ -58,7 +58,8 @@ int binding_signals_seen (void);
 void binding_node_read_http (lua_State *L, int index,
                              struct real_http_options *http,
                              struct real_pages **pages);
-/* pages.c: makes the pages from the settings at 'index', likewise. */
+/* pages.c: makes the pages from the settings at 'index'. The caller frees
+** *pages, also after an error. */
 void binding_node_pages (lua_State *L, int index, struct real_pages **pages);
 
 RAFT_HIDDEN_END

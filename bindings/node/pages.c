@@ -16,7 +16,7 @@ struct lua_pages {
   struct real_pages port; /* must be first */
   lua_State *L;
   struct raft_buffer settings; /* encoded: { path = …, cpath = …, … } */
-  const char *name;            /* of the page being made */
+  const char *name;            /* name of the page being made */
   struct raft_buffer *bytes;
 };
 

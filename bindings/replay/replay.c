@@ -24,7 +24,7 @@ struct replay {
   uint64_t cluster;
   struct replica_meta meta; /* owns the session table */
   struct replica_digest digest;
-  raft_index index;              /* of the last entry */
+  raft_index index;              /* index of the last entry */
   struct session_record *record; /* waits for its result, or NULL */
 };
 
@@ -146,7 +146,8 @@ static int admit (struct replay *self, const struct wire_entry *entry,
   } else if (entry->kind == RAFT_ENTRY_COMMAND) {
     status = replica_admit_command (table, entry, &record, is_fresh);
   }
-  /* The result of a key has no influence on later entries. */
+  /* The result of a command with an idempotency key does not affect later
+  ** entries. */
   self->record = *is_fresh && entry->key.size == 0 ? record : NULL;
   return status;
 }

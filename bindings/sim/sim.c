@@ -262,8 +262,9 @@ static int method_take (lua_State *L) {
     lua_pushnil (L);
     return 1;
   }
-  /* Returned before its fields are pushed, because pushing may raise an error.
-  ** The bytes stay valid until the next operation begins. */
+  /* The operation is given back before its fields are pushed, because pushing
+  ** may raise an error. The bytes stay valid until the next operation
+  ** begins. */
   sim_client_give_back (client, operation);
   binding_sim_push_operation (L, operation);
   return 1;

@@ -82,7 +82,8 @@ void binding_sim_fault_open (lua_State *L);
 int binding_sim_interrupt (lua_State *L);
 /* sim_interrupted () -> whether a signal has come */
 int binding_sim_interrupted (lua_State *L);
-/* The same for C. Always false outside sim_interrupt (true) … (false). */
+/* Whether a signal has come. Always false outside sim_interrupt (true) …
+** (false). */
 bool binding_sim_is_interrupted (void);
 
 /* ---- turn_limit.c: limits for one turn of a user's coroutine ----------- */

@@ -46,7 +46,7 @@ static void read_option (lua_State *L, const char *name,
   } else if (strcmp (name, "bug") == 0) {
     /* read by lua/raft/support/bug.lua */
   } else if (strcmp (name, "schedule") == 0) {
-    /* read last, by the caller, because it must be freed */
+    /* the caller reads the schedule last, because it must be freed */
   } else if (sim_options_set (options, name,
                               read_number (L, "options", name))
              != RAFT_OK) {

@@ -42,7 +42,7 @@
 
 #define PROCESS "raft.process"
 #define WORDS_MAX 64
-#define LOOK_NS 500000 /* pause between two checks whether it has ended */
+#define LOOK_NS 500000 /* pause between checks for the child's end */
 #define POLL_MAX 512
 
 #ifdef MSG_NOSIGNAL
@@ -54,7 +54,7 @@
 struct process_box {
   pid_t pid;       /* 0: not started, or waitpid has returned it */
   int input;       /* descriptor; -1: closed */
-  bool outlives;   /* is not killed */
+  bool outlives;   /* the child survives this process */
   int status;      /* from waitpid */
 };
 

@@ -28,7 +28,7 @@
 
 /* changed only while no turn is running */
 static volatile struct timed_turn turn;
-static volatile sig_atomic_t ticks; /* in this turn */
+static volatile sig_atomic_t ticks; /* timer signals in this turn */
 static double seconds;
 static int descriptor;
 static int exit_code;

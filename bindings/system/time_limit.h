@@ -28,7 +28,7 @@ RAFT_HIDDEN_BEGIN
 **                       written around the message when the limit is exceeded
 ** */
 void binding_time_limit_open (lua_State *L);
-/* Begins a turn, or continues one. Returns the turn before. */
+/* Begins a turn, or continues one. Returns the previous turn. */
 struct timed_turn binding_time_limit_begin (struct timed_turn next);
 /* Ends the process if the turn has exceeded its limit. */
 void binding_time_limit_check (lua_State *L);

@@ -15,10 +15,10 @@
 #include "bindings/value/value.h"
 #include "wire/value.h"
 
-/* of a path in an error message, with the terminating zero */
+/* maximum size of a path in an error message, with the terminating zero */
 #define PATH_MAX_BYTES 160
 #define CHANGED "a table changed while it was encoded"
-#define PATH_KEY_BYTES 32  /* of a string key in a path */
+#define PATH_KEY_BYTES 32  /* bytes shown of a string key in a path */
 
 struct encode_key {
   const char *text; /* NULL: the key is an integer */
@@ -32,8 +32,8 @@ struct encoder {
   struct raft_buffer *out;
   struct raft_detail *detail;
   unsigned depth; /* number of tables that contain the current value */
-  const void *tables[WIRE_VALUE_DEPTH]; /* these tables, to detect cycles */
-  /* the current key in each of them */
+  const void *tables[WIRE_VALUE_DEPTH]; /* enclosing tables, to detect cycles */
+  /* the current key in each enclosing table */
   struct encode_key path[WIRE_VALUE_DEPTH];
 };
 

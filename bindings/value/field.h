@@ -15,7 +15,7 @@
 
 struct field_table {
   lua_State *L;
-  int index; /* of the table on the stack, absolute; 0: the table is absent */
+  int index; /* absolute stack index of the table; 0: the table is absent */
   const char *path; /* for error messages, such as "event.message" */
 };
 
@@ -51,7 +51,7 @@ bool field_is_present (const struct field_table *table, const char *name);
 /* A whole number from 0 to 'max'; 'fallback' when absent. */
 uint64_t field_number (const struct field_table *table, const char *name,
                        uint64_t fallback, uint64_t max);
-/* The same for a required field. */
+/* Like field_number, for a required field. */
 uint64_t field_required (const struct field_table *table, const char *name,
                          uint64_t max);
 /* The whole number at 'position' of a list. */

@@ -53,15 +53,15 @@ struct check_operation {
   enum check_action action;
   /* from 0; operations on different components do not affect each other */
   uint32_t component;
-  /* a number of check_bytes; for CHECK_OBSERVE and CHECK_STEP any number */
+  /* a number from check_bytes; for CHECK_OBSERVE and CHECK_STEP any number */
   uint32_t first;
-  /* the same. Equal operations get equal answers from the model */
+  /* like 'first'. Equal operations get equal answers from the model */
   uint32_t second;
 };
 
 struct check_limits {
-  uint64_t states; /* configurations to visit */
-  uint64_t bytes;  /* of memory for everything */
+  uint64_t states; /* maximum number of configurations to visit */
+  uint64_t bytes;  /* maximum memory for the whole search */
 };
 
 struct check_counts {

@@ -135,7 +135,7 @@ static enum check_verdict observe_again (struct configuration *configuration,
       break;
     }
     if (one->end < event) {
-      /* it has returned, and its bit may be in use by another operation */
+      /* the operation has returned, and another may be using its bit */
       continue;
     }
     verdict = observe (configuration, plan->lists[at], log, count);

@@ -17,7 +17,7 @@
 
 struct memo_block {
   struct memo_block *next;
-  size_t size; /* of the whole block, in bytes */
+  size_t size; /* size of the whole block, in bytes */
   uint64_t bytes[];
 };
 

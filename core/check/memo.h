@@ -22,8 +22,8 @@
 #include "check/check.h"
 
 struct memo_entry {
-  struct memo_entry *next;         /* with the same place in the hash table */
-  /* it was reached from this one; NULL: the first */
+  struct memo_entry *next;         /* next entry in the same hash bucket */
+  /* the preceding configuration; NULL for the initial configuration */
   const struct memo_entry *parent;
   uint64_t hash;
   uint32_t operation; /* the operation that led here from the parent */
@@ -48,8 +48,9 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
 void memo_free (struct memo *memo);
 
-/* Stores a configuration. Sets *entry to NULL if it can be skipped, because it
-** or one that can do the same was visited. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Stores a configuration. Sets *entry to NULL if it can be skipped, because the
+** search has visited it, or a configuration that allows all the same steps.
+** Returns RAFT_OK or RAFT_ENOMEM. */
 int memo_add (struct memo *memo, const uint64_t *words,
               const struct memo_entry *parent, uint32_t operation,
               struct memo_entry **entry);

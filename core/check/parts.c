@@ -125,7 +125,8 @@ const struct parts_operation *parts_get (const struct check_parts *parts,
                                            + position]];
 }
 
-/* Gives a value to the search and replaces *number by the one there. */
+/* Copies a value into the search, and sets *number to the value's number in the
+** search. */
 static int copy_value (const struct check_parts *parts, struct check *check,
                        uint32_t *number) {
   const struct raft_pool_entry *entry;

@@ -14,9 +14,9 @@
 #include "check/check.h"
 
 struct parts_operation {
-  uint32_t number; /* in the history */
+  uint32_t number; /* number in the history */
   uint32_t part;
-  uint32_t position; /* in the part */
+  uint32_t position; /* position in the part */
   uint32_t first;    /* as in struct check_operation */
   uint32_t second;
   enum check_action action;
@@ -32,8 +32,8 @@ struct parts_range {
 
 struct check_parts {
   struct raft_memory *memory;
-  struct raft_pool keys;   /* a part is the number of its key */
-  struct raft_pool values; /* of 'first' and 'second' */
+  struct raft_pool keys;   /* the number of a key is that of its part */
+  struct raft_pool values; /* the values of 'first' and 'second' */
   struct parts_operation *operations;
   size_t count;
   size_t capacity;
@@ -67,8 +67,8 @@ int parts_add (struct check_parts *parts, const void *key, size_t key_size,
 int parts_add_event (struct check_parts *parts, uint32_t number,
                      bool is_return);
 
-/* To be called after the last event. 'unite' makes one part of all, in which
-** each key is a component. Errors: RAFT_ENOMEM. */
+/* To be called after the last event. 'unite' merges all parts into one, in
+** which each key is a component. Errors: RAFT_ENOMEM. */
 int parts_finish (struct check_parts *parts, bool unite);
 
 /* Adds the operations and events of a part to a search.

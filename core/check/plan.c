@@ -228,7 +228,7 @@ static void fill_lists (struct plan *plan) {
       plan->lists[component->viewers_end++] = number;
     }
   }
-  for (i = 0; i < plan->count; i++) { /* those that never return */
+  for (i = 0; i < plan->count; i++) { /* operations that never return */
     const struct plan_operation *operation = &plan->operations[i];
     if (operation->end == CHECK_NONE && is_viewer (operation->what.action)) {
       plan->lists[plan->components[operation->what.component].viewers_end++]

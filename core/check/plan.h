@@ -21,13 +21,13 @@
 
 struct plan_operation {
   struct check_operation what;
-  uint32_t call;   /* index of its event */
+  uint32_t call;   /* index of the call event */
   uint32_t end;    /* index of its return; CHECK_NONE: it never returns */
   uint32_t place;  /* its bit while it is under way */
   uint32_t class;  /* equal operations have equal classes */
   /* the equal operation that returns before this one */
   uint32_t previous_equal;
-  /* When it returns: */
+  /* Positions at the time when this operation returns: */
   /* first operation in the component's list 'closed' that has not returned */
   uint32_t oldest;
   /* first operation in the component's list 'reads' that has not returned */
@@ -37,16 +37,17 @@ struct plan_operation {
 /* The operations of one component in several lists, each a range of
 ** plan.lists. */
 struct plan_component {
-  uint32_t closed, closed_end; /* that return, in order of their calls */
-  uint32_t open, open_end;     /* that never return, in order of their calls */
-  /* with action CHECK_READ, in order of their returns */
+  /* operations that return, in order of their calls */
+  uint32_t closed, closed_end;
+  /* operations that never return, in order of their calls */
+  uint32_t open, open_end;
+  /* operations with action CHECK_READ, in order of their returns */
   uint32_t reads, reads_end;
-  /* that compare the state with 'first': CHECK_READ, CHECK_DIFFERS and
-  ** CHECK_SWAP. In order of their returns; last those that never return */
+  /* operations that compare the state with 'first': CHECK_READ, CHECK_DIFFERS
+  ** and CHECK_SWAP. In order of their returns; last those that never return */
   uint32_t viewers, viewers_end;
-  /* CHECK_WRITE: the component has only these actions and CHECK_WRITE.
-  ** CHECK_APPEND or CHECK_INSERT: it has this one too. CHECK_STEP: it has
-  ** others */
+  /* CHECK_WRITE: the component has only viewers and writes. CHECK_APPEND or
+  ** CHECK_INSERT: it has that action too. CHECK_STEP: it has other actions */
   enum check_action kind;
   /* CHECK_INSERT or CHECK_ADD: all changes use this action, so their order
   ** does not matter. Otherwise CHECK_STEP */

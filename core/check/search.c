@@ -31,8 +31,8 @@
 
 struct frame {
   const struct memo_entry *entry;
-  /* 0: try the waiting operation; 1: those that return; 2: those that never
-  ** return; 3: finished */
+  /* 0: try the waiting operation; 1: operations that return; 2: those that
+  ** never return; 3: finished */
   uint32_t stage;
   uint32_t at;    /* index in the list of that stage */
 };
@@ -43,7 +43,7 @@ struct check {
   struct plan plan;
   struct states states;
   struct memo memo;
-  struct configuration now; /* being changed */
+  struct configuration now; /* the configuration that is being changed */
   struct frame *stack;
   size_t depth, capacity;
   const struct memo_entry *furthest;

@@ -216,7 +216,7 @@ int states_step (struct states *states,
       break;
   }
   if (state == STATES_MERGED) {
-    *next = state; /* it also becomes an unknown state */
+    *next = state; /* a change of a merged state gives a merged state */
     return RAFT_OK;
   }
   *next = states_find (states, state, class);

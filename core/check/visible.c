@@ -60,7 +60,9 @@ static int seen_until (struct configuration *configuration,
     return RAFT_OK;
   }
   *until = 0;
-  if (one->kind == CHECK_WRITE) { /* visible_begin knows all that are noticed */
+  /* With writes alone, visible_begin has already stored every state that an
+  ** operation notices. */
+  if (one->kind == CHECK_WRITE) {
     return RAFT_OK;
   }
   for (at = one->viewers_end; at > one->viewers && *until == 0; at--) {
@@ -101,7 +103,7 @@ static bool may_lead_to (const struct configuration *configuration,
   switch (operation->what.action) {
     case CHECK_WRITE: made = operation->what.first; break;
     case CHECK_SWAP: made = operation->what.second; break;
-    default: return false; /* it only observes or extends the state */
+    default: return false; /* the action only observes or extends the state */
   }
   return states_may_become (configuration->states, made, seen, kind);
 }

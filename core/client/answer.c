@@ -103,10 +103,10 @@ static bool is_worth_another_try (const struct client *client,
       return request->kind != CLIENT_INVOKE
              && (request->kind != CLIENT_PROPOSE
                  || !client->options.no_session);
-    case RAFT_ETOO_STALE: /* on this member; try each one once */
+    case RAFT_ETOO_STALE: /* another member may be fresher; try each once */
       return request->kind == CLIENT_QUERY
              && request->tries < client->endpoint_count;
-    case RAFT_EMACHINE: /* of this member only */
+    case RAFT_EMACHINE: /* only this member's machine has failed */
       return request->kind == CLIENT_QUERY;
     default:
       return false;
@@ -138,8 +138,8 @@ static void try_elsewhere (struct client *client,
   client_retry (client, request, pause);
 }
 
-/* A refusal ends the call, but only its own attempt: an earlier one was neither
-** answered nor refused and may still be applied. */
+/* Ends a call whose last attempt was refused. The outcome is still unknown: an
+** earlier attempt was neither answered nor refused, and may be applied. */
 static void finish_in_doubt (struct client *client,
                              struct client_request *request,
                              const struct wire_rpc *rpc) {

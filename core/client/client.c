@@ -351,7 +351,7 @@ static const char *words_of (enum net_down why) {
   return "no response";
 }
 
-/* Each kind means the same: not now, not there. */
+/* Every value of 'why' is handled alike: the endpoint has failed. */
 void client_on_disconnected (struct client *client, unsigned endpoint,
                              enum net_down why, const char *reason) {
   client_enter (client);
@@ -424,8 +424,9 @@ static bool may_hang_up (const struct client *client, unsigned endpoint) {
 }
 
 /* Members of older versions send no keep-alives. They get more time for the
-** next attempt, so that a slow response arrives in the end. Such an attempt at
-** a dead member costs more, so it comes later. */
+** next attempt, so that a slow response arrives in the end. A longer attempt
+** wastes more time if the member is dead, so the endpoint is also avoided for
+** longer. */
 static void be_patient (struct client *client, unsigned endpoint) {
   struct client_request *request = client_first (client, CLIENT_SENT);
   for (; request != NULL; request = client_next (client, request)) {
@@ -439,7 +440,8 @@ static void be_patient (struct client *client, unsigned endpoint) {
 }
 
 /* A member that is alive sends keep-alives while a request takes long. So a
-** silent connection is dead: its end may have been lost in the network. */
+** silent connection is dead: the packet that closed it may have been lost in
+** the network. */
 static void on_no_response (struct client *client,
                         struct client_request *request) {
   raft_time end = client_silence_end (client, request);

@@ -25,12 +25,12 @@
 #include "wire/rpc.h"
 
 #define CLIENT_ENDPOINTS_MAX 64
-/* Calls; further calls fail with RAFT_EOVERLOADED. */
+/* Maximum number of pending calls; further calls fail with RAFT_EOVERLOADED. */
 #define CLIENT_OUTSTANDING_MAX 1024
 /* The interval of keep-alives that a client's greeting asks for, while a
 ** request waits for its response (wire/greeting.h). */
 #define CLIENT_KEEP_ALIVE_MS 100
-/* The limit of a member for one connection (base/limit.h). */
+/* Maximum size of a command: a member's limit per connection (base/limit.h). */
 #define CLIENT_COMMAND_MAX (8 * RAFT_MIB)
 
 struct client;

@@ -64,6 +64,6 @@ void client_deny (struct client *client, unsigned endpoint,
     request = next;
   }
   for (unsigned i = 0; is_final && i < client->endpoint_count; i++) {
-    client->endpoints[i].denial = NULL; /* later calls try all of them again */
+    client->endpoints[i].denial = NULL; /* later calls retry every endpoint */
   }
 }

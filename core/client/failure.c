@@ -78,7 +78,7 @@ static bool is_anyone_reached (const struct client *client) {
 }
 
 /* Returns whether a member is busy opening the session that a proposal waits
-** for. It has sent keep-alives since. */
+** for. Keep-alives after the request show that the member is busy. */
 static bool is_opening_slow (const struct client *client) {
   const struct client_request *open = client_first (client, CLIENT_SENT);
   while (open != NULL && open->kind != CLIENT_OPEN) {

@@ -23,14 +23,16 @@
 #include "client/client.h"
 #include "wire/configuration.h"
 
-/* For CLIENT_OUTSTANDING_MAX and one to open a session. */
+/* Enough slots for CLIENT_OUTSTANDING_MAX calls and a request that opens a
+** session. */
 #define CLIENT_SLOT_BITS 11
 #define CLIENT_SLOTS (CLIENT_OUTSTANDING_MAX + 1)
 #define CLIENT_METHOD_MAX 32 /* length of a method name and a zero byte */
 /* How long a connection may be silent while a request waits for its response,
 ** in addition to two round trips. Members send keep-alives more often. The
 ** maximum is short enough that a failed leader is left soon, and doubles with
-** each attempt that ended so: members of older versions send no keep-alives. */
+** each attempt that timed out: members of older versions send no
+** keep-alives. */
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
@@ -40,8 +42,8 @@
 ** it grows for a cluster that is far away. */
 #define CLIENT_DIAL_US RAFT_SECOND
 #define CLIENT_DIAL_MAX_US (2 * RAFT_SECOND)
-#define CLIENT_DOUBLINGS 5        /* maximum for pauses: 32 times as long */
-/* Less while there is no leader; elections are short. */
+#define CLIENT_DOUBLINGS 5        /* a pause grows at most 32-fold */
+/* Pauses grow less while there is no leader, because elections are short. */
 #define CLIENT_ELECTION_DOUBLINGS 1
 #define CLIENT_HOPS 3 /* maximum of leader hints to follow in a row */
 #define CLIENT_NO_ENDPOINT CLIENT_ENDPOINTS_MAX
@@ -78,16 +80,15 @@ struct client_request {
   uint64_t sequence;
   raft_time deadline;
   raft_time pause_until;   /* waiting: do not send before */
-  raft_time sent_at;       /* sent: when */
-  raft_time check_at;      /* sent: when its connection may be silent for too
-                              long */
-  raft_time silence_us;    /* how long it may be silent */
+  raft_time sent_at;       /* time of the last attempt */
+  raft_time check_at;      /* when to check the connection for silence */
+  raft_time silence_us;    /* how long the connection may be silent */
   /* The endpoint of the last attempt; CLIENT_INVOKE: the only one allowed. */
   unsigned endpoint;
   unsigned tries;
   unsigned unresolved_tries; /* attempts neither answered nor refused */
   int refusal;               /* the last error that allowed a retry */
-  raft_time retry_us;        /* the retry time sent with it; 0: none */
+  raft_time retry_us;        /* the retry time sent with 'refusal'; 0: none */
 };
 
 enum client_endpoint_state { ENDPOINT_IDLE, ENDPOINT_DIALLING,
@@ -108,7 +109,7 @@ struct client_endpoint {
   const char *reason;
   const char *denial;     /* equals 'reason' if a certificate was refused */
   bool failed_to_connect; /* 'reason' is why connecting failed */
-  raft_time silent_until; /* it fell silent: avoided until then (target.c) */
+  raft_time silent_until; /* avoided until then, after silence (target.c) */
 };
 
 struct client {
@@ -117,7 +118,7 @@ struct client {
   bool closing;
   bool *freed;
   raft_time now;
-  raft_time dial_us;      /* the time for connecting; 0: nothing is known */
+  raft_time dial_us;      /* timeout for connecting; 0: not determined yet */
   struct client_request *slots[CLIENT_SLOTS];
   unsigned slot_count;    /* number of allocated slots */
   unsigned outstanding;   /* number of calls not yet completed */
@@ -129,7 +130,7 @@ struct client {
   unsigned next_endpoint; /* next one to try if the leader is unknown */
   unsigned hops;          /* leader hints followed to reach the target */
   unsigned reader;        /* used for requests that any member can answer */
-  unsigned next_reader;   /* the next one to use for them */
+  unsigned next_reader;   /* the endpoint to try next as 'reader' */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
   bool is_opening;
@@ -186,9 +187,9 @@ unsigned client_endpoint_find (struct client *client, const char *address,
 /* Returns the connected endpoint for requests to the leader. Returns
 ** CLIENT_NO_ENDPOINT while connecting or pausing. */
 unsigned client_target (struct client *client);
-/* The same for requests that any member can answer. */
+/* Like client_target, for requests that any member can answer. */
 unsigned client_reader (struct client *client);
-/* Stops using this endpoint for such requests. */
+/* Stops using this endpoint for requests that any member can answer. */
 void client_reader_drop (struct client *client, unsigned endpoint);
 /* Connects to an endpoint unless it is in a pause. Returns whether it is
 ** connected. */

@@ -37,7 +37,7 @@ static int encode_propose (struct client *client,
   propose.session = request->session;
   propose.sequence = request->sequence;
   /* If the session has been replaced, this is the only request left in the old
-  ** one. */
+  ** session. */
   propose.first_unacknowledged
     = request->session == 0 ? 0
       : request->session == client->session && first < request->sequence

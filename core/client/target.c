@@ -64,8 +64,8 @@ bool client_dial (struct client *client, unsigned endpoint) {
   return at->state == ENDPOINT_CONNECTED;
 }
 
-/* A member that fell silent is skipped while another one is connected: that
-** one will name the leader, also if it is the silent member. */
+/* A silent member is skipped while another member is connected. The connected
+** member will name the leader, even if the silent member leads. */
 static bool is_avoided (const struct client *client, unsigned endpoint) {
   if (client->endpoints[endpoint].silent_until <= client->now) {
     return false;

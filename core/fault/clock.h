@@ -17,7 +17,7 @@ struct fault_clock {
   struct port_clock port; /* first member */
   struct port_clock *below;
   int64_t wall_us;        /* added to the wall clock */
-  int64_t ppm; /* of the monotonic clock: positive when it is too fast */
+  int64_t ppm; /* drift of the monotonic clock; positive: too fast */
   raft_time since;        /* time of the clock below when 'ppm' was set */
   raft_time ours;         /* time of this clock at that moment */
 };

@@ -17,7 +17,8 @@
 #include "base/memory.h"
 #include "base/panic.h"
 
-/* A request from above, and the one that was submitted for it below. */
+/* A request of the caller, and the request that was submitted for it to the
+** port below. */
 struct fault_task {
   struct fs_request request; /* submitted below */
   struct fault_task *next;   /* in the queue */
@@ -40,7 +41,7 @@ struct fault_disk {
   struct port_clock *clock;
   struct fault_task *first; /* queue of requests that are not submitted yet */
   struct fault_task *last;
-  struct fault_task *tasks; /* all, newest first */
+  struct fault_task *tasks; /* all tasks, newest first */
   bool is_holding; /* the first request in the queue waits until 'until' */
   raft_time until;
   raft_time slow_us;

@@ -34,7 +34,7 @@ void fault_disk_free (struct fault_disk *fault);
 ** Valid until fault_disk_free. */
 struct port_fs *fault_disk_port (struct fault_disk *fault);
 
-/* Makes each sync take 'by' microseconds longer; 0: no longer. */
+/* Makes each sync take 'by' microseconds longer; 0: no delay. */
 void fault_disk_slow (struct fault_disk *fault, raft_time by);
 /* Lets files grow by only 'left' more bytes; FAULT_DISK_ENDLESS: no limit. */
 void fault_disk_fill (struct fault_disk *fault, uint64_t left);

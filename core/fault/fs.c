@@ -38,13 +38,13 @@ struct fault_call {
   struct fault_fs *fault;
   struct fs_request *above;
   struct fault_call *first; /* the first call for the same request from above */
-  int status;                  /* valid in the first call: the result of all */
+  int status;                  /* in the first call: the result of all calls */
   bool is_last;
   struct held_file *file;      /* for OPEN, CREATE and RENAME */
   /* owned; to be written, or to be copied into the result of a read */
   struct held_write *writes;
   size_t start;                /* for a read: size of the buffer before it */
-  char name[HELD_NAME_BYTES];       /* below */
+  char name[HELD_NAME_BYTES];       /* the file's name in the port below */
   char target[HELD_NAME_BYTES];
   struct raft_buffer nothing;  /* result buffer for a read of no bytes */
 };

@@ -42,7 +42,7 @@ struct held {
   struct held_handle *handles; /* open files */
   size_t handle_count;
   size_t handle_capacity;
-  uint64_t bytes;              /* of all held writes */
+  uint64_t bytes;              /* total size of all held writes */
 };
 
 RAFT_HIDDEN_BEGIN

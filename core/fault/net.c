@@ -21,8 +21,8 @@
 
 struct fault_peer {
   raft_id id;
-  bool is_cut;       /* messages to it */
-  bool is_deaf;      /* messages from it */
+  bool is_cut;       /* messages to the peer are dropped */
+  bool is_deaf;      /* messages from the peer are dropped */
   raft_time slow_us;
   /* arrival time of the latest message that was not reordered */
   raft_time arrived;

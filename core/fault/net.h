@@ -19,7 +19,7 @@
 #include "port/net.h"
 
 #define FAULT_NET_CLIENTS ((raft_id)0)
-#define FAULT_NET_PEERS_MAX 64 /* further ones never have faults */
+#define FAULT_NET_PEERS_MAX 64 /* further peers never have faults */
 #define FAULT_NET_LATE_MAX 8192 /* delayed messages; further ones are lost */
 
 /* X(name, unit): settings for all messages, with the names of the simulator's

@@ -255,7 +255,7 @@ static int read_object (struct parse *parse) {
   return parse_put_string (parse, from, at - from);
 }
 
-/* Whatever begins with #. */
+/* Reads any form that begins with #. */
 static int read_dispatch (struct parse *parse, unsigned depth) {
   uint8_t next = parse->at + 1 < parse->size ? parse->text[parse->at + 1] : 0;
   int status;

@@ -135,7 +135,8 @@ static void recognise_ends (struct encoding *encoding,
 
 int encoding_read (struct encoding *encoding, const uint8_t *data, size_t size,
                    bool is_last, struct raft_buffer *text) {
-  /* What was there before has been converted, but perhaps for its last byte. */
+  /* Line ends in the earlier text are converted, except perhaps its last
+  ** byte. */
   size_t at = text->size > 0 ? text->size - 1 : 0;
   int status = read_bytes (encoding, data, size, is_last, text);
   if (status == RAFT_OK && encoding->ends == ENDS_UNKNOWN) {

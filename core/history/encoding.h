@@ -17,7 +17,7 @@ struct encoding {
   bool is_little_endian;
   uint8_t pending[4]; /* bytes that wait for the following ones */
   size_t count;
-  enum { ENDS_UNKNOWN, ENDS_USUAL, ENDS_RETURN } ends; /* of lines */
+  enum { ENDS_UNKNOWN, ENDS_USUAL, ENDS_RETURN } ends; /* line ends */
 };
 
 RAFT_HIDDEN_BEGIN

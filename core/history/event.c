@@ -12,7 +12,7 @@
 
 /* ---- fields ------------------------------------------------------------ */
 
-/* Returns the field with this name; FIELD_COUNT: another one, which is
+/* Returns the field with this name; FIELD_COUNT: an unknown field, which is
 ** ignored. */
 static enum reader_field field_of (const struct wire_view *name) {
   static const struct {
@@ -211,8 +211,8 @@ static int read_time (struct meaning *meaning, enum reader_field field,
   return RAFT_OK;
 }
 
-/* Fails if a number of the field is not exact: different numbers would be
-** equal. */
+/* Fails if a number of the field is not exact: different numbers would compare
+** equal after rounding. */
 static int check_exact (struct meaning *meaning, enum reader_field field) {
   struct parse *parse = &meaning->reader->parse;
   size_t at = meaning->event->fields[field].inexact;
@@ -257,7 +257,7 @@ static int read_word (struct meaning *meaning, struct history_event *event) {
     return raft_pool_add (words, f->data, f->count, &event->f);
   }
   if (f->type == WIRE_NIL && event->type != HISTORY_INVOKE) {
-    event->f = HISTORY_NONE; /* as it was called */
+    event->f = HISTORY_NONE; /* use the name from the call */
     return RAFT_OK;
   }
   if (f->type == WIRE_NIL && meaning->values[FIELD_VALUE].type == WIRE_ARRAY) {
@@ -278,7 +278,7 @@ static int read_type (struct meaning *meaning, enum history_type *type) {
   return refuse (meaning, FIELD_TYPE, "type, one of invoke, ok, fail, info");
 }
 
-/* Whether the reason of a failed cas says that the value was another one. Only
+/* Whether the reason of a failed cas says that the value did not match. Only
 ** letters are compared: "cas-mismatch", "CASMismatch", ":did-not-succeed". */
 static bool says_not_equal (const struct wire_value *reason) {
   static const char *const words[] = { "notequal", "mismatch", "casfailed",
@@ -302,7 +302,7 @@ static bool says_not_equal (const struct wire_value *reason) {
   return false;
 }
 
-/* A cas that failed because the value was another one has taken effect: it
+/* A cas that failed because the value did not match has taken effect: it
 ** compared. Other failures show nothing about the value. */
 static int read_failure (struct meaning *meaning,
                          struct history_event *event) {
@@ -319,7 +319,7 @@ static int read_failure (struct meaning *meaning,
   return status;
 }
 
-/* Reads what only a call has, or only its end. */
+/* Reads the fields that only a call has, or only the end of an operation. */
 static int read_rest (struct meaning *meaning, struct history_event *event) {
   struct raft_pool *values = &meaning->reader->history->values;
   int status = RAFT_OK;

@@ -10,8 +10,8 @@
 #include "base/panic.h"
 #include "wire/value.h"
 
-/* Times may go back by this part of the whole time: a recorder writes down
-** events a little later than they happen. */
+/* Times may go back by 1/TOLERANCE of the history's duration: a recorder writes
+** down events a little later than they happen. */
 #define TOLERANCE 1000
 
 void history_init (struct history *history, struct raft_memory *memory) {
@@ -82,8 +82,8 @@ static int compare_times (const void *left, const void *right) {
   return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Gives each event its time, but none that is earlier than the one before it of
-** the same process. */
+/* Gives each event its time, raised if necessary to the time of the previous
+** event of the same process. */
 static void list_times (struct history *history, struct timed_event *list) {
   size_t i;
   for (i = 0; i < history->processes.count; i++) {

@@ -13,7 +13,7 @@
 #include "base/error.h"
 #include "base/pool.h"
 
-#define HISTORY_NONE UINT32_MAX /* of values: nil; of events: there is none */
+#define HISTORY_NONE UINT32_MAX /* as a value: nil; as an event: none */
 #define HISTORY_NO_TIME (-1.0)
 
 enum history_type { HISTORY_INVOKE, HISTORY_OK, HISTORY_FAIL, HISTORY_INFO };
@@ -27,7 +27,7 @@ struct history_operation {
   uint32_t reason;  /* in 'values' */
   uint32_t call;   /* positions among the events */
   uint32_t finish; /* HISTORY_NONE: it did not end */
-  uint32_t line;   /* of the call, in its file */
+  uint32_t line;   /* line of the call in the file */
   enum history_type outcome; /* HISTORY_INVOKE: it did not end */
   double call_time;          /* microseconds, or HISTORY_NO_TIME */
   double end_time;
@@ -36,8 +36,8 @@ struct history_operation {
 
 /* A process, and what its events have shown so far. */
 struct history_process {
-  uint32_t running; /* its operation; HISTORY_NONE */
-  double time;      /* the latest */
+  uint32_t running; /* the pending operation, or HISTORY_NONE */
+  double time;      /* the latest time of the process's events */
 };
 
 /* The strings are values in the canonical form of wire/value.h, those of
@@ -59,10 +59,10 @@ struct history {
   struct history_clock {
     bool is_missing; /* an event has no time */
     double first;    /* the earliest time, or HISTORY_NO_TIME */
-    double last;     /* the latest */
+    double last;     /* the latest time */
     double back;     /* how far the times go back at most */
-    uint32_t line;   /* where they go back that far */
-    double process_back; /* how far those of one process do */
+    uint32_t line;   /* the line where the times go back furthest */
+    double process_back; /* like 'back', within one process */
   } clock;
 };
 
@@ -70,9 +70,9 @@ struct history {
 struct history_event {
   enum history_type type;
   uint32_t process;
-  uint32_t f;     /* HISTORY_NONE at the end: as it was called */
-  uint32_t key;   /* of a call only, like 'age' */
-  uint32_t value; /* what was given or seen */
+  uint32_t f;     /* HISTORY_NONE in an end event: the name from the call */
+  uint32_t key;   /* only calls have 'key' and 'age' */
+  uint32_t value; /* the input of a call, or the output at its end */
   uint32_t reason;
   uint32_t line;
   double time;

@@ -38,7 +38,7 @@ static int hex_digit (uint8_t byte) {
   return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
-/* Reads the four digits of \u at 'at'; -1: there are others. */
+/* Reads the four digits of \u at 'at'; -1: they are not hexadecimal. */
 static int32_t read_unit (const struct parse *parse, size_t at) {
   int32_t unit = 0;
   size_t i;
@@ -91,8 +91,8 @@ static int read_escape (struct parse *parse, size_t *at) {
   return raft_buffer_append (&parse->scratch, bytes + (name - names), 1);
 }
 
-/* Continues to read a string, of which 'from' is the first byte and 'at' that
-** of the first escape. */
+/* Continues to read a string. 'from' is the position of its first byte, 'at'
+** the position of its first escape. */
 static int read_escaped (struct parse *parse, size_t from, size_t at) {
   int status = RAFT_OK;
   parse->scratch.size = 0;

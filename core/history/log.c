@@ -108,7 +108,7 @@ static int read_reason (struct reader *reader, size_t value,
   return RAFT_OK;
 }
 
-/* Reads the line from its process on. */
+/* Reads the line, starting at the field with the process. */
 static int read_operation (struct reader *reader,
                            const struct word *process) {
   static const enum reader_field order[]
@@ -151,7 +151,7 @@ int reader_read_line (struct reader *reader) {
     }
   }
   if (!reader->has_lines || reader->has_prefixes) {
-    return RAFT_OK; /* of another part of the program */
+    return RAFT_OK; /* a log line that is not about an operation */
   }
   return parse_expected (parse, from, "PROCESS :TYPE :F VALUE in each line");
 }

@@ -67,11 +67,11 @@ struct literal {
   bool is_negative;
   bool is_integer; /* has neither a point nor an exponent */
   uint64_t digits;
-  unsigned count; /* of the significant ones, 19 at most */
+  unsigned count; /* number of significant digits, 19 at most */
   long exponent;
 };
 
-#define DIGITS_MOST 19       /* fit into 64 bits */
+#define DIGITS_MOST 19       /* so many digits fit into 64 bits */
 #define DIGITS_COPIED 800    /* no double needs more to be rounded right */
 #define EXPONENT_MOST 100000 /* far beyond what a double can hold */
 
@@ -134,9 +134,9 @@ static size_t read_literal (const uint8_t *text, size_t size,
 }
 
 /* Reads a number with many digits. Its text is copied without the decimal
-** point, because strtod expects the one of the locale. */
+** point, because strtod expects the locale's decimal point. */
 static double read_double (const uint8_t *text, size_t size) {
-  char copy[DIGITS_COPIED + 32]; /* and an exponent */
+  char copy[DIGITS_COPIED + 32]; /* with space for an exponent */
   size_t at, count = 0;
   long exponent = 0;
   struct literal written;
@@ -186,7 +186,7 @@ static bool integer_of (const struct parse *parse,
     return false;
   }
   if (literal->is_negative && parse->integer_max == INT64_MAX) {
-    most++; /* there is one negative integer more */
+    most++; /* the negative range is larger by one */
   }
   *integer = literal->is_negative ? (int64_t)(0 - literal->digits)
                                   : (int64_t)literal->digits;
@@ -230,7 +230,7 @@ int parse_open (struct parse *parse, unsigned depth, size_t *start) {
   return raft_buffer_append (parse->out, &head, 1);
 }
 
-/* Writes the head of a list or map, of which the first byte is there. */
+/* Writes the head of a list or map. Its first byte is already reserved. */
 static int write_head (struct parse *parse, size_t start, size_t count,
                        bool is_map) {
   struct raft_buffer *out = parse->out;

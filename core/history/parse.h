@@ -19,11 +19,11 @@
 #include "base/error.h"
 
 #define PARSE_MORE 1
-#define PARSE_NONE SIZE_MAX /* a position: none */
+#define PARSE_NONE SIZE_MAX /* stands for no position */
 
 /* An element of a map or set that is not closed yet, as positions in 'out'. */
 struct parse_item {
-  size_t key; /* of a set: the element */
+  size_t key; /* in a set: the element */
   size_t value;
   size_t end;
   const uint8_t *text; /* the key, if it is a string; else NULL */
@@ -37,13 +37,13 @@ struct parse {
   size_t at;
   bool is_last; /* the text is complete */
   bool is_line; /* the text is one line of a log */
-  /* Integers up to this one, and down to its negative, are exact for the
-  ** reader of the history. */
+  /* The reader of the history represents integers exactly from -integer_max to
+  ** integer_max. */
   int64_t integer_max;
   size_t inexact; /* position of a number that is not exact; PARSE_NONE */
   struct raft_buffer *out;
   struct raft_buffer scratch;
-  struct parse_item *items; /* of all containers that are open */
+  struct parse_item *items; /* items of all open containers */
   size_t item_count;
   size_t item_capacity;
   struct raft_detail detail;

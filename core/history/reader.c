@@ -50,7 +50,7 @@ static bool starts_with (const struct parse *parse, const char *text) {
          && memcmp (parse->text + parse->at, text, size) == 0;
 }
 
-/* Files that are known, and that the user has in another form as well. */
+/* Refuses known binary formats; the user can supply the history as text. */
 static int refuse_binary (struct parse *parse) {
   static const struct {
     const char *start;
@@ -222,8 +222,8 @@ static int read_next (struct reader *reader) {
   }
 }
 
-/* Returns the size of the text without the first bytes of a byte-order mark at
-** its end, of which the last ones have not come yet. */
+/* Returns the size of the text, without an incomplete byte-order mark at its
+** end. */
 static size_t whole_size (const struct raft_buffer *text) {
   size_t size = text->size;
   if (size >= 1 && text->data[size - 1] == 0xef) {
@@ -260,7 +260,7 @@ int reader_feed (struct reader *reader, const void *data, size_t size,
   }
   raft_buffer_consume (&reader->text, done);
   reader->counted -= done;
-  /* A text that is twice as long may have the end of a long event. */
+  /* The event is incomplete: try again when the text is twice as long. */
   reader->needed = reader->text.size * 2;
   return RAFT_OK;
 }

@@ -27,15 +27,15 @@ struct reader {
   struct history *history;
   struct encoding encoding;
   struct raft_buffer text;   /* what has not been read yet */
-  struct raft_buffer values; /* of the event that is being read */
+  struct raft_buffer values; /* values of the event that is being read */
   struct parse parse;
   enum reader_form form;
   bool is_in_list;   /* within the brackets around all events */
-  bool has_prefixes; /* of a logger, so that other lines are allowed */
-  bool has_lines;    /* of operations, in a log */
+  bool has_prefixes; /* a logger wrote the text: other lines are allowed */
+  bool has_lines;    /* the log has had a line with an operation */
   size_t needed;     /* do not try again before 'text' has so many bytes */
   size_t counted;    /* position up to which 'line' counts */
-  uint32_t line;     /* from 1; of a mistake, after an error */
+  uint32_t line;     /* from 1; after an error, the line of the mistake */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -62,7 +62,7 @@ struct reader_event {
     size_t end;
     size_t inexact; /* as in struct parse */
   } fields[FIELD_COUNT];
-  size_t at; /* of the event in the text */
+  size_t at; /* position of the event in the text */
 };
 
 /* Reads the event at parse->at, which begins with a brace. The results are
@@ -75,7 +75,7 @@ int reader_add_event (struct reader *reader,
 /* log.c: reads the line from parse->at to parse->size. The results are those of
 ** parse.h. */
 int reader_read_line (struct reader *reader);
-/* Reads the message of a logger's JSON record as such a line. */
+/* Reads the message of a logger's JSON record as a line of a log. */
 int reader_read_record (struct reader *reader,
                         const struct reader_event *record);
 

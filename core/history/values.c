@@ -43,7 +43,7 @@ static bool is_nil (const struct wire_view *value) {
   return value->size == 1 && value->data[0] == 0xc0;
 }
 
-/* Whether a value is [nil …]: a register with versions is called with it. */
+/* Whether a value is [nil …], as in the calls of a register with versions. */
 static bool is_without_version (const struct wire_view *value) {
   return value->size > 2 && value->data[0] == 0x92 && value->data[1] == 0xc0;
 }
@@ -82,7 +82,7 @@ static int number_of (struct history *history, const struct wire_view *value,
                                          value->size, number);
 }
 
-/* [OLD NEW] of [KEY OLD NEW]. */
+/* Finds the number of the value [OLD NEW], given [KEY OLD NEW]. */
 static int number_of_rest (struct history *history,
                            const struct elements *elements,
                            uint32_t *number) {
@@ -181,7 +181,7 @@ static enum zero see (const struct history *history, uint32_t event) {
 }
 
 int history_begins_with_zero (struct history *history, bool *begins) {
-  size_t size = history->values.count + 1; /* the last one: no key */
+  size_t size = history->values.count + 1; /* one more, for "no key" */
   bool *written = raft_allocate_zeroed (history->memory, size);
   size_t i;
   *begins = false;

@@ -23,8 +23,8 @@ struct sim_client *sim_run_client (struct simulation *sim) {
   bool has_session = sim_chance (sim, SIM_DECISION_SESSIONLESS, subject,
                                  sim->options.sessionless, 1)
                      == 0;
-  /* The random workload makes no such clients: both are 0 unless the schedule
-  ** has another value. */
+  /* The random workload sets neither 'home' nor 'is_pinned': both are 0 unless
+  ** the schedule has another value. */
   raft_id home = sim_decide (sim, SIM_DECISION_HOME, subject, 1);
   bool is_pinned = sim_decide (sim, SIM_DECISION_PINNED, subject, 1) != 0;
   return sim_client_new_at (sim, has_session,
@@ -129,7 +129,7 @@ static bool converge (struct simulation *sim) {
 struct activity {
   raft_id leader;
   raft_term term;
-  uint64_t answers; /* that clients have received so far */
+  uint64_t answers; /* answers that clients have received so far */
   uint64_t probes;
 };
 

@@ -52,7 +52,7 @@ struct real_client {
   struct real_call *done;    /* completed, oldest first */
   struct real_call *done_last;
   struct real_call *spare;
-  uint64_t calls;            /* how many were allocated */
+  uint64_t calls;            /* number of calls that were allocated */
   bool has_loop;
   bool is_broken;            /* an assertion failed: 'client' is unusable */
   char what[200];            /* the failed assertion */

@@ -557,8 +557,8 @@ void real_disk_free (struct real_disk *disk) {
   }
   if (disk->directory >= 0) {
     /* A process that was forked meanwhile has the descriptor, too, and would
-    ** keep the lock; LOCK_UN on one of them releases it (flock(2)). The forked
-    ** process itself must not do that. */
+    ** keep the lock; LOCK_UN on either descriptor releases it (flock(2)). The
+    ** forked process itself must not do that. */
     if (disk->locked_by == getpid ()) {
       (void)flock (disk->directory, LOCK_UN);
     }

@@ -33,20 +33,22 @@ struct real_disk {
   char *path;
   int directory;       /* descriptor, or -1 if not open yet */
   int remote_lock;     /* descriptor, or -1 */
-  /* Causes that error codes do not tell. The disk's thread sets them. */
+  /* Causes of failures that the error codes do not distinguish. The disk's
+  ** thread sets these flags. */
   _Atomic bool was_removed;
   _Atomic bool was_read_only;
   struct fs_request watch; /* 'done' is NULL unless it is under way */
-  pid_t locked_by;     /* the process that locked it; 0: none */
+  pid_t locked_by;     /* the process that locked the directory; 0: none */
   /* Opens files for reading only. Operations that change anything fail with
   ** RAFT_EDENIED. */
   bool is_read_only;
-  struct real_file *files; /* those that are open */
+  struct real_file *files; /* the open files */
   size_t file_count;
   size_t file_capacity;
   struct real_space space;     /* as of the last real_disk_measure */
   struct real_space measured;  /* written by the thread */
-  struct fs_request measuring; /* its job; no operation of the port */
+  /* the job of real_disk_measure; not a request of the port */
+  struct fs_request measuring;
   bool is_measuring;
   void *owner;
   /* Set by the caller: calls request->done under the owner's guard. */

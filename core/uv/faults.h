@@ -48,7 +48,7 @@ struct real_faults {
   struct fault_net *net;
   uv_pipe_t pipe;
   uv_timer_t timer;        /* for delayed operations */
-  bool is_open;            /* of pipe and timer */
+  bool is_open;            /* the pipe and the timer are open */
   char line[REAL_COMMAND_BYTES];
   size_t size;             /* number of bytes in 'line' */
   struct fs_request last;  /* the request that ends with killing the process */

@@ -37,7 +37,7 @@
 #define REAL_LINGER_US (10 * RAFT_SECOND)
 /* How long a client may read nothing while responses wait. */
 #define REAL_STUCK_US (60 * RAFT_SECOND)
-/* Number of the host's own requests. */
+/* The connection number that the host's own requests use. */
 #define REAL_HOST_CONNECTION ((uint64_t)1 << 52)
 /* Descriptors reserved for files, links and the host. */
 #define REAL_DESCRIPTORS_KEPT 64
@@ -101,7 +101,7 @@ struct real_server {
   struct replica *replica;
   enum real_state state;
   bool is_broken;                 /* an assertion failed */
-  raft_time close_at;             /* unfinished operations are abandoned then */
+  raft_time close_at;             /* when unfinished operations are abandoned */
   struct real_notice notice;
   int end_status;
   struct raft_detail end_detail;
@@ -118,7 +118,7 @@ struct real_server {
   uint64_t clients_most;
   uint64_t connections_refused;
   uint64_t descriptors_reserved;  /* see real_connection_reserve */
-  uint64_t tls_connections;       /* of members and of clients with rights */
+  uint64_t tls_connections;       /* counts members, and clients with rights */
   uint64_t plain_connections;
   uint64_t handshakes_failed;
   struct real_admission admission;

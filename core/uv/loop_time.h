@@ -16,7 +16,8 @@
 struct real_loop_time {
   struct raft_durations work;
   uint64_t longest_cpu; /* in microseconds */
-  /* Of the thread at the end of the last iteration, nanoseconds. */
+  /* The thread's processor time at the end of the last iteration,
+  ** nanoseconds. */
   uint64_t cpu;
   uint64_t ended; /* end of the last iteration, nanoseconds; 0: none */
   uint64_t idle;  /* total time waited until then, nanoseconds */

@@ -28,7 +28,7 @@ RAFT_HIDDEN_BEGIN
 
 /* Blocks up to 'size' were preallocated. */
 void real_prefill_on_allocated (struct real_file *file, uint64_t size);
-/* 'size' bytes were written at 'offset'. May write zeros behind them. */
+/* 'size' bytes were written at 'offset'. May write zeros after them. */
 void real_prefill_on_written (struct real_file *file, uint64_t offset,
                               uint64_t size);
 

@@ -54,7 +54,8 @@ static int set_lock (int file, short type) {
   return errno == EACCES ? EWOULDBLOCK : errno;
 }
 
-/* On a local disk the file exists if this computer is the server. */
+/* On a local disk the lock file exists if this computer exports the
+** directory. */
 int real_remote_lock (int directory, bool is_reader, int *file) {
   int flags = is_reader ? O_RDONLY : O_RDWR;
   if (!is_reader && is_remote (directory)) {

@@ -18,7 +18,7 @@ RAFT_HIDDEN_BEGIN
 ** system, and not for a reader. Sets *file to its descriptor, or to -1 if there
 ** is none. Returns 0, EWOULDBLOCK if it is locked, or another errno value. */
 int real_remote_lock (int directory, bool is_reader, int *file);
-/* Unlocks it, also for processes that were forked meanwhile. */
+/* Unlocks the file, also for processes that were forked meanwhile. */
 void real_remote_unlock (int file);
 
 RAFT_HIDDEN_END

@@ -13,7 +13,7 @@ struct real_security {
   /* NULL: without TLS, or the log with the member's id is not read yet. */
   struct tls_folder *folder;
   struct tls_facts facts;     /* for the status */
-  struct raft_detail problem; /* that was traced last; empty: none */
+  struct raft_detail problem; /* the problem traced last; empty: none */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -22,7 +22,8 @@ RAFT_HIDDEN_BEGIN
 ** called real_server_fail. */
 bool real_security_start (struct real_server *server);
 
-/* Returns whether links may be opened: with TLS, not before that. */
+/* Returns whether links may be opened: with TLS, only after
+** real_security_start. */
 bool real_security_is_ready (const struct real_server *server);
 
 /* Reads files that have changed, and warns once about each problem. */
@@ -40,7 +41,8 @@ void real_security_deny (struct real_server *server, const char *format, ...)
   __attribute__ ((format (printf, 2, 3)));
 
 /* Returns whether a link from or to 'member' may be plain text. During the
-** change to TLS that ends as soon as the member has connected with TLS. */
+** change to TLS plain text is allowed only until the member has connected with
+** TLS. */
 bool real_security_allows_plain (const struct real_server *server,
                                  raft_id member);
 

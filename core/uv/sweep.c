@@ -5,7 +5,7 @@
 #include "uv/inside.h"
 
 static void on_directory_removed (struct fs_request *request) {
-  struct raft_detail why = { "" }; /* the disk explains it */
+  struct raft_detail why = { "" }; /* real_disk_explain adds the cause */
   real_server_fail (request->owner, request->status, &why);
 }
 

@@ -23,10 +23,11 @@
 
 #define PIPE_BYTES (1024 * 1024)
 #define CHILD_PIPE 0 /* the child's only descriptor */
-#define CHILD_NICE 5 /* commands come first */
-/* A lock that another thread held during the fork stays locked in the child.
-** So a child that uses no processor time is given up. Reads are counted too,
-** because both processes may have been suspended. */
+#define CHILD_NICE 5 /* the parent's commands have priority */
+/* A lock that another thread held during the fork stays locked in the child. So
+** a child that uses no processor time counts as hung. The parent counts its
+** reads as well as the seconds, because both processes may have been
+** suspended. */
 #define HANG_SECONDS 20
 #define HANG_READS 100
 
@@ -36,10 +37,10 @@ struct shared {
 };
 
 struct machine_child {
-  pid_t pid; /* 0: it has been collected */
+  pid_t pid; /* 0: the child has been reaped */
   int pipe;
   struct shared *shared;
-  struct timespec used;  /* its processor time */
+  struct timespec used;  /* the child's processor time */
   time_t idle_since;
   uint64_t idle_reads;
 };
@@ -154,7 +155,7 @@ static bool hangs (struct machine_child *child) {
 
 int machine_child_read (struct machine_child *child, struct raft_buffer *out,
                         size_t most, struct child_result *result) {
-  bool had_ended = has_ended (child); /* then the pipe has all its bytes */
+  bool had_ended = has_ended (child); /* if so, all output is in the pipe */
   ssize_t size;
   if (raft_buffer_reserve (out, most) != RAFT_OK) {
     return RAFT_ENOMEM;
@@ -191,7 +192,7 @@ void machine_child_free (struct machine_child *child) {
   free (child);
 }
 
-#else /* no other system lets a child end with its parent */
+#else /* only Linux can end a child together with its parent */
 
 struct machine_child *machine_child_start (machine_child_body *body,
                                            void *argument) {

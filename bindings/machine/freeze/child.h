@@ -26,7 +26,8 @@ typedef void machine_child_body (struct machine_child *child, void *argument,
 
 RAFT_HIDDEN_BEGIN
 
-/* Runs 'body' in a new process. NULL: this system cannot, or not now. */
+/* Runs 'body' in a new process. Returns NULL if the system is not supported or
+** the process cannot be started. */
 struct machine_child *machine_child_start (machine_child_body *body,
                                            void *argument);
 /* In the child: sends bytes, and waits while the pipe is full. */

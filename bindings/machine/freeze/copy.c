@@ -51,7 +51,7 @@ static int copy_top (struct copier *copier, uint64_t *hash) {
 }
 
 /* Copies the key below the top of the stack. *last is the highest key so far,
-** or INT64_MAX after one that no array has. */
+** or INT64_MAX after a key that cannot be an array index. */
 static int copy_key (struct copier *copier, uint64_t *hash, int64_t *last) {
   struct wire_value key;
   int type = lua_type (copier->L, -2);
@@ -121,7 +121,7 @@ int machine_copy_value (lua_State *L, struct raft_buffer *out, uint64_t *hash,
   }
   status = copy_top (&copier, hash);
   if (status == RAFT_EINVALID && detail != NULL) {
-    /* This fails too, and names the place. */
+    /* The encoder fails too, and writes the path of the value to *detail. */
     (void)binding_value_encode (L, top, copier.out, detail);
   }
   lua_settop (L, top);

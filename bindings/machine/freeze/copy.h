@@ -19,7 +19,7 @@
 #define COPY_TABLE 0xc1 /* unused in MessagePack */
 
 struct copy_table {
-  uint64_t end; /* offset after its last value */
+  uint64_t end; /* offset after the table's last value */
   uint32_t count;
   uint32_t is_array;
 };

@@ -12,15 +12,15 @@
 #include "wire/value.h"
 
 struct pair {
-  const uint8_t *text; /* of the key; NULL: it is an integer */
-  int64_t number;      /* that integer, or the size of the text */
+  const uint8_t *text; /* the key; NULL: the key is an integer */
+  int64_t number;      /* the integer key, or the size of 'text' */
   size_t value;        /* offset in the copy */
 };
 
 /* A table that is being encoded. */
 struct level {
   struct copy_table table;
-  size_t at; /* of the first key that has not entered the heap */
+  size_t at; /* offset of the first key that is not in the heap yet */
   struct pair *heap;
   size_t count;
 };

@@ -18,13 +18,13 @@
 
 /* A smaller Lua state is copied in about the time that a fork takes. */
 #define FORK_BYTES ((uint64_t)1024 * 1024)
-#define PART_STEPS 2048 /* keys between two commands: about a millisecond */
+#define PART_STEPS 2048 /* keys encoded between two commands: about 1 ms */
 
 struct machine_frozen {
-  struct machine_child *child; /* if not NULL, it does all the rest */
+  struct machine_child *child; /* if set, the child makes the snapshot */
   bool in_parts;
-  struct raft_buffer copy;      /* of the value that snapshot() returned */
-  struct copy_encoder *encoder; /* NULL: it returned a function */
+  struct raft_buffer copy;      /* copy of the value that snapshot() returned */
+  struct copy_encoder *encoder; /* NULL: snapshot() returned a function */
   struct raft_buffer ready;     /* bytes for the next pieces */
   size_t ready_at;
   uint64_t hash;
@@ -50,7 +50,8 @@ static int lacks_memory (struct lua_machine *self) {
 
 /* ---- protected calls --------------------------------------------------- */
 
-/* Sets the evidence that the machine's methods allow. */
+/* Sets the strength of the hash as evidence, from the methods that the machine
+** defines. */
 static void body_methods (lua_State *L, struct machine_job *job) {
   struct machine_frozen *frozen = job->self->frozen;
   if (!machine_push_method (L, "restore")
@@ -160,7 +161,7 @@ static int freeze_here (struct machine_job *job) {
            ? RAFT_OK : lacks_memory (self);
 }
 
-/* Calls the function until its strings fill one piece. */
+/* Calls the function from snapshot() until its strings fill one piece. */
 static int call_pieces (struct machine_job *job) {
   const struct raft_buffer *bytes = &job->request->bytes;
   size_t before;

@@ -11,9 +11,9 @@
 
 #include "bindings/machine/freeze/child.h"
 
-#define TEXT_BYTES 1024 /* of a line or a path */
+#define TEXT_BYTES 1024 /* maximum size of a line or a path */
 
-/* The names in a control group of version 2, and of version 1. */
+/* The names of the files of a control group, in cgroup v2 and v1. */
 static const struct hierarchy {
   const char *line, *mount, *limit, *used, *cache;
 } hierarchies[] = {
@@ -60,7 +60,8 @@ static uint64_t spare_in (const char *group, const struct hierarchy *names) {
   return used < limit ? limit - used : 0;
 }
 
-/* Lowers *spare to what the group of this process and those above it allow. */
+/* Lowers *spare to what the control group of this process and its ancestors
+** allow. */
 static void limit_by (const char *root, const struct hierarchy *names,
                       uint64_t *spare) {
   char line[TEXT_BYTES], group[TEXT_BYTES];

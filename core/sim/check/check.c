@@ -159,9 +159,9 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
   }
 }
 
-/* The event in which a member stops is not checked. It may have completed a
-** sync, and acknowledged entries that the checks know, or applied an
-** agreement. */
+/* The event in which a member stops is not checked. In that event the member
+** may have completed a sync and acknowledged known entries, or applied an
+** agreement on features. */
 void sim_check_ended (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   if (own->is_open && member->state == SIM_MEMBER_STOPPED) {

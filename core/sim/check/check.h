@@ -78,7 +78,7 @@
 #define SIM_CHECKS_HARM 2 /* value of option checks */
 /* acknowledgements to inspect after a restart or truncation */
 #define SIM_INSPECTIONS 4
-/* stored per event; if there are more, they are checked at once */
+/* claims stored per event; if there are more, they are checked at once */
 #define SIM_CLAIMS_MAX 32
 
 /* An entry of a member's log. */
@@ -148,7 +148,7 @@ struct check_member {
   raft_time last_leader_event;
   /* duration of the current leadership transfer, without pauses */
   raft_time transferring;
-  raft_time transfer_us; /* its timeout when that transfer began */
+  raft_time transfer_us; /* the timeout when the current transfer began */
   raft_index commit;
   raft_index applied;
   /* last index of the snapshot that is being installed; 0: none */
@@ -204,11 +204,11 @@ struct sim_checks {
   struct check_applied *applied;    /* indexed by log index */
   size_t applied_capacity;
   raft_index applied_index;
-  raft_time applied_time; /* of that entry */
+  raft_time applied_time; /* time of the entry at 'applied_index' */
   struct check_states *states;      /* see state.c; NULL at first */
   uint64_t *hashes;                 /* result hashes; 0: unknown */
   size_t hash_capacity;
-  /* checksum of a command -> its number in the next array */
+  /* checksum of a command -> its number in 'requested' */
   struct sim_map payloads;
   struct check_payload *requested;  /* numbered from 1 */
   size_t requested_capacity;
@@ -245,9 +245,9 @@ void sim_check_started (struct simulation *sim, struct sim_member *member);
 void sim_check_opened (struct simulation *sim, struct sim_member *member);
 void sim_check_ended (struct simulation *sim, struct sim_member *member);
 
-/* Member 'id' can know that the process of 'other' is gone: its link ended,
-** and a new one was refused. So its last message no longer protects that
-** leader. */
+/* Member 'id' can know that the process of 'other' is gone: the link ended, and
+** reconnecting was refused. So 'id' may vote although it has just heard from
+** 'other' as leader. */
 void sim_check_process_gone (struct simulation *sim, raft_id id,
                              raft_id other);
 
@@ -276,13 +276,13 @@ bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other);
 
 /* Whether 'incarnation' is that of a wiped directory, and member 'id' has
-** stored the old one. */
+** stored the old incarnation. */
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);
 
 /* Whether the cluster has converged after the fault phase. */
 bool sim_check_converged (struct simulation *sim);
-/* Ends the run with a violation that says why it has not converged. */
+/* Ends the run with a violation that says why the cluster has not converged. */
 void sim_check_give_up (struct simulation *sim);
 
 RAFT_HIDDEN_END

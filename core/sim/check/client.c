@@ -64,7 +64,7 @@ void sim_check_invoked (struct simulation *sim, struct sim_client *client,
     struct check_payload *requested = payload_of (checks, operation->payload);
     requested->invoked++;
     requested->may_repeat |= !client->has_session;
-    /* The same command again: an earlier refusal does not concern it. */
+    /* The command is sent again, so an earlier refusal no longer applies. */
     requested->is_refused = false;
   }
   if (sim_command_parse (bytes.data, bytes.size, &command) == RAFT_OK) {

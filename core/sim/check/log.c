@@ -58,7 +58,8 @@ static void add_variant (struct sim_checks *checks, raft_index index,
   checks->heads[index] = checks->variant_count;
 }
 
-/* A new entry. Until the agreement is applied, an older build may get it. */
+/* Checks the format of a new entry. Until the agreement on features is applied,
+** an older build may receive the entry. */
 static void check_format (struct simulation *sim,
                           const struct sim_member *member, raft_index index) {
   struct raft_slice bytes = replica_entry (member->replica, index);
@@ -233,7 +234,7 @@ static bool is_on_quorums (const struct simulation *sim,
                           self, status);
 }
 
-/* The majority may be one of the configuration before, because the next
+/* The majority may belong to the previous configuration, because the next
 ** configuration change can begin in the event of the commit. */
 static void check_first_commit (struct simulation *sim,
                                 const struct sim_member *member,

@@ -21,9 +21,9 @@ struct sample_questions {
 };
 
 struct state_sample {
-  struct state_sample *next; /* of the same index, with other code */
+  struct state_sample *next; /* sample of the same index, with other code */
   raft_id member;
-  uint64_t version;          /* of the machine's code */
+  uint64_t version;          /* version of the machine's code */
   bool has_hash;
   uint64_t hash;
   struct raft_buffer state;  /* empty: the machine only has a hash */
@@ -41,7 +41,7 @@ void sim_questions_add (struct sample_questions *questions,
                         const struct machine_entry *query);
 void sim_questions_free (struct sample_questions *questions);
 
-/* questions NULL: only the state is recorded. */
+/* If 'questions' is NULL, only the state is recorded. */
 struct state_sample *sim_sample_new (struct machine *machine,
                                      const struct sample_questions *questions);
 void sim_sample_free (struct state_sample *sample);

@@ -17,8 +17,9 @@
 #include "sim/check/sample.h"
 #include "sim/trace/value_text.h"
 
-#define FIRST_BYTES (16 * RAFT_KIB) /* of samples after each command */
-#define BYTES_PER_COMMAND 16        /* of later samples, on average */
+/* every command is sampled until the samples have cost this much */
+#define FIRST_BYTES (16 * RAFT_KIB)
+#define BYTES_PER_COMMAND 16        /* average budget for later samples */
 #define SAMPLE_BYTES 256            /* the cost of an empty sample */
 #define HASH_BYTES 1024             /* the cost of a hash alone */
 #define KEPT_BYTES (256 * RAFT_MIB) /* later samples keep only their hashes */
@@ -26,9 +27,11 @@
 typedef unsigned long long number;
 
 struct state_member {
-  uint64_t process;     /* whose machine has the state of its last command */
-  uint64_t version;     /* of the code that runs */
-  uint64_t prepared;    /* of the code that may follow */
+  /* the process whose machine is known to have the state after its last
+  ** command */
+  uint64_t process;
+  uint64_t version;     /* version of the code that runs */
+  uint64_t prepared;    /* version of the prepared upgrade */
   raft_index unchecked; /* the first command since the last sample; 0: none */
 };
 
@@ -37,8 +40,8 @@ struct check_states {
   struct state_sample **samples; /* by the index of the last command */
   size_t capacity;
   struct sample_questions questions;
-  uint64_t cost;  /* of the last sample, in bytes */
-  uint64_t spent; /* on all samples that are kept */
+  uint64_t cost;  /* cost of the last sample, in bytes */
+  uint64_t spent; /* total cost of the samples that are kept */
 };
 
 static struct check_states *states_of (struct simulation *sim) {
@@ -118,7 +121,7 @@ static void write_since (raft_index first, raft_index last,
   }
 }
 
-/* entry NULL: the sample is thorough. */
+/* If 'entry' is NULL, the sample is thorough. */
 static void compare (struct simulation *sim, struct sim_member *member,
                      const struct machine_entry *entry, bool is_restored) {
   struct check_states *states = states_of (sim);
@@ -203,7 +206,7 @@ static void follow (struct state_member *own, const struct sim_member *member,
   switch (request->status == RAFT_OK ? request->operation : MACHINE_CLOSE) {
     case MACHINE_OPEN:
       *own = (struct state_member){ .version = request->version.number };
-      own->version += own->version == 0; /* version 1 is the same code */
+      own->version += own->version == 0; /* 0 and 1 run the same code */
       break;
     case MACHINE_PREPARE:
       own->prepared = request->version.number;

@@ -19,7 +19,9 @@ typedef unsigned long long number;
 struct proposal {
   raft_index index;
   raft_term term;
-  raft_index from; /* in force once this entry of 'term' is committed; 0: no */
+  /* The version is in force once the entry at this index, of 'term', is
+  ** committed; 0: not in force. */
+  raft_index from;
   uint64_t number;
   uint64_t hash;
   enum sim_edition edition;
@@ -29,7 +31,8 @@ struct proposal {
 struct running {
   struct machine_version version; /* without its code */
   struct machine_version prepared;
-  /* The state before the last conversion, and whose it was. */
+  /* The hash of the state before the last conversion, with its version and
+  ** index. */
   uint64_t state;
   uint64_t state_version; /* 0: none */
   raft_index state_index;
@@ -164,7 +167,7 @@ void sim_check_version_status (struct simulation *sim,
   }
 }
 
-/* 0: the machine cannot tell. */
+/* Returns the hash of the state, or 0 if the machine cannot provide it. */
 static uint64_t state_of (struct machine *machine) {
   struct machine_request request = { .operation = MACHINE_DIGEST };
   raft_buffer_init (&request.bytes, &raft_memory_plain);
@@ -223,8 +226,8 @@ void sim_check_version_request (struct simulation *sim,
 
 /* ---- clients ----------------------------------------------------------- */
 
-/* A write answers its index. A read must not come from a version older than
-** the write that it has to see, nor from one that is not committed. */
+/* The answer to a write is its index. A read must not come from a version older
+** than the write that it has to see, nor from one that is not committed. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation) {
   struct wire_cursor cursor = { operation->bytes, operation->size, 0 };

@@ -26,7 +26,7 @@ RAFT_HIDDEN_BEGIN
 /* Accepts NULL. */
 void sim_check_versions_free (struct check_versions *versions);
 
-/* The entry at 'index' is in a log for the first time: that of its leader. */
+/* The entry at 'index' has appeared for the first time, in its leader's log. */
 void sim_check_version_entry (struct simulation *sim,
                               const struct sim_member *member,
                               raft_index index);

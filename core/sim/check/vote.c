@@ -101,7 +101,7 @@ static uint64_t kind_of (const uint8_t *data, size_t size,
   params->data = data + cursor.at;
   params->size = size - cursor.at;
   if (wire_cursor_next (&cursor, &value) != RAFT_OK
-      || (value.count != 5 && value.count != 7)) { /* with a position */
+      || (value.count != 5 && value.count != 7)) { /* 7: with a log position */
     return 0;
   }
   for (skipped = 0; skipped < 4; skipped++) {

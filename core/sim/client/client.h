@@ -19,7 +19,7 @@ enum sim_operation_kind { SIM_WRITE, SIM_READ, SIM_STALE_READ, SIM_LEASE_READ,
 
 /* Limits of one operation. */
 struct sim_terms {
-  raft_time deadline_us; /* 0: that of the client */
+  raft_time deadline_us; /* 0: the client's default */
   raft_time max_age_us;  /* for a bounded read; 0: option max_age_us */
 };
 
@@ -31,9 +31,9 @@ struct sim_operation {
   bool is_refused;             /* it failed before anything was sent */
   uint64_t key;                /* checksum of the encoded key */
   uint64_t payload;            /* checksum of the encoded command */
-  raft_time max_age_us;        /* of a bounded read; otherwise 0 */
+  raft_time max_age_us;        /* limit of a bounded read; otherwise 0 */
   /* newest version of the key that a client knew at the start: a write must
-  ** make a later one, a read must see at least this one */
+  ** make a later version, a read must see at least this version */
   raft_index known_version;
   raft_time invoked;
   int status;
@@ -65,7 +65,7 @@ struct sim_client {
   raft_id home;                /* the member that it contacts first; 0: any */
   bool is_over;
   bool is_worker;              /* belongs to the random workload */
-  raft_time copied; /* time at which a message of it was last duplicated */
+  raft_time copied; /* when a message of this client was last duplicated */
   /* operations are probes of the quiet phase: they are not recorded */
   bool is_probing;
   struct raft_arena arena;
@@ -77,7 +77,7 @@ struct sim_client {
   struct sim_event work_event; /* starts the next operation of the workload */
   struct raft_buffer scratch;
   unsigned random_outstanding;
-  struct sim_operation *made;     /* all that were allocated, newest first */
+  struct sim_operation *made;     /* all allocated operations, newest first */
   struct sim_operation *spare;
   /* completed and not yet taken, oldest first */
   struct sim_operation *finished;
@@ -93,7 +93,7 @@ extern const char *const sim_operation_words[];
 ** are too many clients or no memory is left. */
 struct sim_client *sim_client_new (struct simulation *sim,
                                    bool has_session);
-/* The same, but the client contacts 'home' first (0: any member). If
+/* Like sim_client_new, but the client contacts 'home' first (0: any member). If
 ** 'is_pinned', it connects to no other member. */
 struct sim_client *sim_client_new_at (struct simulation *sim,
                                       bool has_session, raft_id home,

@@ -23,7 +23,8 @@ static uint64_t draw (const struct sim_client *client, uint64_t bound) {
                    bound == 0 ? 1 : bound);
 }
 
-/* A probe draws no random numbers, because a replay would then draw others. */
+/* A probe draws no random numbers, because a replay would then draw different
+** numbers. */
 static int encode_key (struct sim_client *client, struct raft_buffer *out) {
   char key[24 + KEY_PADDING_MAX];
   uint64_t padding = client->sim->options.key_padding_bytes;

@@ -56,13 +56,13 @@ enum sim_disk_fault {
 };
 
 struct sim_disk_counts {
-  uint64_t requests;  /* all that were performed */
+  uint64_t requests;  /* all requests that were performed */
   /* requests that change contents, sizes or names, and syncs */
   uint64_t changes;
   uint64_t writes;
   uint64_t syncs;
-  uint64_t failed;    /* because of a planned fault */
-  uint64_t sectors_lost; /* unsynced ones, in crashes */
+  uint64_t failed;    /* requests that failed by a planned fault */
+  uint64_t sectors_lost; /* unsynced sectors lost in crashes */
   uint64_t names_lost;
 };
 

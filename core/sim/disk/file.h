@@ -22,10 +22,11 @@ struct sim_change;
 
 /* The contents of a file. */
 struct sim_image {
-  struct sim_chunk **chunks; /* NULL: zeros; so is everything after 'count' */
+  /* NULL chunks, and those after 'count', are zeros */
+  struct sim_chunk **chunks;
   size_t count;
   size_t capacity;
-  uint64_t size;             /* of the file, in bytes */
+  uint64_t size;             /* size of the file, in bytes */
 };
 
 struct sim_file {

@@ -28,7 +28,7 @@ struct sim_disk {
   size_t handle_count;
   size_t handle_capacity;
   int64_t last_handle;
-  uint64_t process;    /* that performs the current requests */
+  uint64_t process;    /* the process that performs the current requests */
   uint64_t holder;     /* process that holds the lock; 0: none */
   uint64_t capacity;   /* in bytes; 0: unlimited */
   struct fs_request *oldest; /* pending; linked through 'runtime_data' */

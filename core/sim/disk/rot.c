@@ -25,7 +25,7 @@
 #include "wal/record.h"
 #include "wal/snapshot/format.h"
 
-/* if there are more, only the first by name can be damaged */
+/* if there are more files, only the first ones by name can be damaged */
 #define FILES_MAX 64
 
 struct files {

@@ -32,7 +32,7 @@ enum sim_keep {
 /* What a disk durably contained at an earlier time. */
 struct sim_older {
   struct sim_disk *disk;
-  uint64_t batch; /* the last one of the log that other members could know */
+  uint64_t batch; /* the last batch of the log that other members could know */
 };
 
 struct sim_storage {
@@ -44,17 +44,17 @@ struct sim_storage {
   raft_time busy_until;
   uint64_t fails_in; /* the Nth write or sync from now on fails; 0: none */
   raft_time slow_us; /* added to the duration of each sync */
-  raft_time slow_until; /* end of the last sync that it delayed */
+  raft_time slow_until; /* end of the last sync that 'slow_us' delayed */
   uint32_t losses; /* number of crashes and failures so far */
-  /* unsynced changes decided in the current one */
+  /* unsynced changes decided in the current crash or failure */
   uint32_t decided;
-  enum sim_keep keeps; /* in a crash */
+  enum sim_keep keeps; /* what survives a crash */
   /* Copies after earlier syncs, oldest first, for the fault set_back. If there
   ** are too many, every other one is dropped, and fewer are made. */
   struct sim_older older[SIM_OLDER_MAX];
   uint32_t older_count;
   uint32_t older_pause; /* syncs from one copy to the next */
-  uint32_t older_syncs; /* since the last copy */
+  uint32_t older_syncs; /* syncs since the last copy */
   bool is_draining; /* requests complete at once, without events */
 };
 

@@ -480,7 +480,7 @@ static void end_member (struct sim_nemesis *nemesis, enum sim_fault fault,
     case SIM_FAULT_short_memory:
       sim_shortage_set (member, false);
       break;
-    default: /* restarts a member that is down; one that still runs continues */
+    default: /* restarts the member if it is down */
       if (member->arena.fail_at != 0) {
         sim_act_on (nemesis->sim, SIM_ACTION_FAIL_MEMORY, member->id);
       }

@@ -7,7 +7,7 @@
 #include "sim/check/check.h"
 #include "sim/member/member.h"
 
-/* the scope of its random numbers; the nemesis has 0 */
+/* the scope of this file's random numbers; the nemesis uses scope 0 */
 #define SCOPE_PARTIAL_HEAL 1
 #define FLAP_ONE_IN 8
 /* mean time between two changes: 8 steps of 50 ms, see run.c */

@@ -18,7 +18,7 @@
 #include "wire/message.h"
 
 #define NOTED_AFTER (2 * RAFT_SECOND)
-/* Members with adapting timeouts wait for answers from this far away. */
+/* The longest round trip that members with adaptive timeouts wait for. */
 #define ROUND_TRIP_MAX (400 * RAFT_MILLISECOND)
 
 /* ---- what members must know --------------------------------------------- */
@@ -88,7 +88,7 @@ static bool may_stop (const struct sim_member *member) {
 }
 
 /* Whether another member knows that the copy is older, and all others are up
-** and connected. Then the member has to notice it. */
+** and connected. Then the member must detect that its disk was set back. */
 static bool is_noticed (const struct simulation *sim, raft_id id,
                         uint64_t batch) {
   raft_time slowest = sim->options.election_us == 0 ? ROUND_TRIP_MAX : 0;

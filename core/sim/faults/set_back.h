@@ -19,8 +19,8 @@ void sim_set_back_on_message (struct simulation *sim,
                               const struct sim_event *event);
 /* The process of the member has ended. */
 void sim_set_back_on_end (struct sim_member *member);
-/* Restarts a member with its older disk 'number', if it has to notice that.
-** Returns false if not. */
+/* Restarts a member with the older copy 'number' of its disk, provided that the
+** member must detect the rollback. Otherwise returns false. */
 bool sim_set_back (struct simulation *sim, struct sim_member *member,
                    uint64_t number);
 

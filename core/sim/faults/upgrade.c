@@ -18,9 +18,10 @@ bool sim_has_editions (const struct simulation *sim) {
          && sim->options.format >= 2;
 }
 
-/* Once version 1 is committed the file must not matter, so it changes with
-** each start. A member without one may stop, if its snapshot is older. So may
-** a renamed one that is removed, and then still receives version 1. */
+/* Once version 1 is committed the machine's file must not matter, so it changes
+** with each start. A member without the file may stop if its snapshot is older
+** than version 1. A member with a renamed file may stop too, if it is removed
+** and then still receives version 1. */
 enum sim_edition sim_upgrade_file (struct sim_member *member) {
   struct simulation *sim = member->sim;
   uint64_t turn = (member->process + member->id) % 3;

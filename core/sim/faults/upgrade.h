@@ -12,7 +12,7 @@
 /* For which conversions a member lacks memory. */
 enum sim_shortage {
   SIM_SHORT_OFF,
-  SIM_SHORT_COPY, /* those beside the old state */
+  SIM_SHORT_COPY, /* conversions that keep the old state open */
   SIM_SHORT_ANY
 };
 
@@ -31,8 +31,8 @@ void sim_shortage_set (struct sim_member *member, bool is_on);
 /* Whether the machine is still busy with this request. */
 bool sim_upgrade_goes_on (const struct sim_member *member,
                           const struct machine_request *request);
-/* Whether this is a conversion that the member lacks memory for. One that
-** closes first has lost the old state then. */
+/* Whether this is a conversion that the member lacks memory for. If the
+** conversion closes the old state first, that state is then lost. */
 bool sim_upgrade_lacks_memory (struct sim_member *member,
                                const struct machine_request *request);
 

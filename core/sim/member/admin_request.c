@@ -10,7 +10,8 @@
 #include "wire/rpc.h"
 #include "wire/value.h"
 
-#define ORDER_ID 1 /* of all requests except upgrades, which have higher ones */
+/* id of requests other than upgrades, which have higher ids */
+#define ORDER_ID 1
 
 static struct raft_buffer begin (void) {
   struct raft_buffer bytes;

@@ -12,7 +12,7 @@
 #include "base/types.h"
 
 #define SIM_DRIFT_ONE 1000000   /* rate of a correct clock */
-#define SIM_DRIFT_MAX 50000     /* largest deviation from it: 5 % */
+#define SIM_DRIFT_MAX 50000     /* largest deviation from that rate: 5 % */
 
 struct sim_drift {
   uint64_t rate; /* microseconds of this clock per second of simulated time */

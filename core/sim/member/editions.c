@@ -197,7 +197,7 @@ static void perform_running (struct editions *self,
                              struct machine_request *request) {
   enum machine_operation operation = request->operation;
   if (self->running.version == 0) {
-    raft_assert (operation == MACHINE_DIGEST); /* of a check */
+    raft_assert (operation == MACHINE_DIGEST); /* requested by a check */
     request->status = RAFT_EMACHINE;
     return;
   }
@@ -228,7 +228,8 @@ static void perform (struct machine *machine, struct machine_request *request) {
       raft_assert (self->prepared.version != 0);
       self->running = self->prepared;
       self->prepared.version = 0;
-      request->hash = 1; /* as the registers say when they are opened */
+      /* the hash that the register machine reports on OPEN */
+      request->hash = 1;
       break;
     case MACHINE_DISCARD: self->prepared.version = 0; break;
     case MACHINE_CLOSE: self->running.version = 0; break;

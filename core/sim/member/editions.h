@@ -21,10 +21,10 @@ enum sim_edition {
   SIM_EDITION_SECOND,   /* version 1 of a log without commands */
   SIM_EDITION_THIRD,
   SIM_EDITION_IN_PLACE, /* cannot be converted beside the old state */
-  SIM_EDITION_RAISES,   /* its conversion raises an error, */
-  SIM_EDITION_ENDLESS,  /* never ends, */
-  SIM_EDITION_UNSTEADY, /* or differs between members */
-  SIM_EDITION_RENAMED,  /* the first under another name */
+  SIM_EDITION_RAISES,   /* its conversion raises an error */
+  SIM_EDITION_ENDLESS,  /* its conversion never ends */
+  SIM_EDITION_UNSTEADY, /* its conversion differs between members */
+  SIM_EDITION_RENAMED,  /* the first edition under another name */
   SIM_EDITION_NONE
 };
 

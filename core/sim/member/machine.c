@@ -11,8 +11,8 @@
 #include "sim/faults/upgrade.h"
 #include "sim/member/member.h"
 
-/* Pending requests are linked through their field 'world', which the runtime
-** may use while a request is pending. */
+/* Pending requests are linked through their field 'runtime_data', which the
+** runtime may use while a request is pending. */
 static struct machine_request *next_of (struct machine_request *request) {
   return request->runtime_data;
 }
@@ -101,7 +101,7 @@ static bool runs_out_of_memory (struct sim_machine *machine,
   return dies;
 }
 
-/* Each pending request keeps one event, whichever comes first. */
+/* Queues the event again, so that there is one event per pending request. */
 static void step_later (struct sim_member *member, uint64_t number) {
   struct simulation *sim = member->sim;
   struct sim_event *event = sim_event_new (&sim->queue, SIM_EVENT_MACHINE);

@@ -19,14 +19,14 @@
 struct sim_machine {
   struct port_machine port;
   struct sim_member *member;
-  struct machine *machine;          /* of the running process */
+  struct machine *machine;          /* the machine of the running process */
   /* pending, oldest first; linked through 'runtime_data' */
   struct machine_request *first;
   struct machine_request *last;
   raft_time busy_until;
   uint64_t dies_in; /* the Nth request from now on fails; 0: none */
   unsigned shortage; /* enum sim_shortage; outlasts the process */
-  bool lacks_file;   /* of version 1, so the process may stop */
+  bool lacks_file;   /* version 1's file is missing: the process may stop */
   /* The answer to the last request for an upgrade (admin_request.c). */
   uint32_t upgrade_id;
   bool has_upgrade_answer;

@@ -28,12 +28,12 @@ enum sim_member_state {
   SIM_MEMBER_STOPPED  /* stopped by itself, or failed to open */
 };
 
-/* What a member must know of the log of another one (faults/set_back.c). */
+/* What a member must know of another member's log (faults/set_back.c). */
 struct sim_known {
-  uint64_t batch;   /* the newest in a message */
-  uint64_t durable; /* what it knows after a restart */
+  uint64_t batch;   /* the newest batch that a message has reported */
+  uint64_t durable; /* the batch that is still known after a restart */
   raft_time since;  /* when 'batch' arrived */
-  uint64_t process; /* of the other member, which it has greeted last */
+  uint64_t process; /* the other member's process at the last greeting */
 };
 
 struct sim_member {
@@ -57,11 +57,11 @@ struct sim_member {
   bool has_opened;      /* the replica has opened in this event */
   /* number of the process, from 1: each start makes a new one */
   uint64_t process;
-  /* of its directory, from its greetings; 0: none sent yet */
+  /* incarnation of its directory, from its greetings; 0: none sent yet */
   uint64_t incarnation;
   uint64_t first_incarnation; /* its incarnation before it was wiped */
   raft_time wall_offset; /* added to its wall clock */
-  struct sim_drift drift; /* of its monotonic clock */
+  struct sim_drift drift; /* drift of its monotonic clock */
   struct raft_arena arena;
   struct replica *replica;
   struct sim_storage storage;
@@ -128,7 +128,7 @@ void sim_member_handle (struct sim_member *member, struct sim_event *event);
 ** queued, sets its next deadline and runs the checks. */
 void sim_member_settle (struct sim_member *member);
 
-/* running, and its log is open */
+/* Whether the member is running and its log is open. */
 bool sim_member_is_up (const struct sim_member *member);
 
 RAFT_HIDDEN_END

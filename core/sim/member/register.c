@@ -16,7 +16,7 @@
 #include "sim/member/machine.h"
 #include "wire/value.h"
 
-#define IMAGE_PIECE ((size_t)128) /* of a snapshot, in bytes */
+#define IMAGE_PIECE ((size_t)128) /* bytes per piece of a snapshot */
 
 struct slot {
   uint8_t *key;

@@ -22,7 +22,8 @@ struct wire_version sim_member_build (const struct sim_member *member);
 /* Whether the member could lack a feature that the others have switched on. */
 bool sim_member_may_lack_features (const struct simulation *sim,
                                    raft_id member);
-/* Whether it does lack one. That ends when it restarts as a newer version. */
+/* Whether the member lacks such a feature now. That ends when it restarts as a
+** newer version. */
 bool sim_member_lacks_features (const struct sim_member *member);
 
 RAFT_HIDDEN_END

@@ -26,7 +26,7 @@ enum sim_link_state { SIM_LINK_DOWN, SIM_LINK_DIALLING, SIM_LINK_UP };
 struct sim_link {
   enum sim_link_state state;
   bool is_wanted;        /* the replica needs this link */
-  bool has_ended;        /* by an end of file or a reset */
+  bool has_ended;        /* ended by an end of file or a reset */
   uint64_t epoch;        /* number of the current dial or link */
   raft_time dialled;     /* when that dial began */
   /* arrival time of the latest message that was not reordered */
@@ -41,10 +41,10 @@ struct sim_connection {
   unsigned endpoint;
   raft_id member;
   uint64_t process;      /* number of the member's process */
-  bool is_dead;          /* a message was lost, so no other arrives */
+  bool is_dead;          /* a message was lost, so no later message arrives */
   /* arrival time of the latest reply that was not reordered */
   raft_time arrived;
-  raft_time requested;   /* of the latest request */
+  raft_time requested;   /* arrival time of the latest request */
 };
 
 struct sim_net {
@@ -57,7 +57,7 @@ struct sim_net {
   raft_time slow[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
   struct sim_connection connections[SIM_CONNECTIONS_MAX];
   uint64_t next_connection;
-  /* sent between members so far; numbers them in the trace */
+  /* messages sent between members so far; numbers them in the trace */
   uint64_t messages;
   uint64_t sending;      /* number of the current message; 0: not recorded */
 };

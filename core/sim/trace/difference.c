@@ -56,7 +56,7 @@ static bool enter (struct walk *walk, struct wire_view value) {
   return true;
 }
 
-/* The order of the current keys; the end comes last. */
+/* Compares the current keys; a walk that has ended sorts last. */
 static int order_of (const struct walk *a, const struct walk *b) {
   bool a_text = a->key.type == WIRE_STRING, b_text = b->key.type == WIRE_STRING;
   if (a->value.size == 0 || b->value.size == 0) {

@@ -22,7 +22,7 @@ void sim_trace (struct simulation *sim, const struct raft_trace *trace) {
   kept = sim_trace_next (sim);
   if (kept != NULL) {
     *kept = *trace;
-    kept->time = sim->now;   /* of the simulation, not of the member's clock */
+    kept->time = sim->now;   /* simulated time, not the member's clock */
     kept->text = trace->text != NULL ? strdup (trace->text) : NULL;
   }
 }

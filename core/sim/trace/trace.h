@@ -44,7 +44,8 @@ const struct raft_trace *sim_trace_at (const struct simulation *sim,
 /* Adds a record about a member; 0: about none, or about all. */
 void sim_trace_event (struct simulation *sim, enum raft_trace_kind kind,
                       raft_id member);
-/* The same with fields, whose meaning is in the table of base/trace.h. */
+/* Like sim_trace_event, with fields, whose meaning is in the table of
+** base/trace.h. */
 void sim_trace_fields (struct simulation *sim, enum raft_trace_kind kind,
                        raft_id member, const uint64_t fields[4]);
 /* Adds a record of a message that did not arrive. */

@@ -21,8 +21,8 @@
 #include "wire/greeting.h"
 
 #define TURN_BYTES (128 * RAFT_KIB)
-#define CALL_BYTES RAFT_KIB /* what a request counts beside its size */
-/* The pair is not read while the client has not taken this much. */
+#define CALL_BYTES RAFT_KIB /* cost of a request in addition to its size */
+/* The socket pair is not read while this many bytes wait for the client. */
 #define UNSENT_BYTES (64 * RAFT_KIB)
 
 struct bridge_link {
@@ -126,12 +126,12 @@ static void on_plain_bytes (void *state, const uint8_t *data, size_t size) {
   size_t done = link->unwritten.size == 0 ? write_pair (link, data, size) : 0;
   if (raft_buffer_append (&link->unwritten, data + done, size - done)
       != RAFT_OK) {
-    (void)shutdown (link->pair, SHUT_WR); /* no bytes after a gap */
+    (void)shutdown (link->pair, SHUT_WR); /* later bytes would follow a gap */
   }
   watch_pair (link);
 }
 
-/* Returns the end for the HTTP thread, or -1. */
+/* Opens the socket pair. Returns the HTTP thread's end of it, or -1. */
 static int open_pair (struct bridge_link *link) {
   int ends[2];
   if (uv_socketpair (SOCK_STREAM, 0, ends, UV_NONBLOCK_PIPE, UV_NONBLOCK_PIPE)
@@ -240,7 +240,7 @@ static void on_rpc_response (void *state, const uint8_t *data, size_t size) {
   }
 }
 
-/* After a greeting, errors name the leader. */
+/* Sends a client's greeting, so that the member's errors name the leader. */
 static int greet_member (struct bridge_link *link,
                          const struct raft_client *client) {
   struct wire_greeting greeting = { .role = WIRE_ROLE_CLIENT,

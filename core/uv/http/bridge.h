@@ -33,7 +33,7 @@ struct http_context {
   const struct real_server_options *options;
   struct http_events *events;
   struct http_queue *to_member;
-  char address[WIRE_ADDRESS_MAX]; /* the member's, as others know it */
+  char address[WIRE_ADDRESS_MAX]; /* this member's advertised address */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -42,7 +42,7 @@ RAFT_HIDDEN_BEGIN
 /* Sets server->http_handler. NULL: out of memory. */
 struct http_bridge *http_bridge_new (struct real_server *server,
                                      struct http_events *events);
-/* As the functions of http.h with the same verbs. */
+/* See the functions real_http_… with the same verbs in http.h. */
 void http_bridge_flush (struct http_bridge *bridge);
 void http_bridge_close (struct http_bridge *bridge);
 void http_bridge_free (struct http_bridge *bridge);

@@ -19,7 +19,7 @@ struct http_event {
 
 struct http_events {
   uv_mutex_t mutex;
-  uint64_t count; /* of all that were added */
+  uint64_t count; /* number of records added so far */
   struct http_event ring[EVENTS_KEPT];
 };
 

@@ -13,7 +13,7 @@
 struct real_http {
   struct http_events *events;
   struct http_bridge *bridge;
-  struct sockaddr_storage address; /* of the port */
+  struct sockaddr_storage address; /* address of the port for HTTP only */
   uv_tcp_t port;
   bool has_port;
 };

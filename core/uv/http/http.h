@@ -19,14 +19,15 @@
 #include "wire/configuration.h"
 
 #define REAL_HTTP_HOSTS_MAX 2048 /* bytes, including the final zero */
-#define REAL_HTTP_TOKEN_MAX 257  /* likewise */
+#define REAL_HTTP_TOKEN_MAX 257  /* bytes, including the final zero */
 /* The levels of trace records that the live page shows. */
 #define REAL_HTTP_LEVELS (RAFT_TRACE_ERROR | RAFT_TRACE_WARN | RAFT_TRACE_INFO)
 
 struct real_server;
 struct real_http;
 
-/* Makes the responses that need not be fast. One thread uses it at a time. */
+/* Renders pages, such as the metrics, that need not be fast. One thread uses
+** this interface at a time. */
 struct real_pages {
   /* Replaces [status, events] in 'bytes' with the page called 'name'. It may
   ** block for a short time. Errors: any, with an explanation in *why. */
@@ -46,13 +47,14 @@ struct real_http_options {
 RAFT_HIDDEN_BEGIN
 
 /* Sets server->http. Blocks while the name of the HTTP port is resolved, so
-** call it before the member opens. The other functions do nothing without it.
-** Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EUNREACHABLE, RAFT_EDENIED. */
+** call it before the member opens. The other functions do nothing unless this
+** function was called. Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EUNREACHABLE,
+** RAFT_EDENIED. */
 int real_http_init (struct real_server *server, struct raft_detail *why);
 /* Opens the port for HTTP only, if there is one.
 ** Errors: RAFT_EADDRESS_IN_USE, RAFT_EDENIED, RAFT_EINVALID. */
 int real_http_listen (struct real_server *server, struct raft_detail *why);
-/* Accepts a connection at that port that had to wait for memory. */
+/* Accepts a connection at the HTTP-only port that had to wait for memory. */
 void real_http_accept (struct real_server *server);
 /* Keeps a trace record for the live page. */
 void real_http_record (struct real_server *server, raft_time wall,

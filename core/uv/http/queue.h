@@ -15,7 +15,7 @@ enum http_message_kind {
   /* To the HTTP thread: */
   HTTP_OPEN,    /* the first message of a connection */
   HTTP_ANSWER,  /* a MessagePack-RPC response */
-  HTTP_GONE,    /* the member has closed the connection: its last message */
+  HTTP_GONE,    /* the member has closed the connection; nothing follows */
   HTTP_STOP,
   /* To the member's thread: */
   HTTP_CALL,    /* a MessagePack-RPC request */
@@ -29,7 +29,7 @@ struct http_message {
   struct http_message *next;
   enum http_message_kind kind;
   struct http_link *link;
-  enum raft_access access; /* HTTP_CALL: the role that it is made with */
+  enum raft_access access; /* HTTP_CALL: the role of the caller */
   const uint8_t *data;
   size_t size;
 };

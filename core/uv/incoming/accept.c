@@ -11,10 +11,12 @@
 /* Connections beside those of clients: members, admin requests, new
 ** connections. */
 #define OTHER_CONNECTIONS ((uint64_t)64)
-/* Of these, for the role admin when clients have all other places. */
+/* The part of OTHER_CONNECTIONS that the role admin may use when clients have
+** reached their limit. */
 #define ADMIN_CONNECTIONS 4u
-/* What a session of OpenSSL can be made to allocate before authentication. Most
-** is the buffer for a ClientHello that announces 128 KiB. */
+/* The memory that a session of OpenSSL can be made to allocate before
+** authentication. Most is the buffer for a ClientHello that announces 128
+** KiB. */
 #define SESSION_BYTES (320 * RAFT_KIB)
 
 /* ---- slots -------------------------------------------------------------- */

@@ -7,8 +7,8 @@
 #include <netinet/in.h>
 #include <string.h>
 
-/* Per loop iteration. Each needs a signature and a key exchange, and hundreds
-** at once would delay heartbeats until an election starts. */
+/* Handshakes per loop iteration. Each needs a signature and a key exchange, and
+** hundreds at once would delay heartbeats until an election starts. */
 #define HANDSHAKES_MAX 4u
 
 /* ---- addresses ---------------------------------------------------------- */

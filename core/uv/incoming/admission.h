@@ -29,7 +29,7 @@ struct real_applicant {
   struct real_applicant *older;
   struct real_applicant *newer;
   struct real_host host;
-  uint64_t bytes;        /* of memory */
+  uint64_t bytes;        /* memory that the connection uses */
   bool is_listed;
   bool is_preferred;     /* from a member's address, or with its certificate */
   bool is_authenticated; /* only its first message is missing */
@@ -38,14 +38,14 @@ struct real_applicant {
 struct real_failures {
   struct real_host host;
   uint64_t count;
-  raft_time until; /* then they are forgotten */
+  raft_time until; /* when the failures are forgotten */
 };
 
 /* All zeros is the initial state. */
 struct real_admission {
   struct real_applicant *oldest;
   struct real_applicant *newest;
-  uint64_t count; /* of applicants that are not authenticated */
+  uint64_t count; /* number of applicants that are not authenticated */
   uint64_t bytes;
   unsigned handshakes[2]; /* in this loop iteration, by 'is_preferred' */
   struct real_host members[REAL_MEMBER_HOSTS]; /* the latest first */

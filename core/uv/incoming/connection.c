@@ -69,7 +69,8 @@ bool incoming_is_open (const struct real_connection *connection) {
          && !connection->must_close;
 }
 
-/* Without the port, repetitions have the same text and are traced once. */
+/* The text omits the remote port, so that repeated denials are equal and are
+** traced once. */
 void incoming_deny (struct real_connection *connection, const char *why) {
   const char *address = connection->address;
   const char *port = strrchr (address, ':');
@@ -209,7 +210,7 @@ static void reply (struct port_net *net, uint64_t number,
   }
   incoming_send (connection, message);
   if (connection->client.access == RAFT_ACCESS_NONE) {
-    real_connection_hang_up (connection); /* it has its explanation */
+    real_connection_hang_up (connection); /* the response explains the denial */
   }
 }
 

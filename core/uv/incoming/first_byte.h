@@ -11,7 +11,7 @@
 #include "base/types.h"
 
 enum real_protocol {
-  REAL_PROTOCOL_RPC, /* also anything unknown: its decoder refuses that */
+  REAL_PROTOCOL_RPC, /* also unknown bytes, which the RPC decoder refuses */
   REAL_PROTOCOL_TLS,
   REAL_PROTOCOL_HTTP
 };

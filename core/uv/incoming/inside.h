@@ -29,16 +29,18 @@ struct real_connection {
   uint64_t incarnation; /* ROLE_MEMBER: the incarnation of the member */
   bool is_bulk;         /* ROLE_MEMBER: a connection for snapshots */
   const struct real_handler *handler; /* ROLE_HTTP */
-  void *state;                        /* of the handler */
-  unsigned reserved;    /* descriptors beside its own */
+  void *state;                        /* the handler's state */
+  unsigned reserved;    /* descriptors reserved in addition to the socket */
   unsigned places;      /* its share of server->client_count */
-  uint64_t *counter;    /* of TLS or plain connections, if it counts there */
+  /* the server's count of TLS or plain connections that includes this
+  ** connection, if any */
+  uint64_t *counter;
   raft_time accepted;
   struct real_connection *next_dirty;
   bool is_dirty;
   bool is_shaking_hands;
   bool must_close;       /* too much unsent data: close immediately */
-  bool closed_by_member; /* after all data is sent */
+  bool closed_by_member; /* close after all data is sent */
   bool is_removed;       /* the remote member was removed */
   bool is_detached;      /* the member no longer uses this connection */
 };
@@ -52,23 +54,23 @@ struct real_connection *incoming_new (struct real_server *server,
 /* Close the connection immediately, or after all data is sent. */
 void incoming_close (struct real_connection *connection);
 void incoming_finish (struct real_connection *connection);
-/* Flushes or closes it at the end of the loop iteration. */
+/* Flushes or closes the connection at the end of the loop iteration. */
 void incoming_mark_dirty (struct real_connection *connection);
 /* Queues a slice and takes ownership of the reference. */
 void incoming_send (struct real_connection *connection,
                     struct raft_slice bytes);
-/* Returns whether what it receives is still used. */
+/* Returns whether data that the connection receives is still processed. */
 bool incoming_is_open (const struct real_connection *connection);
 /* Traces a denial, with the remote host before 'why'. */
 void incoming_deny (struct real_connection *connection, const char *why);
 
 /* ---- accept.c ----------------------------------------------------------- */
-/* Ends the limits for new connections, unless this one has no rights. Returns
-** false if there are too many clients. */
+/* Exempts the connection from the limits for new connections, unless it has no
+** rights. Returns false if there are too many clients. */
 bool incoming_admit (struct real_connection *connection,
                      enum connection_role role);
-/* Applies the limit on the memory of unauthenticated connections. It may close
-** this one. */
+/* Applies the limit on the memory of unauthenticated connections. This may
+** close 'connection' itself. */
 void incoming_charge (struct real_connection *connection);
 void incoming_free_slot (struct real_connection *connection);
 
@@ -77,7 +79,8 @@ void incoming_await_first_byte (struct real_connection *connection);
 /* Traces why a connection fails, and counts an unfinished handshake. */
 void incoming_note_failure (struct real_connection *connection,
                             const char *why);
-/* Closes it if its first message is late or its certificate no longer valid. */
+/* Closes the connection if its first message is late or its certificate no
+** longer valid. */
 void incoming_check (struct real_connection *connection, raft_time now);
 
 /* ---- rpc.c, handler.c --------------------------------------------------- */

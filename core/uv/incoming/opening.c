@@ -106,7 +106,7 @@ static void read_within_limits (struct real_connection *connection) {
 }
 
 /* A connection that is not read stays readable, so the next loop iteration
-** calls it again. */
+** calls its callback again. */
 static bool take_turn (struct real_connection *connection) {
   return real_admission_take_turn (&connection->server->admission,
                                    &connection->applicant);

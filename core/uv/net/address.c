@@ -137,8 +137,8 @@ struct real_search {
   struct real_lookup *lookup;
 };
 
-/* The part that belongs to the thread. It shares nothing with the loop,
-** because the thread may run longer than the loop exists. */
+/* The part of a lookup that belongs to the thread. It shares nothing with the
+** loop, because the thread may run longer than the loop exists. */
 struct question {
   struct real_address address;
   uint32_t choice;

@@ -15,7 +15,7 @@
 #include "base/types.h"
 
 #define REAL_HOST_MAX 128 /* including the final zero */
-/* Of a numeric address, including the final zero. */
+/* Maximum size of a numeric address as text, including the final zero. */
 #define REAL_ADDRESS_TEXT 64
 
 struct real_address {

@@ -10,9 +10,10 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* For the engine: whether the other process may have ended. */
+/* Classifies the error for the engine: whether the other process may have
+** ended. */
 enum net_down real_failure_kind (int status);
-/* For people. */
+/* Returns the reason that traces and the status show for the error. */
 enum raft_reason real_failure_reason (int status);
 
 RAFT_HIDDEN_END

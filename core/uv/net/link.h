@@ -26,8 +26,9 @@ struct real_link {
   struct real_server *server;
   raft_id member;
   char address[WIRE_ADDRESS_MAX]; /* in the configuration */
-  char greeted[WIRE_ADDRESS_MAX]; /* in its greeting, if different; or empty */
-  bool uses_greeted;              /* for the current attempt */
+  /* the address in the other member's greeting, if it differs; or empty */
+  char greeted[WIRE_ADDRESS_MAX];
+  bool uses_greeted;              /* the current attempt uses 'greeted' */
   enum link_state state;
   enum raft_reason obstacle; /* why the current attempt failed */
   bool is_bulk;
@@ -35,7 +36,7 @@ struct real_link {
   raft_time used;            /* when a snapshot was last sent */
   raft_time backoff_us;
   raft_time greeted_at;      /* when our greeting was sent */
-  raft_time up_since;        /* LINK_UP */
+  raft_time up_since;        /* when the state became LINK_UP */
   uv_timer_t timer; /* for the next attempt, or the timeout of this one */
   bool is_closing;
   struct real_lookup lookup;
@@ -51,9 +52,10 @@ void real_link_close (struct real_link *link);
 void real_link_dial_soon (struct real_link *link);
 /* Ends the connection or attempt, reports that, and tries again later. */
 void real_link_go_down (struct real_link *link, enum net_down why);
-/* Ends it without a report. */
+/* Ends the connection or attempt without reporting that. */
 void real_link_disconnect (struct real_link *link);
-/* Ends it if the other member's certificate has expired or was revoked. */
+/* Ends the connection if the other member's certificate has expired or was
+** revoked. */
 void real_link_check (struct real_link *link);
 
 RAFT_HIDDEN_END

@@ -22,12 +22,12 @@
 #include "uv/net/link.h"
 #include "wire/greeting.h"
 
-/* After a link that was up for a while. */
+/* The pause before reconnecting, if the link was up for a while. */
 #define BACKOFF_SOON_US (2 * RAFT_MILLISECOND)
 #define BACKOFF_MOST_US RAFT_SECOND
 /* A link that fails sooner does not reset the pause. */
 #define LIVED_US (300 * RAFT_MILLISECOND)
-#define BULK_IDLE_MS ((uint64_t)10000) /* then an idle link is closed */
+#define BULK_IDLE_MS ((uint64_t)10000) /* idle time until a bulk link closes */
 #define DIAL_MS 2000 /* from connecting to the other side's greeting */
 
 static void dial (struct real_link *link);
@@ -250,8 +250,8 @@ static void greet (struct real_stream *stream) {
   real_server_enter (link->server, call_greet, stream);
 }
 
-/* A member without TLS closes the connection without a word. A failed handshake
-** is never a reason to use plain text. */
+/* A member without TLS closes the connection without sending anything. A failed
+** handshake is never a reason to use plain text. */
 static void on_end (struct real_stream *stream, int status) {
   struct real_link *link = stream->owner;
   const char *problem = real_stream_problem (stream);
@@ -336,7 +336,7 @@ static void connect_to (struct real_link *link,
 }
 
 /* With a simulated partition, pretends to connect until the timeout. Returns
-** false if there is none. */
+** false if there is no such partition. */
 static bool wait_in_vain (struct real_link *link) {
   if (real_faults_can_reach (link->server, link->member)) {
     return false;

@@ -18,8 +18,8 @@
 /* The kernel closes a connection if sent data is not acknowledged for this
 ** long, also if the peer is alive and does not read. */
 #define UNACKNOWLEDGED_MS 5000
-/* Encrypted at once. It bounds the buffer of OpenSSL and the work that is done
-** before the socket has room. */
+/* Maximum number of bytes encrypted in one step. It bounds the buffer of
+** OpenSSL and the work that is done before the socket has room. */
 #define SEAL_BYTES ((size_t)128 * 1024)
 
 /* ---- slices ------------------------------------------------------------ */
@@ -306,7 +306,7 @@ static bool encrypt_queued (struct real_stream *stream) {
   }
   queued->count -= count;
   queued->bytes -= size;
-  stream->accepted -= size; /* it counts bytes as they are sent */
+  stream->accepted -= size; /* 'accepted' counts the encrypted bytes */
   memmove (queued->items, queued->items + count,
            queued->count * sizeof *queued->items);
   return ok;

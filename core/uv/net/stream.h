@@ -53,7 +53,7 @@ struct real_stream {
   /* Number of reads that started with 'opening' since the unfinished object
   ** began. */
   unsigned openings;
-  uint64_t since;            /* loop time of the first of them */
+  uint64_t since;            /* loop time of the first of these reads */
   size_t bytes;              /* bytes received since then */
   uint64_t accepted;         /* total number of bytes to send so far */
   struct real_slices queued;
@@ -69,8 +69,8 @@ struct real_stream {
   uint64_t taken;            /* see real_stream_unread */
   raft_time taken_at;
   void *owner;
-  /* While this is set, the stream reads nothing by itself, and calls it in each
-  ** loop iteration in which the socket is readable. */
+  /* While this callback is set, the stream reads nothing by itself, and calls
+  ** the callback in each loop iteration in which the socket is readable. */
   void (*on_readable) (struct real_stream *stream);
   /* Called when the TLS handshake is complete. May be NULL. */
   void (*on_secured) (struct real_stream *stream);
@@ -96,7 +96,7 @@ RAFT_HIDDEN_BEGIN
 ** libuv error. */
 int real_stream_init (struct real_stream *stream, uv_loop_t *loop);
 
-/* The same for a Unix domain socket. */
+/* Like real_stream_init, for a Unix domain socket. */
 int real_stream_init_pipe (struct real_stream *stream, uv_loop_t *loop);
 
 /* Sets the limits for the next object. */

@@ -17,8 +17,8 @@ struct real_apply {
   struct port_machine port; /* must be first */
   struct real_worker worker;
   struct machine *machine;  /* owned after a successful start */
-  struct raft_durations took; /* of batches; used by the loop's thread */
-  raft_time batch_us;       /* of the one batch that is under way */
+  struct raft_durations took; /* batch times; used by the loop's thread */
+  raft_time batch_us;       /* duration of the current batch */
   void *owner;
   /* Set by the caller: calls request->done under the owner's guard. */
   void (*complete) (void *owner, struct machine_request *request);

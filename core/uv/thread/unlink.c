@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define LARGE_BYTES (1024 * 1024)
-#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024) /* of free space */
+#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024) /* of free disk space */
 
 static bool may_free_later (int directory, const char *name) {
   struct stat file;

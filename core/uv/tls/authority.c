@@ -18,10 +18,10 @@
 /* Everything that one operation holds. */
 struct work {
   STACK_OF (X509) *authorities;
-  X509 *issuer;          /* one of them, or 'made' */
+  X509 *issuer;          /* one of the authority's certificates, or 'made' */
   EVP_PKEY *issuer_key;
   STACK_OF (X509_CRL) *lists;
-  STACK_OF (X509) *given; /* to renew or to revoke */
+  STACK_OF (X509) *given; /* certificates to renew or to revoke */
   EVP_PKEY *key;
   X509 *made;
   BIO *text;             /* the last input, or the result */
@@ -35,7 +35,7 @@ static struct work begin_work (struct raft_detail *why) {
   return (struct work){ .why = why };
 }
 
-/* Returns a BIO that reads 'text', or with NULL one for the result. */
+/* Returns a BIO that reads 'text'; if 'text' is NULL, a BIO for the result. */
 static BIO *open_text (struct work *work, const char *text) {
   BIO_free (work->text);
   work->text = text != NULL ? BIO_new_mem_buf (text, -1)
@@ -236,7 +236,7 @@ static int read_cluster (const X509 *issuer, struct tls_identity *identity,
   return RAFT_OK;
 }
 
-/* A new certificate for a revoked key would let its thief in again. */
+/* A new certificate for a revoked key would make a stolen key usable again. */
 static int read_previous (struct work *work, const char *text,
                           struct tls_identity *identity) {
   struct raft_detail *why = work->why;
@@ -310,8 +310,8 @@ static bool add_entry (X509_CRL *list, const ASN1_INTEGER *serial,
   return false;
 }
 
-/* Copies the entries of our earlier list, or writes that of another authority
-** to the result. */
+/* Copies the entries of this authority's earlier revocation list. A list of
+** another authority is written to the result unchanged. */
 static bool keep_list (struct work *work, X509_CRL *earlier, X509_CRL *list) {
   STACK_OF (X509_REVOKED) *entries = X509_CRL_get_REVOKED (earlier);
   bool ok = true;

@@ -21,13 +21,13 @@ struct tls_order {
   const char *key;
   struct raft_client client; /* the name of a member is its id */
   const char *hosts;         /* names and addresses, with commas; or NULL */
-  /* A certificate of 'key' whose role and, without 'hosts', whose hosts are
-  ** kept; or NULL. It must not be revoked. */
+  /* An earlier certificate of 'key' that is not revoked, or NULL. The new
+  ** certificate keeps its role, and its hosts unless 'hosts' is set. */
   const char *previous;
-  uint64_t seconds;          /* of validity */
+  uint64_t seconds;          /* how long the certificate is valid */
 };
 
-/* About a new certificate. */
+/* Describes a certificate that was just issued. */
 struct tls_receipt {
   char serial[40];  /* hexadecimal */
   uint64_t expires; /* in seconds since 1970 */
@@ -46,8 +46,8 @@ int tls_authority_issue (const struct tls_authority *authority,
                          const struct tls_order *order, struct raft_buffer *out,
                          struct tls_receipt *receipt, struct raft_detail *why);
 
-/* Writes the authority's lists, with those of 'certificates' that it has issued
-** added to its own list. Sets *count to their number. */
+/* Revokes each of 'certificates' that the authority has issued, and writes all
+** revocation lists. Sets *count to the number of these certificates. */
 int tls_authority_revoke (const struct tls_authority *authority,
                           const char *certificates, struct raft_buffer *out,
                           unsigned *count, struct raft_detail *why);

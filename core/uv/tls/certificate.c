@@ -141,7 +141,8 @@ int tls_certificate_identity (const X509 *certificate,
 
 /* ---- checks ------------------------------------------------------------- */
 
-/* 'depth' is the position in the chain; 0: the member's or client's own. */
+/* 'depth' is the position in the chain; 0: the member's or client's own
+** certificate. */
 static int fail_time (int depth, const char *verb, const ASN1_TIME *when,
                       struct raft_detail *why) {
   char text[32] = "an invalid time";

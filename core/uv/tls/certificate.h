@@ -13,7 +13,7 @@
 #include "base/error.h"
 #include "uv/tls/identity.h"
 
-#define TLS_SUBJECT_MAX 80 /* of a subject in messages */
+#define TLS_SUBJECT_MAX 80 /* maximum size of a subject in messages */
 
 RAFT_HIDDEN_BEGIN
 

@@ -15,7 +15,7 @@
 #include "base/checksum.h"
 
 #define FILE_BYTES_MAX (4 * 1024 * 1024)
-#define SHOWN_BYTES 80 /* of a path, so that the rest of a message fits */
+#define SHOWN_BYTES 80 /* bytes shown of a path, so that the message fits */
 
 static int blame_path (const char *path, struct raft_detail *why) {
   struct raft_detail what = *why;

@@ -33,8 +33,8 @@ struct tls_files {
 RAFT_HIDDEN_BEGIN
 
 /* 'path' is a folder, or a certificate in it. For a client, 'member' is 0, and
-** the certificate is the only one of a client, else tls.crt, else a member's.
-** Errors: RAFT_EDENIED. */
+** the certificate is the folder's only client certificate, else tls.crt, else a
+** member's certificate. Errors: RAFT_EDENIED. */
 int tls_files_find (struct tls_files *files, const char *path, raft_id member,
                     struct raft_detail *why);
 

@@ -29,13 +29,13 @@ struct credentials {
 
 struct tls_folder {
   struct tls_files files;
-  char cluster[WIRE_NAME_MAX]; /* of 'member' */
+  char cluster[WIRE_NAME_MAX]; /* the cluster of 'member' */
   raft_id member;              /* 0: a client */
   struct credentials current;
   STACK_OF (X509_CRL) *lists;  /* NULL: there is no file */
-  uint64_t stamp;              /* of the files when they were last read */
+  uint64_t stamp;              /* tls_files_stamp at the last reading */
   time_t read_at;
-  bool has_failed;             /* to read them */
+  bool has_failed;             /* the last attempt to read the files failed */
   struct raft_detail problem;
 };
 
@@ -96,7 +96,7 @@ static bool configure (SSL_CTX *context, const struct credentials *set) {
   return ok;
 }
 
-/* Verifies the own certificate as the other side will. */
+/* Verifies our own certificate as the other side will. */
 static int verify_own (struct credentials *set, int purpose,
                        struct raft_detail *why) {
   X509_STORE_CTX *store = X509_STORE_CTX_new ();
@@ -186,7 +186,8 @@ static bool is_signed_by_any (X509_CRL *list, STACK_OF (X509) *signers) {
   return false;
 }
 
-/* The list of another cluster would silently end all revocations. */
+/* A revocation list of another cluster would silently cancel all
+** revocations. */
 static int check_lists (const struct credentials *set,
                         STACK_OF (X509_CRL) *lists, struct raft_detail *why) {
   for (int i = 0; i < sk_X509_CRL_num (lists); i++) {
@@ -268,8 +269,8 @@ static void load_folder (struct tls_folder *folder) {
   ERR_clear_error ();
 }
 
-/* After a failure it tries again each second: a certificate may become valid,
-** or descriptors free, without a change of the files. */
+/* After a failure the files are read again each second: a certificate may
+** become valid, or descriptors available, although no file changes. */
 const char *tls_folder_refresh (struct tls_folder *folder) {
   uint64_t stamp = tls_files_stamp (&folder->files);
   time_t now = time (NULL);

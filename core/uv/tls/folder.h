@@ -16,11 +16,11 @@ struct tls_folder;
 struct ssl_ctx_st;    /* SSL_CTX */
 struct stack_st_X509; /* STACK_OF (X509) */
 
-/* About the own certificate. Times are in seconds since 1970. */
+/* Facts about our own certificate. Times are in seconds since 1970. */
 struct tls_facts {
   struct tls_identity identity;
   uint64_t expires;
-  uint64_t authority_expires; /* the earliest among its authorities */
+  uint64_t authority_expires; /* earliest expiry of its authorities */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -33,11 +33,12 @@ int tls_folder_open (struct tls_folder **folder, const char *path,
 void tls_folder_free (struct tls_folder *folder); /* NULL is allowed */
 
 /* Reads the files again if they have changed. If they are unusable, the
-** previous contents stay in use. Returns the current problem, which may also
-** be that the own certificate has expired or was revoked; or NULL. */
+** previous contents stay in use. Returns the current problem, which may also be
+** that our own certificate has expired or was revoked; or NULL. */
 const char *tls_folder_refresh (struct tls_folder *folder);
 
-/* The address stays the same, and its contents follow the files. */
+/* The returned pointer stays valid; the facts change when files are
+** reloaded. */
 const struct tls_facts *tls_folder_facts (const struct tls_folder *folder);
 
 /* ---- for session.c ------------------------------------------------------ */
@@ -49,7 +50,7 @@ struct ssl_ctx_st *tls_folder_context (const struct tls_folder *folder);
 int tls_folder_check (const struct tls_folder *folder,
                       struct stack_st_X509 *chain, struct raft_detail *why);
 
-/* Puts file and subject of the own certificate before the text in *why. */
+/* Puts the file and subject of our own certificate before the text in *why. */
 void tls_folder_blame (const struct tls_folder *folder,
                        struct raft_detail *why);
 

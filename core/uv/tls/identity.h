@@ -41,7 +41,8 @@ void tls_identity_format (const struct tls_identity *identity,
 int tls_identity_check_member (const struct tls_identity *identity,
                                raft_id member, struct raft_detail *why);
 
-/* Checks that it is of 'cluster' and, unless 'member' is 0, that member. */
+/* Checks that the identity belongs to 'cluster' and, unless 'member' is 0,
+** names that member. */
 int tls_identity_check (const struct tls_identity *identity,
                         const char *cluster, raft_id member,
                         struct raft_detail *why);

@@ -28,12 +28,12 @@
 struct tls_session {
   struct tls_folder *folder;
   SSL *ssl;
-  BIO *in;  /* both are owned by 'ssl' */
+  BIO *in;  /* 'in' and 'out' are owned by 'ssl' */
   BIO *out;
   enum tls_state state;
-  raft_id expected; /* as a client: this member; 0: any */
-  bool has_peer;    /* it has proven that it has the key for 'peer' */
-  bool has_read;    /* plain bytes */
+  raft_id expected; /* as a client: the member to expect; 0: any */
+  bool has_peer;    /* the peer has proven that it has the key for 'peer' */
+  bool has_read;    /* plain bytes have been read */
   struct tls_identity peer;
   struct raft_detail problem;
 };
@@ -117,7 +117,7 @@ static void fail_session (struct tls_session *session) {
   const char *complaint = complaint_of (ERR_peek_error ());
   ERR_clear_error ();
   if (session->state == TLS_STATE_DENIED) {
-    return; /* tls_session_verify knows more */
+    return; /* tls_session_verify has a more exact reason */
   }
   if (complaint != NULL && !session->has_read) {
     session->state = TLS_STATE_DENIED;
@@ -183,7 +183,8 @@ void tls_session_receive (struct tls_session *session, const void *data,
   }
 }
 
-/* The queue is nearly always empty, and looking costs less than clearing. */
+/* OpenSSL's error queue is nearly always empty, and looking costs less than
+** clearing. */
 static void clear_errors (void) {
   if (ERR_peek_error () != 0) {
     ERR_clear_error ();

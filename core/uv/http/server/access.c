@@ -42,7 +42,7 @@ static bool is_known_host (const struct http_context *context,
          || http_list_has (options->http.hosts, host, size);
 }
 
-/* Without TLS here, a proxy may have ended it. */
+/* Accepts https:// also on a plain connection: a proxy may have ended TLS. */
 static bool is_own_origin (const char *origin, const char *host, bool has_tls) {
   size_t scheme = strncmp (origin, "https://", 8) == 0              ? 8
                   : !has_tls && strncmp (origin, "http://", 7) == 0 ? 7 : 0;
@@ -63,7 +63,7 @@ bool http_check_site (struct http_connection *connection) {
                          "or this member, got %s", origin);
 }
 
-/* The time that this takes does not show how much of the token is right. */
+/* Compares in constant time, so that timing reveals nothing about the token. */
 static bool is_token (const char token[REAL_HTTP_TOKEN_MAX], const char *text) {
   size_t size = strlen (text);
   volatile int difference = token[0] == '\0';

@@ -47,7 +47,7 @@ void http_call (struct http_connection *connection, const char *method,
   http_connection_become (connection, HTTP_CALLING);
 }
 
-/* 'status' is that of encoding the params, which are freed. */
+/* 'status' is the result of encoding the params. Frees the params. */
 static void call_encoded (struct http_connection *connection,
                           const char *method, struct raft_buffer *params,
                           int status) {
@@ -70,7 +70,7 @@ void http_call_query (struct http_connection *connection, const char *method,
 void http_call_on_answer (struct http_connection *connection,
                           const struct http_message *answer) {
   struct wire_rpc rpc;
-  /* The answer to a call that has timed out is not that of the next one. */
+  /* Ignores a late answer to an earlier call that has timed out. */
   if (connection->phase != HTTP_CALLING
       || wire_rpc_decode (answer->data, answer->size, &rpc) != RAFT_OK
       || rpc.type != WIRE_RESPONSE || rpc.id != connection->call) {
@@ -143,7 +143,8 @@ static void start_status (struct http_connection *connection) {
   http_call (connection, "status", no_params);
 }
 
-/* This call of operators changes nothing, and the status lists members, too. */
+/* "members" is an admin request, but anyone who may read the status may make
+** it: it changes nothing, and the status lists the members too. */
 static void start_members (struct http_connection *connection) {
   if (raft_access_allows (connection->request.access, RAFT_RIGHT_STATUS)) {
     connection->request.access = RAFT_ACCESS_ADMIN;

@@ -125,7 +125,7 @@ static void drop_bytes (uv_poll_t *poll, int status, int events) {
   }
 }
 
-/* The library closes its descriptor next. */
+/* Called just before libmicrohttpd closes the connection's descriptor. */
 static bool start_lingering (struct http_connection *connection) {
   int copy = fcntl (connection->descriptor, F_DUPFD_CLOEXEC, 0);
   if (copy < 0) {
@@ -143,7 +143,7 @@ static bool start_lingering (struct http_connection *connection) {
   return true;
 }
 
-/* The library reads an end of file next. */
+/* Makes libmicrohttpd read an end of file on the connection. */
 static void cut_connection (struct http_connection *connection) {
   (void)shutdown (connection->descriptor, SHUT_RDWR);
   http_connection_become (connection, HTTP_CUT);

@@ -14,7 +14,7 @@
 #define CONNECTION_MEMORY ((size_t)16 * 1024)
 #define DEADLINES_MS 50 /* how often deadlines are checked */
 #define POLL_MS 5       /* between runs while a connection is polled */
-#define LAST_RUNS 4     /* of the library, for the responses at the end */
+#define LAST_RUNS 4     /* runs of the library to send the last responses */
 #define PAGES_END_US (24 * 3600 * RAFT_SECOND) /* pages limit their own time */
 
 /* ---- the thread of pages ------------------------------------------------ */
@@ -83,7 +83,7 @@ static void on_member_messages (struct real_wakeup *wakeup) {
   }
 }
 
-/* This and the next only end the wait; run_library does the work. */
+/* This callback and the next only wake the loop; run_library does the work. */
 static void on_sockets (uv_poll_t *poll, int status, int events) {
   (void)poll;
   (void)status;
@@ -96,7 +96,7 @@ static void on_wait_over (uv_timer_t *timer) {
 
 static uint64_t time_to_next_run (struct http_daemon *daemon) {
   MHD_UNSIGNED_LONG_LONG wait_ms;
-  if (daemon->polled > 0) { /* the library would always ask for 0 */
+  if (daemon->polled > 0) { /* the library's timeout would always be 0 */
     return daemon->has_advanced ? 0 : POLL_MS;
   }
   return MHD_get_timeout (daemon->library, &wait_ms) == MHD_YES
@@ -160,7 +160,8 @@ static bool start_library (struct http_daemon *daemon) {
   daemon->library = MHD_start_daemon (
     MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0,
     NULL, NULL, on_http_request, daemon,
-    MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX, /* the member has one */
+    /* the member enforces its own limit on connections */
+    MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
     MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_MEMORY,
     MHD_OPTION_STRICT_FOR_CLIENT, 1,
     MHD_OPTION_NOTIFY_CONNECTION, http_connection_notify, daemon,

@@ -40,13 +40,13 @@ struct http_route {
   const char *path;
   bool is_post;
   enum http_guests guests;
-  const char *parameters; /* their names, with commas */
-  /* Each of the two ends with a response, a call or http_render. */
+  const char *parameters; /* names of the URL parameters, with commas */
+  /* 'start' and 'on_result' each end with a response, a call or http_render. */
   void (*start) (struct http_connection *connection);
   void (*on_result) (struct http_connection *connection,
                      struct wire_view result);
   const char *page; /* for real_pages.render */
-  const char *type; /* of a successful response; NULL: JSON */
+  const char *type; /* Content-Type after a success; NULL: JSON */
 };
 
 struct http_parameters {
@@ -60,10 +60,10 @@ struct http_request {
   char target[HTTP_TARGET_MAX]; /* as it was sent; empty: not acceptable */
   enum raft_access access;      /* the role that its calls are made with */
   struct http_parameters parameters;
-  unsigned step;                /* calls that it has made */
-  struct raft_buffer bytes;     /* its body, later that of the response */
+  unsigned step;                /* number of calls made for this request */
+  struct raft_buffer bytes;     /* the request's body, later the response's */
   size_t counted;               /* its share of daemon->body_bytes */
-  int error;                    /* of rendering */
+  int error;                    /* error from rendering the page */
   struct raft_detail why;
   unsigned status;
   struct MHD_Response *response;
@@ -78,9 +78,10 @@ struct http_connection {
   enum http_phase phase;
   enum http_wait wait;
   uint64_t suspend_ms;  /* when HTTP_POLLED ends */
-  uint64_t deadline_ms; /* of the phase, in the loop's time */
+  uint64_t deadline_ms; /* end of the phase, in the loop's time */
   bool is_read;         /* the last request was read to its end */
-  bool is_probed;       /* for an end of file; once is enough when idle */
+  /* was probed for an end of file; once is enough when idle */
+  bool is_probed;
   uint32_t call;        /* the id of its latest call */
   struct http_request request;
   uv_poll_t lingering;
@@ -100,7 +101,7 @@ struct http_daemon {
   uint64_t swept_ms;
   unsigned polled;   /* connections that are HTTP_POLLED */
   bool has_advanced; /* a connection may need another run of the library */
-  size_t body_bytes; /* of all requests under way */
+  size_t body_bytes; /* size of the bodies of all requests under way */
   struct real_worker pages;
   bool has_pages;
   atomic_bool is_stopping;
@@ -174,7 +175,7 @@ bool http_refuse (struct http_connection *connection, unsigned status,
 /* Responds with an error of the member, or with a redirect to the leader. */
 void http_respond_failure (struct http_connection *connection,
                            const struct wire_rpc *rpc);
-/* Adds a header after one of these three. */
+/* Adds a header to a response that one of the three functions above made. */
 void http_add_header (struct http_connection *connection, const char *name,
                       const char *value);
 /* Writes an error to the socket while a request is arriving, when the library

@@ -31,7 +31,8 @@ struct header_count {
   const char *repeated;
 };
 
-/* A proxy and the library might choose different ones of two such headers. */
+/* If a header is repeated, a proxy and the library might use different
+** copies. */
 static enum MHD_Result count_header (void *argument, enum MHD_ValueKind kind,
                                      const char *name, const char *value) {
   static const char single[][36] = { "Content-Length,Transfer-Encoding", "Host",
@@ -94,7 +95,8 @@ static bool check_content (struct http_connection *connection) {
   const char *coding = http_header (connection, "Content-Encoding");
   const char *length = http_header (connection, "Content-Length");
   uint64_t size = 0;
-  /* A form or script of another site cannot send this type unasked. */
+  /* A form or script of another site cannot send this Content-Type without a
+  ** CORS preflight. */
   if (connection->request.route->is_post && !http_is_json_type (type)) {
     return http_refuse (connection, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE,
                         RAFT_EMALFORMED, "expected Content-Type: "
@@ -182,8 +184,9 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     }
     *size = 0;
   } else if (connection->phase == HTTP_BODY) {
-    /* Suspended in the first such call, the library would read again later, and
-    ** drop the response to a client that has shut down its sending side. */
+    /* If the connection were suspended in the first call after the body, the
+    ** library would read again later, and drop the response to a client that
+    ** has shut down its sending side. */
     if (connection->is_read || http_connection_can_poll (connection)) {
       request->route->start (connection);
     }

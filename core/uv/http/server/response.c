@@ -102,7 +102,7 @@ static void send_error (struct http_connection *connection, unsigned status,
                         struct wire_rpc rpc) {
   if (is_health (&connection->request)) {
     status = MHD_HTTP_SERVICE_UNAVAILABLE;
-    rpc.detail.size = 0; /* addresses are not for everybody */
+    rpc.detail.size = 0; /* the detail may reveal addresses */
   }
   write_error (&connection->request.bytes, &rpc);
   send_bytes (connection, status != 0 ? status : status_of_error (rpc.error),
