@@ -9,9 +9,9 @@
 
 #define RAFT_CLIENT_NAME_MAX 64 /* including the final zero */
 
-/* What a call needs. */
+/* The right that a call requires. */
 enum raft_right {
-  RAFT_RIGHT_STATUS = 1, /* the status, and entry 1 for members that join */
+  RAFT_RIGHT_STATUS = 1, /* may read the status, and entry 1 in order to join */
   RAFT_RIGHT_READ = 2,
   RAFT_RIGHT_WRITE = 4,
   RAFT_RIGHT_BACKUP = 8,

@@ -25,7 +25,7 @@ RAFT_HIDDEN_BEGIN
 
 void raft_buffer_init (struct raft_buffer *buffer,
                        struct raft_memory *memory);
-void raft_buffer_free (struct raft_buffer *buffer); /* can be used again */
+void raft_buffer_free (struct raft_buffer *buffer); /* it stays usable */
 /* Makes sure that 'size' more bytes fit without another allocation.
 ** Errors: RAFT_ENOMEM. */
 int raft_buffer_reserve (struct raft_buffer *buffer, size_t size);

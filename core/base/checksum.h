@@ -13,7 +13,7 @@ RAFT_HIDDEN_BEGIN
 ** gives the standard, unseeded XXH3-64. */
 uint64_t raft_checksum (const void *data, size_t size, uint64_t salt);
 
-/* The same for the bytes of 'count' slices, one after the other. */
+/* Like raft_checksum, for the concatenated bytes of 'count' slices. */
 struct raft_slice;
 uint64_t raft_checksum_slices (const struct raft_slice *slices, size_t count,
                                uint64_t salt);

@@ -28,7 +28,7 @@ struct raft_chunk {
 RAFT_HIDDEN_BEGIN
 
 void raft_chunk_init (struct raft_chunk *chunk, struct raft_memory *memory);
-void raft_chunk_free (struct raft_chunk *chunk); /* can be used again */
+void raft_chunk_free (struct raft_chunk *chunk); /* the chunk stays usable */
 
 /* Copies 'size' bytes and sets *slice to the copy. The caller owns the
 ** reference. Data larger than a quarter of a chunk gets its own block.

@@ -60,7 +60,7 @@ int raft_error_from_name (const char *name, size_t size) {
   return 0;
 }
 
-/* Removes the part of a character at the end of a text that was cut there. */
+/* Removes an incomplete UTF-8 character from the end of a truncated text. */
 static void trim_character (char *text) {
   size_t size = strlen (text);
   size_t start = size;

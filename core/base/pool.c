@@ -19,7 +19,7 @@
 
 struct raft_pool_block {
   struct raft_pool_block *next;
-  size_t size; /* of 'bytes' */
+  size_t size; /* size of 'bytes' */
   uint8_t bytes[];
 };
 

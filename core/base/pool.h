@@ -19,13 +19,13 @@ struct raft_pool_entry {
 
 struct raft_pool {
   struct raft_memory *memory;
-  struct raft_pool_entry *entries; /* by number */
+  struct raft_pool_entry *entries; /* indexed by string number */
   size_t count;
   size_t capacity;
   uint32_t *places; /* hash table of numbers; RAFT_POOL_NONE: free */
   size_t place_count;
-  struct raft_pool_block *blocks; /* with the bytes, newest first */
-  size_t used;                    /* bytes of the newest block */
+  struct raft_pool_block *blocks; /* hold the strings, newest first */
+  size_t used;                    /* bytes used in the newest block */
 };
 
 #define RAFT_POOL_NONE UINT32_MAX

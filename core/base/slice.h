@@ -14,7 +14,7 @@
 
 struct raft_block {
   struct raft_memory *memory;
-  size_t size; /* of 'bytes' */
+  size_t size; /* size of 'bytes' */
   size_t owners;
   uint8_t bytes[];
 };

@@ -21,7 +21,7 @@
 
 typedef uint64_t raft_id;    /* a member, from 1; 0: none */
 typedef uint64_t raft_term;  /* from 1; 0: before the first term */
-typedef uint64_t raft_index; /* of a log entry, from 1; 0: none */
+typedef uint64_t raft_index; /* index of a log entry, from 1; 0: none */
 typedef uint64_t raft_time;  /* in microseconds, up to RAFT_TIME_MAX */
 
 #define RAFT_ID_NONE ((raft_id)0)

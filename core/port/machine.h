@@ -34,8 +34,8 @@ struct machine_entry {
   uint64_t random;        /* the same on every member */
   const uint8_t *payload; /* one canonical value; valid during the call */
   size_t payload_size;
-  const uint8_t *client;  /* its name, as stored in the log */
-  size_t client_size;     /* 0: it has none */
+  const uint8_t *client;  /* the client's name, as stored in the log */
+  size_t client_size;     /* 0: the client has no name */
 };
 
 /* Maximum size of one encoded result. A larger result is replaced by an error.
@@ -91,12 +91,12 @@ enum machine_operation {
   /* Finish restoring and switch to the restored state. After a failure there
   ** is no usable state until another restore succeeds. */
   MACHINE_RESTORED,
-  /* Convert the state to the code of 'version', and set 'hash' to a hash of
-  ** the state that is equal on all members. entries[0] is the entry of the
-  ** version, without payload. Without 'closes_first' the old state stays
-  ** usable, also after an error. Errors: RAFT_EAPPLY_FAILED (the code does not
-  ** load, or raises an error), RAFT_EBUSY (nothing was done: this conversion
-  ** needs 'closes_first'), RAFT_ECANCELLED, and what this member lacks:
+  /* Convert the state to the code of 'version', and set 'hash' to a hash of the
+  ** state that is equal on all members. entries[0] is the entry of the version,
+  ** without payload. Without 'closes_first' the old state stays usable, also
+  ** after an error. Errors: RAFT_EAPPLY_FAILED (the code does not load, or
+  ** raises an error), RAFT_EBUSY (nothing was done: this conversion needs
+  ** 'closes_first'), RAFT_ECANCELLED, and errors local to this member:
   ** RAFT_ENOMEM, RAFT_ENOT_FOUND (a file), RAFT_EMACHINE. */
   MACHINE_PREPARE,
   MACHINE_SWITCH,  /* continue with the converted state; sets 'hash' as OPEN */
@@ -112,14 +112,14 @@ struct machine_request {
   /* APPLY; QUERY: one entry. Valid until 'done'. */
   const struct machine_entry *entries;
   size_t entry_count;
-  /* Array of entry_count elements, by the caller. */
+  /* Array of entry_count elements, provided by the caller. */
   struct machine_result *results;
   struct raft_buffer bytes; /* must use raft_memory_plain */
   raft_index held_index;    /* OPEN: index up to which the machine has state */
   uint64_t held_version;    /* OPEN: version of that state; 0 means 1 */
   struct machine_version version; /* OPEN, PREPARE */
   /* PREPARE: close the old state before the new one is built, or change the
-  ** machine's own files. The way back is OPEN and a snapshot. */
+  ** machine's own files. Undoing that takes OPEN and restoring a snapshot. */
   bool closes_first;
   /* PREPARE: set by the member's thread while the request is performed. The
   ** machine then gives up soon, also in an endless loop. */

@@ -60,7 +60,8 @@ struct port_dial {
   ** caller's reference. */
   void (*send) (struct port_dial *dial, unsigned endpoint,
                 struct raft_slice message);
-  /* Messages that were sent before still leave if they can at once. */
+  /* Closes the connection. Queued messages are still sent if that is possible
+  ** without waiting. */
   void (*disconnect) (struct port_dial *dial, unsigned endpoint);
 };
 

@@ -29,8 +29,11 @@ enum machine_progress {
 ** place in the code to look at. RAFT_EAPPLY_FAILED: there is no such view. */
 enum machine_view {
   MACHINE_VIEW_HASH,
-  MACHINE_VIEW_STATE, /* of digest(), else snapshot(); the place is apply() */
-  MACHINE_VIEW_FIELDS /* of the instance; the place is snapshot() */
+  /* The result of digest(), or else of snapshot(). 'message' points to
+  ** apply(). */
+  MACHINE_VIEW_STATE,
+  /* The fields of the instance. 'message' points to snapshot(). */
+  MACHINE_VIEW_FIELDS
 };
 
 struct machine_state_request {
@@ -43,8 +46,8 @@ struct machine_state_request {
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */
   bool is_forked;                 /* set by SNAPSHOT */
-  /* Set by a PULL that fails: the child process was lost. The next snapshot
-  ** does without one. */
+  /* Set by a PULL that fails: the child process was lost. The next snapshot is
+  ** taken without forking. */
   bool should_retry;
   /* Set by DIGEST with a view: equal states answer queries equally. */
   bool is_sandboxed;

@@ -16,7 +16,7 @@ enum raft_event_kind {
   RAFT_EVENT_PROPOSE,   /* a batch of commands */
   RAFT_EVENT_PERSISTED, /* a PERSIST effect and all before it are durable */
   RAFT_EVENT_LOADED,    /* the result of a LOAD effect */
-  /* The state machine has applied all entries to an index. */
+  /* The state machine has applied all entries up to an index. */
   RAFT_EVENT_APPLIED,
   RAFT_EVENT_READ,      /* a batch of reads of one kind */
   RAFT_EVENT_LINK_UP,   /* messages may reach a member again */
@@ -45,9 +45,9 @@ enum raft_read_kind {
 
 /* The metadata of a snapshot. */
 struct raft_snapshot {
-  raft_index index; /* of the last entry in the snapshot */
-  raft_term term;   /* of that entry */
-  raft_time time;   /* of that entry */
+  raft_index index; /* index of the last entry in the snapshot */
+  raft_term term;   /* term of that entry */
+  raft_time time;   /* time of that entry */
   struct raft_configuration configuration; /* the latest one in the snapshot */
   raft_index configuration_index;
 };
@@ -59,7 +59,7 @@ struct raft_snapshot {
 struct raft_report {
   raft_time sync_us;       /* duration of its latest syncs */
   raft_time backlog_us;    /* estimated time to apply its log */
-  raft_time round_trip_us; /* from it to a majority */
+  raft_time round_trip_us; /* from the member to a majority */
   raft_time wall;          /* its wall clock */
 };
 
@@ -82,7 +82,7 @@ struct raft_event {
       bool is_vote;
     } persisted;
     struct {
-      uint64_t ticket;    /* of the LOAD effect */
+      uint64_t ticket;    /* ticket of the LOAD effect */
       uint32_t count; /* number of loaded entries, starting at its 'first' */
       const struct raft_entry *entries; /* valid during raft_step */
       bool damaged;       /* the log is unreadable: the member stops */
@@ -109,11 +109,11 @@ struct raft_event {
     } configure;
     /* The new leader; RAFT_ID_NONE: the engine chooses. */
     struct { raft_id member; } transfer;
-    /* Of the snapshot; must be applied. */
+    /* The last index in the snapshot. It must have been applied. */
     struct { raft_index index; } snapshot;
     struct {
       raft_id from;
-      raft_term term;     /* of the leader when it sent the snapshot */
+      raft_term term;     /* the leader's term when it sent the snapshot */
       const struct raft_snapshot *value; /* valid during raft_step */
     } install;
     /* 0, or an error: then nothing was changed. */

@@ -30,7 +30,7 @@ enum raft_entry_kind {
 /* The metadata of a log entry. The engine never sees its payload. */
 struct raft_entry {
   raft_term term;
-  uint64_t checksum; /* of the payload */
+  uint64_t checksum; /* checksum of the payload */
   raft_time time;    /* as in the envelope; unused in proposals */
   uint32_t size;     /* in bytes, including the envelope */
   uint8_t kind;      /* enum raft_entry_kind */
@@ -60,7 +60,7 @@ struct raft_configuration {
   /* Voters before a change; empty: not joint (Diss. 4.3). */
   struct raft_id_set outgoing;
   struct raft_id_set learners; /* receive entries but do not vote */
-  /* Of voters with another priority than the default, sorted by id. */
+  /* The priorities that differ from the default, sorted by voter id. */
   struct raft_priority priorities[RAFT_MEMBERS_MAX];
   uint32_t priority_count;
   uint64_t lease_us; /* maximum duration of a leader's lease; 0: no leases */
@@ -118,7 +118,7 @@ struct raft_message_append_result {
   bool rejected;  /* the logs differ at rejected_index */
   bool stalled;   /* the follower's disk or state machine is too slow */
   bool disk_full; /* the follower cannot write entries */
-  /* Durable on the follower and equal to the leader's log. */
+  /* Up to this index the follower's log is durable and matches the leader's. */
   raft_index match_index;
   raft_index rejected_index; /* the previous_index that did not match */
   /* The last index at which the logs may be equal: the follower's last entry

@@ -14,7 +14,7 @@
 
 #include "raft/raft.h"
 
-/* Each of four kinds to each member. */
+/* One message of each of four kinds for each member. */
 #define RAFT_WITHHELD_MAX (RAFT_MEMBERS_MAX * 3 * 4)
 
 struct raft_withheld {

@@ -95,7 +95,7 @@ bool raft_progress_on_ack (struct raft_progress *progress,
   }
   if (progress->next <= progress->match) {
     progress->next = progress->match + 1;
-    load_mark_outdated (progress); /* its entries have arrived */
+    load_mark_outdated (progress); /* the follower has these entries */
   }
   if (progress->mode == RAFT_REPLICATE) {
     window_free (progress, match);

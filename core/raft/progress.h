@@ -41,12 +41,14 @@ struct raft_progress {
   bool stalled;       /* as reported by the follower */
   bool disk_full;     /* as reported by the follower */
   raft_time heard;    /* when the last result arrived, or start of the term */
-  raft_time healthy_since; /* able to lead since then; 0: it is not */
+  /* Since when the follower has been able to lead; 0: it is not able. */
+  raft_time healthy_since;
   raft_time rejects_since; /* all results since then were rejections; 0: no */
   uint64_t round;     /* last heartbeat round that the follower has answered */
   raft_time lease_us; /* lease granted in the current round; 0: none */
   uint64_t lease_round; /* first round that granted this lease */
-  raft_time leased;   /* start of the last answered round with it; 0: none */
+  /* Start of the last answered round with a lease; 0: none. */
+  raft_time leased;
   /* Ticket of the LOAD effect for this follower; 0: none. There is at most one
   ** at a time, regardless of how many results arrive in the meantime. */
   uint64_t load_ticket;

@@ -96,7 +96,7 @@ static int step_reserve (struct raft *raft, const struct raft_event *event) {
            != RAFT_OK) {
     return RAFT_ENOMEM;
   }
-  /* For a no-op or a configuration. */
+  /* Reserve space for a no-op or a configuration. */
   return raft_log_reserve (&raft->log, 1, 1);
 }
 

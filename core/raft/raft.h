@@ -128,7 +128,7 @@ struct raft_effect {
       enum raft_reason reason;
     } role; /* also sent if only leader or term changed */
     struct {
-      raft_index index; /* of the configuration entry */
+      raft_index index; /* index of the configuration entry */
       const struct raft_configuration *value; /* valid until the next step */
     } configuration;
     struct { raft_index index; } commit;
@@ -173,7 +173,8 @@ struct raft_options {
   raft_time election_spread_us;
   /* A leader without a majority steps down, default: 500 ms. */
   raft_time check_quorum_us;
-  /* False: these three grow with measured round trips and syncs (timing.c). */
+  /* False: the three timeouts above grow with measured round trips and syncs
+  ** (timing.c). */
   bool has_fixed_timeouts;
   struct raft_limits limits;
   unsigned trace_levels; /* a bit set of enum raft_trace_level */
@@ -203,7 +204,7 @@ struct raft_recovered {
   bool awaits_snapshot;
   uint32_t run_count;
   raft_index last_index;
-  raft_time last_time; /* of the last entry, or any later time */
+  raft_time last_time; /* time of the last entry, or any later time */
   struct raft_configuration configuration; /* the latest in the log */
   raft_index configuration_index;
   /* The configuration before it, used if the latest one is truncated. Index 0:
@@ -313,9 +314,9 @@ void raft_get_timing (const struct raft *raft,
 
 /* Differences from the clocks of a majority; 0: at most clock_step_us. */
 struct raft_clock_status {
-  raft_time ahead_us;     /* of this member's wall clock */
+  raft_time ahead_us;     /* how far this member's wall clock is ahead */
   raft_time behind_us;
-  raft_time log_ahead_us; /* of the time of the latest entry */
+  raft_time log_ahead_us; /* how far the latest entry's time is ahead */
 };
 
 void raft_get_clocks (const struct raft *raft,

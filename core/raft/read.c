@@ -116,7 +116,7 @@ void raft_on_read_request (struct raft *raft, const struct raft_message *m) {
   for (size_t i = 0; i < raft->read_count; i++) {
     if (raft->reads[i].origin == m->from) {
       if (raft->reads[i].id == m->as.read.context) {
-        return; /* sent again by the follower */
+        return; /* the follower has repeated its request */
       }
       reads_drop (raft, i, 1);
       break;
@@ -209,7 +209,7 @@ int raft_on_read (struct raft *raft, const struct raft_event *event) {
     return RAFT_ENOT_LEADER;
   }
   if (raft->awaits_snapshot) {
-    return RAFT_EBUSY; /* it transfers leadership as soon as possible */
+    return RAFT_EBUSY; /* this leader is about to transfer leadership */
   }
   if (known != RAFT_INDEX_MAX) {
     read_at_once (raft, event, known);

@@ -62,19 +62,27 @@ struct raft {
   /* Volatile state: */
   enum raft_role role;
   raft_id leader;
-  raft_time last_leader_contact; /* time of its last AppendEntries */
+  raft_time last_leader_contact; /* time of the leader's last AppendEntries */
   raft_time no_vote_until;     /* a lease prevents votes until then */
-  bool leader_has_ended; /* its process has ended: its connection was refused */
+  /* The leader's process has ended: a connection to it was refused. */
+  bool leader_has_ended;
   raft_time election_deadline; /* unused by a leader */
-  raft_time term_began;        /* 0: before the start, or it had a leader */
-  bool has_stood_back;         /* for a better member, since the last leader */
-  raft_term gave_way_in;       /* last term in which it dropped a pre-vote */
-  raft_time took_over;         /* last campaign on a leader's request; 0: no */
+  /* When the current term began; 0: before this process started, or the term
+  ** has had a leader. */
+  raft_time term_began;
+  /* This member has let a better candidate start first since it last knew a
+  ** leader. */
+  bool has_stood_back;
+  /* The last term in which this member gave up its pre-vote for a rival. */
+  raft_term gave_way_in;
+  /* When this member last campaigned at a leader's request; 0: never. */
+  raft_time took_over;
   struct raft_timing timing;
   raft_index commit;
   raft_index applied;
   raft_index applying;         /* last entry passed to the state machine */
-  uint64_t apply_ticket;       /* of the LOAD for the state machine; 0: none */
+  /* Ticket of the LOAD for the state machine; 0: none. */
+  uint64_t apply_ticket;
   uint64_t unapplied_bytes;    /* unapplied entries in the cache */
   uint64_t evicted_bytes;      /* unapplied entries that must be loaded again */
   uint64_t load_ticket;        /* ticket of the newest LOAD */
@@ -104,7 +112,7 @@ struct raft {
   /* On a candidate or pre-candidate: */
   struct raft_id_set granted;
   struct raft_id_set refused;
-  /* Of the write with term and vote; 0: no election. */
+  /* Ticket of the write with term and vote; 0: no election. */
   uint64_t campaign_ticket;
 
   /* On a leader: */
@@ -123,7 +131,7 @@ struct raft {
   /* Target of the leadership transfer; RAFT_ID_NONE: none. */
   raft_id transferee;
   raft_time transfer_deadline;
-  /* Start of a problem with the own disk or state machine; 0: none. */
+  /* Start of a problem with this member's disk or state machine; 0: none. */
   raft_time problem_since;
   bool has_reported_staying; /* trace record RAFT_TRACE_STAYS sent */
   struct raft_read *reads;   /* oldest first */
@@ -137,7 +145,7 @@ RAFT_HIDDEN_BEGIN
 
 /* Returns now + length, at most RAFT_TIME_MAX. */
 raft_time raft_time_after (const struct raft *raft, raft_time length);
-/* Returns the next random number, derived from those of the event. */
+/* Returns the next random number, derived from the random bits of the event. */
 uint64_t raft_next_random (struct raft *raft);
 
 /* ---- role.c ----------------------------------------------------------- */

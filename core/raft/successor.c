@@ -13,7 +13,8 @@
 
 #include "raft/state.h"
 
-#define REPLAYING_US (500 * RAFT_MILLISECOND) /* the least backlog for that */
+/* A member with at least this backlog counts as replaying its log. */
+#define REPLAYING_US (500 * RAFT_MILLISECOND)
 #define NOISE_US (100 * RAFT_MILLISECOND) /* smaller differences are ignored */
 
 bool raft_is_replaying (const struct raft *raft, raft_id member) {
@@ -38,7 +39,8 @@ static bool serves_sooner (const struct raft *raft, raft_id one,
          && is_clearly_shorter (time_to_serve (a), time_to_serve (b));
 }
 
-/* A member with priority 0 comes after those that replay, too. */
+/* A member with priority 0 ranks last, even behind members that still replay
+** their logs. */
 static bool is_better (const struct raft *raft, raft_id one, raft_id other) {
   uint32_t a = raft_configuration_priority (&raft->membership.latest, one);
   uint32_t b = raft_configuration_priority (&raft->membership.latest, other);

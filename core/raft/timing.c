@@ -39,7 +39,7 @@ static uint32_t slot_of (const struct raft *raft, raft_id member) {
   return slot;
 }
 
-/* Returns the slot of a voter. A new voter takes that of a former one. */
+/* Returns the slot of a voter. A new voter takes the slot of a former voter. */
 static struct raft_measured *take_slot (struct raft *raft, raft_id voter) {
   struct raft_measured *others = raft->timing.others;
   uint32_t slot = slot_of (raft, voter);
@@ -61,7 +61,8 @@ const struct raft_measured *raft_measured_of (const struct raft *raft,
   return slot < RAFT_MEASURED_MAX ? &raft->timing.others[slot] : NULL;
 }
 
-/* Older versions answer no probes: their greeting counts until a link ends. */
+/* Older builds answer no probes. Such a member counts as responding from its
+** greeting until its link goes down. */
 static bool responds (const struct raft *raft,
                       const struct raft_measured *other) {
   return other != NULL && other->answered != 0

@@ -11,7 +11,7 @@
 
 #include "raft/raft.h"
 
-/* The voters of a joint configuration. */
+/* Enough for all voters of a joint configuration. */
 #define RAFT_MEASURED_MAX (2 * RAFT_MEMBERS_MAX)
 
 /* What is known about another voter. */
@@ -19,7 +19,7 @@ struct raft_measured {
   raft_id id;              /* RAFT_ID_NONE: the slot is free */
   raft_time answered;      /* end of the last round trip; 0: no link */
   raft_time sample_us;     /* the last round trip */
-  raft_time round_trip_us; /* the shorter one of the last two */
+  raft_time round_trip_us; /* the shorter of the last two round trips */
   raft_time reported;      /* when 'report' arrived; 0: never */
   struct raft_report report;
 };

@@ -27,13 +27,14 @@ static void end (struct rescue *rescue) {
 
 static void on_file_closed (struct wal_snapshot_reader *reader, int status,
                             const uint8_t *data, size_t size) {
-  (void)status; /* nothing was written */
+  (void)status; /* the file was only read */
   (void)data;
   (void)size;
   end (reader->owner);
 }
 
-/* The first refusal is about the newest snapshot, and explains most. */
+/* Only the first error is kept: it concerns the newest snapshot, and explains
+** most. */
 static void close_file (struct rescue *rescue, int status,
                         const struct raft_detail *detail) {
   rescue->snapshot_status = status;

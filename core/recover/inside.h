@@ -27,25 +27,25 @@ struct rescue {
   struct raft_detail detail;
   /* The old directory: */
   struct wal_survey survey;
-  struct raft_buffer names;   /* a list; allocated outside the arena */
-  struct raft_buffer bytes;   /* of the last segment read; outside the arena */
-  struct wal_bytes view;      /* of these bytes */
-  uint64_t number;            /* of that segment; 0: none */
+  struct raft_buffer names;   /* file names; allocated outside the arena */
+  struct raft_buffer bytes;   /* the last segment read; outside the arena */
+  struct wal_bytes view;      /* a view of 'bytes' */
+  uint64_t number;            /* number of that segment; 0: none */
   uint64_t last;              /* number of the last segment */
   char name[WAL_NAME_BYTES];
   struct fs_request request;
   void (*is_read) (struct rescue *rescue);
-  raft_index listed[WAL_SNAPSHOTS_LISTED]; /* ascending */
+  raft_index listed[WAL_SNAPSHOTS_LISTED]; /* snapshot indexes, ascending */
   uint32_t listed_count;
-  /* Its snapshot: */
-  struct wal_snapshot_head head; /* the usable one; index 0: none */
+  /* The snapshot of the old directory: */
+  struct wal_snapshot_head head; /* the usable snapshot; index 0: none */
   struct wal_snapshot_reader reader;
-  uint64_t block;             /* to read next */
+  uint64_t block;             /* the next block to read */
   struct session_table like;  /* empty: has the session limits for decoding */
   struct replica_meta_reader decoding;
   struct replica_meta meta;
   bool has_meta;
-  uint64_t checksum;          /* of the blocks read so far */
+  uint64_t checksum;          /* checksum of the blocks read so far */
   int snapshot_status;
   void (*snapshot_done) (struct rescue *rescue);
   /* The new directory: */
@@ -55,11 +55,11 @@ struct rescue {
   struct wal *wal;            /* NULL: not open */
   struct wal_snapshot_writer writer;
   struct raft_buffer image;   /* bytes of the snapshot being written */
-  raft_index next;            /* entry to copy */
-  uint64_t ticket;            /* of the last write */
+  raft_index next;            /* the next entry to copy */
+  uint64_t ticket;            /* ticket of the last write */
   uint64_t durable;
   uint64_t waiting_bytes;     /* written, and perhaps not durable */
-  bool is_waiting;            /* for writes to become durable */
+  bool is_waiting;            /* waits for writes to become durable */
   bool is_complete;           /* the last entry is written */
 };
 
@@ -70,7 +70,7 @@ RAFT_HIDDEN_BEGIN
 /* Records an error; the first one counts. */
 void rescue_fail (struct rescue *rescue, int status,
                   const struct raft_detail *detail);
-/* The same, with the text of the code. */
+/* Like rescue_fail, with the standard text of the error code. */
 void rescue_fail_plainly (struct rescue *rescue, int status);
 /* The old directory has been read, or 'status' says why not. */
 void rescue_looked (struct rescue *rescue);
@@ -79,10 +79,10 @@ void rescue_end (struct rescue *rescue);
 
 /* ---- read_directory.c ---------------------------------------------------- */
 
-/* Ends with rescue_looked. */
+/* Reads the old directory, then calls rescue_looked. */
 void rescue_look (struct rescue *rescue);
-/* Reads a whole segment of the old directory. Ends with 'is_read', after an
-** error with 'status' set. */
+/* Reads a whole segment of the old directory, then calls 'is_read'. After an
+** error 'status' is set. */
 void rescue_read_segment (struct rescue *rescue, uint64_t number,
                           void (*is_read) (struct rescue *rescue));
 

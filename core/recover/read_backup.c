@@ -49,7 +49,7 @@ static void on_read (struct rescue *rescue) {
 }
 
 void rescue_look_at_backup (struct rescue *rescue) {
-  /* The limits of the cluster that wrote it are unknown. */
+  /* The limits of the cluster that wrote the backup are unknown. */
   struct session_bounds any
     = { UINT32_MAX, RAFT_INDEX_MAX, UINT32_MAX, RAFT_TIME_MAX };
   replica_session_table_init (&rescue->like, rescue->options.memory, &any);

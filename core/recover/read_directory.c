@@ -104,8 +104,8 @@ static raft_term term_at (const struct wal_contents *log, raft_index index) {
   return term;
 }
 
-/* As in choose.c: otherwise an installation was interrupted, and the log would
-** restart after the snapshot. */
+/* Whether the log continues after the snapshot, as in choose.c. If not, an
+** installation was interrupted, and a member would restart the log. */
 static bool log_goes_on (const struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   const struct wal_snapshot_head *head = &rescue->head;
@@ -171,8 +171,8 @@ static void end (struct rescue *rescue) {
 
 /* ---- snapshots --------------------------------------------------------- */
 
-/* The member's entries and vote still count (choose.c), so its directory can
-** be read, but not recovered. */
+/* No snapshot is usable. The member's entries and vote still count (choose.c),
+** so its directory can be read, but not recovered. */
 static void refuse_all (struct rescue *rescue) {
   struct raft_detail why;
   if (rescue->options.into == NULL && rescue->detail.text[0] != '\0'
@@ -259,7 +259,7 @@ static void on_segment (struct rescue *rescue) {
 
 static void list_snapshot (struct rescue *rescue, raft_index index) {
   if (rescue->listed_count == WAL_SNAPSHOTS_LISTED) {
-    rescue->listed_count--; /* the oldest: names are sorted */
+    rescue->listed_count--; /* drops the oldest: names are sorted */
     memmove (rescue->listed, rescue->listed + 1,
              rescue->listed_count * sizeof *rescue->listed);
   }

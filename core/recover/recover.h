@@ -42,28 +42,28 @@
 struct replica_survivor {
   struct wal_identity identity;
   raft_term term;               /* the current term */
-  raft_term last_term;          /* of the last entry */
+  raft_term last_term;          /* term of the last entry */
   raft_index last_index;
   raft_time last_time;
-  raft_index snapshot_index;    /* the newest usable one; 0: none */
-  struct raft_detail damage;    /* text "": none. Else no snapshot is
-                                   usable, and the log begins after them:
-                                   the member can still take part in its
-                                   cluster, but cannot be recovered */
+  raft_index snapshot_index;    /* the newest usable snapshot; 0: none */
+  /* Empty text: no damage. Otherwise no snapshot is usable, and the log lacks
+  ** its first entries. The member can still take part in its cluster, but
+  ** cannot be recovered. */
+  struct raft_detail damage;
   raft_index configuration_index;
   struct wire_configuration configuration;
-  /* Of a backup: */
-  uint64_t bytes;               /* of the file */
-  uint64_t checksum;            /* of its content */
-  uint64_t machine_number;      /* of the version in force; 0: none */
+  /* Set only for a backup: */
+  uint64_t bytes;               /* size of the file */
+  uint64_t checksum;            /* checksum of its content */
+  uint64_t machine_number;      /* the machine's version in force; 0: none */
   uint64_t machine_hash;
 };
 
 /* A backup to read instead of a member's directory (read_backup.c). */
 struct replica_backup_source {
-  const char *name;             /* of its file in 'from' */
+  const char *name;             /* name of the backup file in 'from' */
   raft_id id;                   /* with 'into': one of the members of 'value' */
-  const struct wire_configuration *value; /* of the new cluster */
+  const struct wire_configuration *value; /* members of the new cluster */
 };
 
 struct replica_recover_options {
@@ -90,11 +90,12 @@ RAFT_HIDDEN_BEGIN
 
 struct rescue;
 
-/* Starts; ends with 'done'. Errors: RAFT_ENOMEM (then 'done' is not called). */
+/* Starts the recovery, which ends by calling 'done'. Errors: RAFT_ENOMEM (then
+** 'done' is not called). */
 int replica_recover (struct rescue **rescue,
                      const struct replica_recover_options *options);
-/* After 'done', but not within it; or when no pending request will complete
-** any more. NULL is ignored. */
+/* Call this after 'done', but not within it; or when no pending request will
+** complete any more. NULL is ignored. */
 void replica_recover_free (struct rescue *rescue);
 
 RAFT_HIDDEN_END

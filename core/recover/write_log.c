@@ -47,8 +47,8 @@ static void on_mark_removed (struct fs_request *request) {
   }
 }
 
-/* Log and snapshot have synced the directory with their names. So the mark,
-** which is removed last, exists as long as anything could be lost. */
+/* The names of log and snapshot are durable by now. So the mark, which is
+** removed last, exists as long as anything could be lost. */
 static void on_wal_closed (void *owner) {
   struct rescue *rescue = owner;
   if (rescue->status == RAFT_OK) {
@@ -203,7 +203,7 @@ static void complete_survivor (struct rescue *rescue,
   survivor->configuration = rescue->value;
 }
 
-/* The new configuration, in a term that no member has been in. */
+/* Writes the new configuration, in a term that no member has been in. */
 static int write_last (struct rescue *rescue) {
   struct port_clock *clock = rescue->options.clock;
   struct raft_slice bytes;

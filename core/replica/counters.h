@@ -19,10 +19,10 @@ struct replica_trouble {
   struct raft_detail text;   /* "": there is none */
 };
 
-/* Since the process started. */
+/* Counted since the process started. */
 struct replica_counts {
   uint64_t elections;      /* started by this member */
-  uint64_t leaderships;    /* of this member */
+  uint64_t leaderships;    /* times that this member became leader */
   uint64_t leader_changes; /* changes to another leader, as seen here */
 };
 

@@ -34,8 +34,8 @@
 #include "wire/rpc.h"
 #include "wire/value.h"
 
-#define REPLICA_RETRY_US (10 * RAFT_MILLISECOND) /* until the next attempt,
-                                                    after out of memory */
+/* Delay of the next attempt after running out of memory. */
+#define REPLICA_RETRY_US (10 * RAFT_MILLISECOND)
 #define REPLICA_LEAVE_US (500 * RAFT_MILLISECOND) /* from removal until the
                                                      member stops */
 #define REPLICA_REASON_SHOWN 120 /* bytes of a reason within another message */
@@ -44,7 +44,7 @@
 
 enum replica_state {
   REPLICA_NEW,
-  REPLICA_OPENING, /* the log, then the machine */
+  REPLICA_OPENING, /* opening the log, then the machine */
   REPLICA_OPEN,
   REPLICA_CLOSING,
   REPLICA_CLOSED,
@@ -57,7 +57,7 @@ struct replica {
   enum replica_state state;
   unsigned depth;        /* nested calls of the runtime */
   raft_time now;         /* time of the current call */
-  raft_time retry_at;    /* out of memory: try again then; MAX: no */
+  raft_time retry_at;    /* when to retry after out of memory; MAX: never */
 
   /* Reported to the runtime at the end of the outermost call. */
   bool report_opened;
@@ -69,7 +69,7 @@ struct replica {
   void (*closed) (void *owner);
 
   struct wal_identity identity;
-  struct wire_version version; /* of this build */
+  struct wire_version version; /* protocol and features of this build */
 
   struct raft *raft;
   struct replica_log *log;
@@ -102,8 +102,8 @@ RAFT_HIDDEN_BEGIN
 /* Every call of the runtime begins with _enter and ends with _leave. */
 void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);
-/* Stops the member: answers all waiting requests, then reports 'stopped'. text
-** NULL: the text of 'status'. */
+/* Stops the member: answers all waiting requests, then reports 'stopped'. If
+** 'text' is NULL, the standard text of 'status' is used. */
 void replica_stop (struct replica *replica, int status, const char *text);
 void replica_trace (struct replica *replica, enum raft_trace_kind kind,
                     uint64_t a, uint64_t b, uint64_t c);
@@ -130,10 +130,10 @@ void replica_open_engine (struct replica *replica);
 /* Steps an event, and performs the effects. Sets its time and random number.
 ** Errors: those of raft_step; then nothing has changed. */
 int replica_step (struct replica *replica, struct raft_event *event);
-/* The same for an event that must not be lost. False: the caller has to step
-** it again later, or the member has stopped. */
+/* Like replica_step, for an event that must not be lost. False: the caller has
+** to step it again later, or the member has stopped. */
 bool replica_step_or_retry (struct replica *replica, struct raft_event *event);
-/* Steps all that was recorded, until there is nothing left to do. */
+/* Steps all recorded completions, until there is nothing left to do. */
 void replica_process_pending (struct replica *replica);
 /* ---- message.c: outgoing bytes ---------------------------------------- */
 /* Returns the buffer, empty, in which the next message is encoded. */

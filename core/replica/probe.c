@@ -31,7 +31,8 @@ static void step_measured (struct replica *replica, struct raft_event *event) {
   (void)raft_step (replica->raft, event);
 }
 
-/* A sync that is under way counts as soon as it is the slower one. */
+/* A pending sync counts as soon as it has taken longer than the finished
+** ones. */
 static raft_time measure_sync (struct replica *replica) {
   struct replica_probes *probes = &replica->probes;
   struct wal_status log;

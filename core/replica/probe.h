@@ -11,7 +11,7 @@ struct replica;
 struct status_map;
 
 struct replica_probes {
-  raft_time due;         /* of the next probes; 0: no link was up yet */
+  raft_time due;         /* when to send probes; 0: no link was up yet */
   raft_time since;       /* when the first probe was sent */
   uint64_t syncs;        /* counters of the log when they were last read */
   raft_time synced_us;
@@ -21,8 +21,8 @@ struct replica_probes {
 
 RAFT_HIDDEN_BEGIN
 
-/* Tells the engine how slow the own disk and machine are, and sends the probes
-** that are due. */
+/* Tells the engine how slow this member's disk and machine are, and sends the
+** probes that are due. */
 void replica_probes_on_time (struct replica *replica);
 raft_time replica_probes_deadline (const struct replica *replica);
 void replica_on_probe (struct replica *replica, raft_id from,

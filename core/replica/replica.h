@@ -36,8 +36,8 @@
 
 struct replica;
 
-#define REPLICA_PEERS_MAX (RAFT_MEMBERS_MAX * 3) /* other members, with
-                                                    removed ones */
+/* Maximum number of other members, including removed ones. */
+#define REPLICA_PEERS_MAX (RAFT_MEMBERS_MAX * 3)
 
 /* A number that the runtime adds to the status page. It is read when the page
 ** is made. */
@@ -55,7 +55,7 @@ struct replica_options {
   struct port_machine *machine;
   struct port_clock *clock;
   struct raft_tracer *tracer;   /* NULL: no traces */
-  const char *place;            /* of the directory: wal/wal.h */
+  const char *place;            /* the directory's path (wal/wal.h) */
   raft_time heartbeat_us;       /* 0: the default of the engine */
   raft_time election_us;
   raft_time election_spread_us;
@@ -66,7 +66,7 @@ struct replica_options {
                                    result hash; 0: 256 */
   struct wire_version version;  /* protocol 0: that of this build */
   bool replaces_state;          /* start from a leader's snapshot */
-  bool requires_tls;            /* of all other members */
+  bool requires_tls;            /* all other members must use TLS */
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;
@@ -83,15 +83,15 @@ struct replica_status {
   struct raft_status raft;
   struct wal_status wal;
   struct wal_identity identity;
-  const char *name;              /* of the cluster */
-  uint64_t result_hash;          /* over all results up to 'applied' */
+  const char *name;              /* name of the cluster */
+  uint64_t result_hash;          /* hash of all results up to 'applied' */
   raft_index applied;
-  raft_index hash_index;         /* up to there it equals that of a majority */
-  raft_index snapshot;           /* index of the newest; 0: none */
-  raft_time snapshot_time;       /* of its last entry, by the wall clock */
+  raft_index hash_index;         /* up to here the hash equals a majority's */
+  raft_index snapshot;           /* index of the newest snapshot; 0: none */
+  raft_time snapshot_time;       /* wall time of that snapshot's last entry */
   uint64_t snapshots_taken;      /* since the process started */
-  uint64_t features_agreed;      /* in use (members/features.c) */
-  uint64_t machine_version;      /* in force; 0: the log has none yet */
+  uint64_t features_agreed;      /* features in use (members/features.c) */
+  uint64_t machine_version;      /* version in force; 0: the log has none yet */
   uint64_t machine_version_hash;
   uint64_t sessions;
   uint64_t session_bytes;
@@ -123,7 +123,7 @@ void replica_greeting (const struct replica *replica, raft_id answered,
 /* The other end of a connection. */
 struct replica_origin {
   raft_id dialled;     /* the member we connected to; 0: it connected to us */
-  const char *address; /* for messages */
+  const char *address; /* shown in error messages */
 };
 
 /* Checks the greeting of another member. Returns 0 if the link may be used.
@@ -185,12 +185,12 @@ void replica_on_malformed (struct replica *replica, raft_id from);
 int replica_on_client (struct replica *replica, uint64_t connection,
                        const struct raft_client *client, const uint8_t *data,
                        size_t size);
-/* The same for a client of a member without TLS. */
+/* Like replica_on_client, for a client of a member without TLS. */
 int replica_on_request (struct replica *replica, uint64_t connection,
                         const uint8_t *data, size_t size);
-/* The same for an operator, who connects from the same host or through the
-** socket in the member's directory. Clients and operators share the connection
-** numbers. */
+/* Like replica_on_client, for an operator, who connects from the same host or
+** through the socket in the member's directory. Clients and operators share the
+** connection numbers. */
 int replica_on_admin (struct replica *replica, uint64_t connection,
                       const uint8_t *data, size_t size);
 /* The connection has ended: its requests need no answer. */
@@ -217,7 +217,7 @@ int replica_snapshot (struct replica *replica);
 ** after 'stopped', because requests to disk and machine may still be pending.
 */
 void replica_close (struct replica *replica, void (*done) (void *owner));
-/* After 'done', or when no pending request will complete any more. */
+/* Call this after 'done', or when no pending request will complete any more. */
 void replica_free (struct replica *replica);
 
 /* ---- looking in ------------------------------------------------------- */

@@ -21,7 +21,8 @@ struct replica_stall {
   uint32_t mark_count;
   raft_time sync_check;  /* when to check the pending sync; MAX: none is
                             pending */
-  raft_time apply_age;   /* when last checked */
+  /* Age of the oldest unapplied commit at the last check. */
+  raft_time apply_age;
   bool is_apply;
   bool is_sync;
   bool is_reported;          /* the engine knows of the stall */

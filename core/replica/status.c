@@ -86,7 +86,7 @@ static void map_trouble (const struct replica *replica,
   map_number (map, "last_error_age_us", replica->now - last->time);
 }
 
-/* Numbers of the runtime. */
+/* Adds the numbers that the runtime provides (struct replica_extra). */
 static void map_extras (const struct replica *replica,
                         struct status_map *map) {
   const struct replica_extra *extra = replica->options.extras;

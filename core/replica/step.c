@@ -52,10 +52,10 @@ static bool process_time (struct replica *replica) {
   memset (&event, 0, sizeof event);
   event.kind = RAFT_EVENT_TIME;
   (void)replica_step_or_retry (replica, &event);
-  return false; /* once a turn, whatever the engine's next deadline is */
+  return false; /* no second round, even if the next deadline has passed */
 }
 
-/* One round over everything that may have been noted. */
+/* One pass over all kinds of pending work. */
 static bool process_once (struct replica *replica) {
   bool moved = false;
   bool (*const parts[]) (struct replica *)
@@ -149,7 +149,7 @@ static int on_message (struct replica *replica, raft_id from,
     return RAFT_EREMOVED; /* closes the link; the next greeting is refused */
   }
   if (!replica_peer_is_accepted (replica, from)) {
-    return RAFT_OK; /* not before its incarnation is durable here */
+    return RAFT_OK; /* ignored until the sender's incarnation is durable here */
   }
   status = message_decode (replica, from, data, size, &message);
   if (status == RAFT_ENOMEM) {
@@ -218,7 +218,7 @@ raft_time replica_deadline (const struct replica *replica) {
   if (replica->state == REPLICA_OPEN) {
     raft_time engine = raft_deadline (replica->raft);
     if (replica->retry_at != RAFT_TIME_MAX && engine < replica->retry_at) {
-      engine = replica->retry_at; /* memory is out: not in a circle */
+      engine = replica->retry_at; /* out of memory: avoid a busy loop */
     }
     deadline = earlier (deadline, engine);
     deadline = earlier (deadline, replica->retry_at);
@@ -249,9 +249,9 @@ static void flush_cache (struct replica *replica) {
   replica_log_evict (replica, below);
 }
 
-/* Most turns bring nothing to be flushed. What was noted is settled since the
-** last call was left, unless time has passed; but a change that the engine was
-** too busy for is tried again in each turn. */
+/* Most loop iterations have nothing to flush: pending work was done at the end
+** of the last call, unless time has passed since. But a configuration change
+** that the engine was too busy for is tried again in each iteration. */
 static bool has_to_flush (const struct replica *replica) {
   struct port_clock *clock = replica->options.clock;
   return replica_has_requests (replica) || replica_log_is_cache_full (replica)

@@ -10,9 +10,9 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Returns RAFT_OK, or why the command is refused. 'is_fresh': the machine gets
-** it; otherwise it is a repetition. 'record' stays as it is for a command
-** without a session or a key. */
+/* Returns RAFT_OK, or why the command is refused. 'is_fresh': the machine has
+** to apply the command; otherwise it is a repetition. 'record' stays as it is
+** for a command without a session or a key. */
 int replica_admit_command (struct session_table *table,
                            const struct wire_entry *entry,
                            struct session_record **record, bool *is_fresh);

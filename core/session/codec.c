@@ -233,8 +233,8 @@ static int get_session (struct session_table *table,
   return RAFT_OK;
 }
 
-/* Set last, because a record may be older than the first unacknowledged
-** command (session.c). */
+/* The first unacknowledged sequence number is set last, because a record may be
+** older than the first unacknowledged command (session.c). */
 static void end_session (struct session_table *table,
                          struct session_reader *reader) {
   table->most_recent->first_unacknowledged = reader->first_unacknowledged;
@@ -244,7 +244,7 @@ static void end_session (struct session_table *table,
 
 static int get_key (struct session_table *table, struct session_reader *reader,
                     struct wire_cursor *cursor) {
-  struct wire_entry entry = { 0 }; /* of time 0, kept until it expires */
+  struct wire_entry entry = { 0 }; /* time 0, so keep_us is the expiry time */
   struct session_record *record;
   struct record_image image;
   uint32_t count;

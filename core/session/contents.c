@@ -12,14 +12,15 @@
 #include "wire/value.h"
 #include "wire/version.h"
 
-/* All before the sessions. Each of two versions fits an entry. */
+/* Maximum size of the metadata before the sessions. It has up to two versions
+** of the code, each at most as large as an entry. */
 static uint64_t head_max (const struct session_table *like) {
   return 2 * RAFT_MIB + 2 * like->bounds.result_max;
 }
 
-/* Sessions, their stored results, and one batch of results above the limit. A
-** member with these limits cannot write more in format 1. In format 2 the size
-** depends on the limits of past leaders. */
+/* Maximum size of the metadata: sessions, their stored results, and one batch
+** of results above the limit. A member with these limits cannot write more in
+** format 1. In format 2 the size depends on the limits of past leaders. */
 static uint64_t meta_max (const struct session_table *like) {
   return head_max (like) + like->bounds.sessions_max * 64
          + like->bounds.bytes_max
@@ -115,7 +116,7 @@ static int add_part (struct replica_meta_writer *writer,
   return status;
 }
 
-/* Makes a part of the bytes encoded so far. */
+/* Turns the bytes encoded so far into a finished part. */
 static int end_part (struct replica_meta_writer *writer) {
   struct raft_slice part;
   int status = RAFT_OK;

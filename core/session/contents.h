@@ -35,7 +35,8 @@
 #include "wire/value.h"
 
 #define SNAPSHOT_PREFIX 8     /* bytes: the size of the metadata */
-/* What one loop iteration encodes: bytes; sessions and records. */
+/* The most that one loop iteration encodes: in bytes, and in sessions and
+** records. */
 #define SNAPSHOT_PART ((size_t)256 * 1024)
 #define SNAPSHOT_PART_ITEMS 4096
 /* Results of at least this size are not copied: session table and snapshot
@@ -46,8 +47,8 @@ struct replica_meta {
   struct raft_slice first;    /* entry 1 */
   raft_index configuration_index;
   struct wire_configuration configuration;
-  uint64_t hash;              /* over all results
-                                 (replica/machine/result_hash.h) */
+  /* Hash of all results (replica/machine/result_hash.h). */
+  uint64_t hash;
   bool is_hash_partial;
   uint64_t agreed;            /* features in use
                                  (replica/members/features.c) */
@@ -62,8 +63,8 @@ struct session_writer {
   const struct session_record *record;
   bool is_open;           /* the head of the session is encoded */
   bool is_format_2;
-  const struct session_keys *keys; /* NULL: their number is encoded */
-  const struct session_key *key;   /* the next one */
+  const struct session_keys *keys; /* NULL once the key count is encoded */
+  const struct session_key *key;   /* the next key to encode */
 };
 
 /* The position while a table is decoded. */
@@ -71,9 +72,9 @@ struct session_reader {
   bool is_format_2;
   bool is_begun;
   bool has_key_count;
-  uint32_t keys;          /* not decoded yet */
-  uint32_t sessions;      /* not decoded yet */
-  uint32_t records;       /* of the current session */
+  uint32_t keys;          /* keys not decoded yet */
+  uint32_t sessions;      /* sessions not decoded yet */
+  uint32_t records;       /* records left in the current session */
   bool is_open;           /* there is a current session */
   uint64_t id;
   uint64_t first_unacknowledged;
@@ -85,13 +86,13 @@ struct session_reader {
 ** instead of copying them. */
 struct replica_meta_writer {
   struct session_writer sessions;
-  struct raft_buffer bytes;   /* of the current part */
+  struct raft_buffer bytes;   /* bytes of the current part */
   struct raft_slice *parts;
   size_t count;
   size_t capacity;
   size_t next;                /* part to read next */
   size_t taken;               /* bytes read of that part */
-  uint64_t size;              /* of all parts */
+  uint64_t size;              /* size of all parts */
 };
 
 /* Decodes metadata while its bytes arrive. */
@@ -109,16 +110,16 @@ RAFT_HIDDEN_BEGIN
 /* ---- contents.c --------------------------------------------------- */
 
 void replica_meta_init (struct replica_meta *meta);
-/* The format in which it is stored: 1 or 2. */
+/* The format in which the metadata is stored: 1 or 2. */
 uint32_t replica_meta_format (const struct replica_meta *meta);
 void replica_meta_free (struct replica_meta *meta);
-/* Frees a part of it. True: all is freed. */
+/* Frees a part of the metadata. True: all is freed. */
 bool replica_meta_free_some (struct replica_meta *meta);
 
 void replica_meta_writer_init (struct replica_meta_writer *writer,
                                struct raft_memory *memory);
 void replica_meta_writer_free (struct replica_meta_writer *writer);
-/* Frees a part of it. True: all is freed, and it can be used again. */
+/* Frees a part of the writer. True: all is freed, and it can be used again. */
 bool replica_meta_writer_free_some (struct replica_meta_writer *writer);
 /* Starts encoding. The sessions must not change until all is encoded. Errors:
 ** RAFT_ENOMEM. */
@@ -138,7 +139,7 @@ bool replica_meta_take (struct replica_meta_writer *writer,
 
 void replica_meta_reader_init (struct replica_meta_reader *reader,
                                struct raft_memory *memory);
-/* The reader can be used again. */
+/* Frees the reader's memory. The reader can be used again. */
 void replica_meta_reader_free (struct replica_meta_reader *reader);
 /* Decodes bytes. Afterwards *data is what follows the metadata. Fills *meta,
 ** with the session limits of 'like'; meta NULL: skips the metadata. Errors:

@@ -9,8 +9,9 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-#define SLOTS_PART 256 /* small enough for small tables, and few for large
-                          ones */
+/* Slots per allocation. Small tables waste little, large ones need few
+** parts. */
+#define SLOTS_PART 256
 #define SLOTS_FIRST 16
 
 void replica_slots_init (struct session_slots *slots,

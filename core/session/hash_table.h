@@ -27,12 +27,12 @@ struct session_link {
 
 struct session_slots {
   struct raft_memory *memory;
-  struct session_link ***parts; /* each of SLOTS_PART slots */
+  struct session_link ***parts; /* arrays of SLOTS_PART slots each */
   size_t part_count;
   size_t part_capacity;
   size_t half;   /* a power of two: half <= used < 2 * half */
-  size_t used;   /* slots */
-  size_t count;  /* links */
+  size_t used;   /* number of slots in use */
+  size_t count;  /* number of links */
 };
 
 RAFT_HIDDEN_BEGIN

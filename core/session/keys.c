@@ -96,8 +96,9 @@ int replica_keys_reserve (struct session_table *table,
 
 /* ---- commands ---------------------------------------------------------- */
 
-/* Usually the key follows the one added before it. After the time for keys was
-** shortened, those with the longer time must not delay its removal. */
+/* Usually a key expires after the key added before it. But if the retention
+** time was shortened, older keys that expire later must not delay its
+** removal. */
 static void insert (struct session_keys *keys, struct session_key *key) {
   struct session_key **place
     = keys->added != NULL && keys->added->expires <= key->expires

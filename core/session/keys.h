@@ -15,14 +15,15 @@
 
 #include "session/session.h"
 
-/* What a key counts besides its text, its client's name and its result. */
+/* Bytes counted for each key in addition to its text, its client's name and its
+** result. */
 #define SESSION_KEY_BYTES 160
 
 struct session_key {
   struct session_record record; /* must be first; its session_id is 0 */
   struct session_key *next;
-  uint64_t checksum;  /* of the command */
-  raft_time expires;  /* entries from this time on do not find it */
+  uint64_t checksum;  /* checksum of the command */
+  raft_time expires;  /* entries from this time on do not find the key */
   uint8_t client_size;
   uint8_t key_size;
   uint8_t text[];     /* the client's name, then the key */
@@ -35,8 +36,8 @@ RAFT_HIDDEN_BEGIN
 ** reservations. */
 int replica_keys_reserve (struct session_table *table,
                           const struct wire_entry *entry);
-/* Looks up the next of those entries: SESSION_FRESH, SESSION_DUPLICATE or
-** SESSION_CONFLICT. */
+/* Looks up the key of the next entry that was reserved for: SESSION_FRESH,
+** SESSION_DUPLICATE or SESSION_CONFLICT. */
 enum session_verdict replica_keys_command (struct session_table *table,
                                            const struct wire_entry *entry,
                                            struct session_record **record);
@@ -54,7 +55,7 @@ bool replica_keys_have_space (const struct session_table *table,
                               uint64_t bytes_max);
 
 /* Cancels reservations, and frees some of the keys that have expired at 'time'.
-** Not while the machine has a batch. */
+** Must not be called while a batch is being applied. */
 void replica_keys_sweep (struct session_table *table, raft_time time);
 
 RAFT_HIDDEN_END

@@ -26,7 +26,7 @@
 
 struct session_pool {
   struct session_pool *next;
-  size_t size; /* bytes, with this struct */
+  size_t size; /* size in bytes, including this struct */
 };
 
 struct session_bounds replica_session_bounds (
@@ -124,7 +124,7 @@ int replica_session_table_reserve (struct session_table *table, size_t sessions,
 
 /* ---- forgetting ------------------------------------------------------- */
 
-/* The bytes that a record counts. */
+/* Returns the bytes that a record counts towards the limit. */
 static uint64_t record_bytes (const struct session_record *record) {
   return record->status == RAFT_ERESULT_LOST
            ? SESSION_RECORD_BYTES : SESSION_RECORD_BYTES + record->size;

@@ -49,13 +49,14 @@ struct session;
 struct session_record {
   struct session_link link;    /* must be first: the link's address is that
                                   of the record */
-  struct session_record *next; /* of the session, in order of application;
-                                  of the free list; or of limbo */
+  /* The next record of the session (in order of application), of the free list,
+  ** or of limbo. */
+  struct session_record *next;
   struct session *session;     /* NULL: dropped meanwhile */
   uint64_t session_id;
   uint64_t sequence;
   int status;       /* RAFT_ERESULT_LOST until replica_session_keep */
-  size_t size;      /* of the result */
+  size_t size;      /* size of the result */
   bool has_result;  /* the result is stored */
   struct raft_block *large; /* a result of more than SESSION_INLINE_BYTES,
                                after MACHINE_HEAD_BYTES */
@@ -64,8 +65,9 @@ struct session_record {
 
 struct session {
   struct session_link link; /* must be first */
-  struct session *newer; /* in the table, least recently used first; or of
-                            the dropped or free sessions */
+  /* The next session in the table (least recently used first), or in the list
+  ** of dropped or free sessions. */
+  struct session *newer;
   struct session *older;
   uint64_t id;           /* index of the entry that opened it */
   uint64_t first_unacknowledged;
@@ -73,7 +75,7 @@ struct session {
   struct session_record *oldest; /* records in order of application */
   struct session_record *newest;
   uint32_t record_count;
-  uint64_t bytes;        /* counted for its records */
+  uint64_t bytes;        /* bytes counted for its records */
   bool is_dropped;       /* expired: its records are being freed */
   uint8_t owner_size;    /* 0: opened without a name; any client may use it */
   uint8_t owner[WIRE_ENTRY_TEXT_MAX]; /* name of the client that opened it */
@@ -83,7 +85,7 @@ struct session {
 struct session_keys {
   struct session_slots slots;
   struct session_key *oldest;
-  struct session_key *added; /* last; NULL: it was freed */
+  struct session_key *added; /* the key added last; NULL: it was freed */
   struct session_key *spare; /* reserved for the batch, in log order */
   struct session_key *spare_last;
   uint64_t count;
@@ -103,14 +105,15 @@ struct session_bounds {
 struct session_table {
   struct raft_memory *memory;
   struct session_bounds bounds;
-  raft_time time;        /* of the latest entry */
+  raft_time time;        /* time of the latest entry */
   struct session_slots sessions;
   struct session_slots records;
   struct session *least_recent;
   struct session *most_recent;
   uint64_t session_count;
   uint64_t record_count;
-  uint64_t bytes;        /* of stored results, as counted on every member */
+  /* Size of stored results, as counted on every member. */
+  uint64_t bytes;
   struct session *free_sessions;
   size_t free_session_count;
   struct session_record *free_records;
@@ -151,13 +154,13 @@ bool replica_session_table_free_some (struct session_table *table);
 int replica_session_table_reserve (struct session_table *table, size_t sessions,
                                    size_t commands);
 
-/* The next entry, of any kind, has this time. Returns the id of a session that
-** has expired; 0: none. To be called until it returns 0, before the entry is
-** looked up. */
+/* Advances the table to the time of the next entry, of any kind. Returns the id
+** of a session that has expired; 0: none. To be called until it returns 0,
+** before the entry is looked up. */
 uint64_t replica_session_time (struct session_table *table, raft_time time);
 
-/* The entry with index 'id' opens a session. Returns the id of the session
-** that expires for it; 0: none. */
+/* The entry with index 'id' opens a session. Returns the id of the session that
+** is expired to make space for it; 0: none. */
 uint64_t replica_session_open (struct session_table *table, uint64_t id);
 bool replica_session_has (const struct session_table *table, uint64_t id);
 /* Names the client of the session that was just opened. */
@@ -186,13 +189,13 @@ enum session_verdict replica_session_command (struct session_table *table,
 const struct session_record *replica_session_applied (
   const struct session_table *table, uint64_t id, uint64_t sequence);
 
-/* Stores the result of a new command. Without memory the bytes are lost, but
-** not that the command was applied; the count of bytes is the same. */
+/* Stores the result of a new command. If memory runs out the result is lost,
+** but the command is still recorded as applied, and its bytes still count. */
 void replica_session_keep (struct session_table *table,
                            struct session_record *record, int status,
                            const uint8_t *data, size_t size);
-/* The same for a result in a block of its own. True: the table has taken over
-** the block. */
+/* Like replica_session_keep, for a result in a block of its own. True: the
+** table has taken over the block. */
 bool replica_session_keep_apart (struct session_table *table,
                                  struct session_record *record,
                                  const struct machine_result *result);
@@ -213,8 +216,8 @@ void replica_session_keep_lost (struct session_table *table,
 ** be reused. */
 void replica_session_batch_end (struct session_table *table);
 
-/* Frees a part of what has expired. True: all is freed. Not while the machine
-** has a batch. */
+/* Frees a part of what has expired. True: all is freed. Must not be called
+** while a batch is being applied. */
 bool replica_session_sweep (struct session_table *table);
 bool replica_session_is_swept (const struct session_table *table);
 

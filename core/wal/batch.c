@@ -14,9 +14,10 @@
 
 static const uint8_t zeros[WAL_SECTOR];
 
-/* In a checkpoint besides peers and starts: CHECKPOINT and CONFIGURATION. */
+/* Records in a checkpoint besides peers and starts: CHECKPOINT and
+** CONFIGURATION. */
 #define CHECKPOINT_RECORDS 2
-#define PEER_RECORDS 3 /* of one peer: PEER, PEER_START, PEER_BATCH */
+#define PEER_RECORDS 3 /* records per peer: PEER, PEER_START, PEER_BATCH */
 
 struct wal_batch *wal_batch_new (struct raft_memory *memory) {
   struct wal_batch *batch = raft_allocate_zeroed (memory, sizeof *batch);

@@ -29,7 +29,8 @@ struct wal_batch {
   uint64_t last_ticket;
   raft_term term;           /* term and vote of its last write */
   raft_id vote;
-  /* Contains more than positions of peers, so it counts for wal_position. */
+  /* The batch contains more than positions of peers, so it counts for
+  ** wal_position. */
   bool is_position;
   struct wal_pending_record *records;
   size_t record_count;
@@ -75,8 +76,8 @@ void wal_batch_clear (struct wal_batch *batch);
 ** wal_batch_others). Errors: RAFT_ENOMEM. */
 int wal_batch_reserve (struct wal_batch *batch, size_t records,
                        size_t others);
-/* Returns how many records sealing may add, if at most 'more' peers are met
-** before. */
+/* Returns how many records sealing may add, if at most 'more' peers are added
+** until then. */
 size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 
 /* Adds a record and a reference to its body. Memory must be reserved. An entry

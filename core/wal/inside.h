@@ -51,21 +51,21 @@ struct wal_segment {
   int64_t file;
   uint64_t size;
   uint64_t salt;
-  uint64_t offset; /* of the next batch; WAL_SECTOR: there is none yet */
+  uint64_t offset; /* offset of the next batch; WAL_SECTOR: there is none yet */
 };
 
 struct wal_reader {
   struct wal_load *first;   /* the load being served */
   struct wal_load *last;
-  raft_index next;          /* next entry to read for it */
+  raft_index next;          /* next entry to read for that load */
   uint64_t bytes_loaded;
   struct wal_place reading; /* the batch being read */
   raft_index reading_end;
-  uint64_t salt;            /* of the segment that contains it */
+  uint64_t salt;            /* salt of that batch's segment */
   /* An older segment that stays open; number 0: none. */
   struct wal_segment opened;
   bool is_busy;
-  char name[WAL_NAME_BYTES]; /* of the segment being opened */
+  char name[WAL_NAME_BYTES]; /* name of the segment being opened */
   struct raft_buffer bytes;  /* uses raft_memory_plain: filled by the runtime */
   struct fs_request request;
 };
@@ -83,10 +83,11 @@ struct wal {
   struct wal_segment current;
   struct wal_segment spare;
   bool spare_is_made;   /* the spare segment is complete */
-  uint64_t next_number; /* of the next batch */
+  uint64_t next_number; /* number of the next batch */
   bool is_marked;       /* the last batch is a mark */
   raft_time quiet_since;
-  uint64_t newest_batch; /* of this start (wal_position); 0: none is durable */
+  /* The newest durable batch of this process (wal_position); 0: none yet. */
+  uint64_t newest_batch;
   raft_time noted_since; /* start of the oldest change that is not written */
 
   struct wal_batch *queue;  /* oldest first */
@@ -156,7 +157,7 @@ void wal_writer_continue (struct wal *wal);
 bool wal_writer_has_work (const struct wal *wal);
 void wal_writer_free (struct wal *wal);
 
-/* Queues the number of this start. Errors: RAFT_ENOMEM. */
+/* Queues the START record of this process. Errors: RAFT_ENOMEM. */
 int wal_writer_start (struct wal *wal);
 
 /* ---- position.c -------------------------------------------------------- */

@@ -53,7 +53,7 @@ RAFT_HIDDEN_BEGIN
 void wal_maker_init (struct wal_maker *maker, struct port_fs *fs);
 
 /* Starts to create a segment. The caller has set 'head', 'slices', 'done' and
-** 'owner'. The previous one must be finished. */
+** 'owner'. The previous segment must be finished. */
 void wal_maker_start (struct wal_maker *maker);
 
 /* Returns the name of the failed step for messages. */

@@ -374,7 +374,7 @@ static void serve (struct wal *wal) {
   if (reader->next <= wal->contents.base_index
       || reader->next > wal->contents.last_index) {
     if (load->loaded > 0) {
-      /* The remaining ones were truncated in the meantime. */
+      /* The remaining entries were truncated in the meantime. */
       finish (wal, RAFT_OK);
     } else {
       refuse (wal, RAFT_EINVALID, "the entries are not in the log");

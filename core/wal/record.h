@@ -191,7 +191,7 @@ struct wal_record {
   uint32_t size;
   uint64_t a;
   uint64_t b;
-  uint64_t checksum; /* of the body */
+  uint64_t checksum; /* checksum of the body */
 };
 
 /* Bytes of a segment, with the position and salt that are needed to verify
@@ -200,7 +200,7 @@ struct wal_bytes {
   const uint8_t *data;
   size_t size;
   uint64_t offset; /* position of data[0] in the file */
-  uint64_t salt;   /* of the segment */
+  uint64_t salt;   /* salt of the segment */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -38,7 +38,7 @@ void wal_format_error (const struct wal *wal, int status, const char *text,
   if (is_long) {
     place += size - WAL_PLACE_SHOWN;
     while (((unsigned char)*place & 0xc0) == 0x80) {
-      place++; /* the rest of a character */
+      place++; /* skip the rest of a UTF-8 character */
     }
   }
   /* 'text' may be part of 'detail'. */

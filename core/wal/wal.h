@@ -53,13 +53,13 @@ struct wal_recovered {
   struct wal_identity identity;
   raft_term term;
   raft_id vote;
-  /* The entries start after it; 0: the log is complete. */
+  /* The entries start after this index; 0: the log is complete. */
   raft_index base_index;
-  raft_term base_term;              /* of that entry; 0: unknown */
-  const struct raft_term_run *runs; /* of the available entries */
+  raft_term base_term;              /* term of that entry; 0: unknown */
+  const struct raft_term_run *runs; /* terms of the available entries */
   uint32_t run_count;
   raft_index last_index;
-  raft_time last_time;              /* of the last entry */
+  raft_time last_time;              /* time of the last entry */
   /* The latest configuration entry with its envelope, possibly from a
   ** snapshot. Empty: only a snapshot contains it. */
   struct raft_slice configuration;
@@ -70,7 +70,7 @@ struct wal_recovered {
   struct raft_slice version; /* the first entry of kind VERSION, or empty */
   const struct wal_peer *peers;
   uint32_t peer_count;
-  uint64_t bytes; /* of all segments */
+  uint64_t bytes; /* size of all segments */
 };
 
 struct wal;
@@ -123,8 +123,8 @@ struct wal_write {
   /* Removes all entries first. The log continues at 'first', since a snapshot
   ** covers the entries before it. */
   bool is_reset;
-  raft_term reset_term;      /* of the entry before 'first' */
-  raft_index members_index;  /* of the latest configuration in the snapshot */
+  raft_term reset_term;      /* term of the entry before 'first' */
+  raft_index members_index;  /* index of the snapshot's configuration */
   struct raft_slice members; /* that configuration as an entry; size 0: none */
   /* Encoded entries. The log adds its own references to them. */
   const struct raft_slice *entries;
@@ -152,9 +152,9 @@ struct wal_load {
 };
 
 struct wal_status {
-  uint64_t bytes; /* of all segments */
+  uint64_t bytes; /* size of all segments */
   uint32_t segments;
-  uint64_t syncs; /* since the log was opened */
+  uint64_t syncs; /* syncs since the log was opened */
   uint64_t synced_bytes;
   /* Histogram: batches with [2^i, 2^(i+1)) records. */
   uint64_t batch_records[16];

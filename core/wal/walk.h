@@ -12,9 +12,10 @@
 #include "wal/record.h"
 
 struct wal_walk {
-  struct wal_record record; /* the current one */
-  const uint8_t *body;      /* of that record */
-  uint32_t position;        /* of its head in the batch, from 0 */
+  struct wal_record record; /* the current record */
+  const uint8_t *body;      /* body of that record */
+  /* Number of the record's head in the batch, from 0. */
+  uint32_t position;
   const uint8_t *heads;
   uint32_t head_count;
   uint32_t heads_read;

@@ -358,7 +358,7 @@ static void fail_write (struct wal *wal, int status, const char *what) {
   wal_fail (wal, status, what, name, offset);
 }
 
-/* Handled in on_synced, which is called next. */
+/* The result of the write is handled in on_synced, which is called next. */
 static void on_written (struct fs_request *request) {
   (void)request;
 }
@@ -412,7 +412,8 @@ static void on_synced (struct fs_request *request) {
     fail_write (wal, request->status, "sync");
   } else {
     if (wal->is_delayed && wal->spare_is_made) {
-      wal_spare_set_full (wal, false); /* otherwise the spare decides */
+      /* Without a spare segment, spare.c reports when there is space again. */
+      wal_spare_set_full (wal, false);
     }
     wal->is_delayed = false;
     wal->is_repeating = false;

@@ -28,8 +28,8 @@
 #include "wire/entry.h"
 #include "wire/rpc.h"
 
-#define WIRE_ADDRESS_MAX 128 /* of "host:port" and a zero byte */
-#define WIRE_NAME_MAX 64     /* of a cluster's name and a zero byte */
+#define WIRE_ADDRESS_MAX 128 /* size of "host:port" and a zero byte */
+#define WIRE_NAME_MAX 64     /* size of a cluster's name and a zero byte */
 
 enum wire_member_role {
   WIRE_VOTER = 1,

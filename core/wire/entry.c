@@ -10,7 +10,7 @@
 #include "base/checksum.h"
 #include "raft/message.h"
 
-#define COMPACT_MASK 0xc0 /* of the first byte */
+#define COMPACT_MASK 0xc0 /* format bits of the first byte */
 #define COMPACT_MARK 0x40
 #define COMPACT_FIXED 18 /* bytes before the first number of variable size */
 

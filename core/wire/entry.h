@@ -52,7 +52,8 @@
 
 #define WIRE_ENTRY_HEAD 80 /* bytes of an envelope in format 1 */
 #define WIRE_ENTRY_MIN 22  /* bytes of the shortest entry in any format */
-#define WIRE_ENTRY_SLACK 32 /* an encoding exceeds its weight by fewer bytes */
+/* An encoded entry is smaller than its weight plus this many bytes. */
+#define WIRE_ENTRY_SLACK 32
 #define WIRE_ENTRY_TEXT_MAX 255 /* bytes of a client's name, and of a key */
 
 struct wire_entry {
@@ -71,8 +72,9 @@ struct wire_entry {
   uint32_t payload_size;
   bool is_compact;         /* in format 2, which alone has these fields: */
   bool is_from_owner;      /* the client is the one that opened the session */
-  struct wire_view client; /* otherwise its name; empty: it has none */
-  struct wire_view key;    /* of a command without a session; empty: none */
+  struct wire_view client; /* otherwise the client's name; empty: none */
+  /* Idempotency key of a command without a session; empty: none. */
+  struct wire_view key;
   raft_time keep_us;       /* for how long the key is kept */
   size_t size;             /* after decoding: bytes of envelope and payload */
 };

@@ -18,7 +18,7 @@
   X(cluster, UINT64_MAX) X(features, UINT64_MAX) X(group, UINT64_MAX) \
   X(incarnation, UINT64_MAX) X(machine_hash, UINT64_MAX)              \
   X(member, RAFT_INDEX_MAX) X(protocol, UINT32_MAX)
-#define GREETING_PAIRS 10u /* these, bulk, role and vm */
+#define GREETING_PAIRS 10u /* the numeric fields, plus bulk, role and vm */
 /* Numeric fields that are omitted when they are 0. */
 #define GREETING_OPTIONAL(X)                              \
   X(noted_batch, RAFT_INDEX_MAX) X(noted_start, UINT64_MAX) \

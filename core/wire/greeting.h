@@ -17,7 +17,7 @@
 #include "wire/version.h"
 
 #define WIRE_GREETING_METHOD "hello"
-#define WIRE_ALIVE_METHOD "alive" /* of keep-alives, see keep_alive_ms */
+#define WIRE_ALIVE_METHOD "alive" /* method of keep-alives, see keep_alive_ms */
 #define WIRE_GREETING_MAX 4096 /* in bytes; a typical greeting has 200 */
 
 enum wire_role { WIRE_ROLE_MEMBER = 1, WIRE_ROLE_CLIENT = 2 };
@@ -34,7 +34,9 @@ struct wire_greeting {
   raft_id member;        /* 0: a client */
   uint64_t incarnation;  /* 0: a client */
   uint64_t machine_hash; /* 0: unknown */
-  uint64_t semantics;    /* the highest (machine_version.h); 0: no versions */
+  /* The highest semantics that the build runs (machine_version.h); 0: it does
+  ** not support versions. */
+  uint64_t semantics;
   /* Random number of this start of the member (wal/record.h); 0: the build has
   ** no positions. */
   uint64_t start;

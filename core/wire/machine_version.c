@@ -11,7 +11,7 @@
 #include "wire/value.h"
 
 #define VERSION_FIELDS 7
-#define EARLIER_BYTES 24 /* of one earlier version */
+#define EARLIER_BYTES 24 /* size of one earlier version */
 
 int wire_machine_version_encode (struct raft_buffer *out,
                                  const struct wire_machine_version *version) {

@@ -37,7 +37,7 @@
 #define WIRE_SWITCH_NO 0xc2
 #define WIRE_SWITCH_YES 0xc3
 
-/* The limits that decide answers (base/limit.h). */
+/* The limits that affect the results of commands (base/limit.h). */
 #define WIRE_SESSION_LIMITS(X) X(sessions) X(session_bytes) X(session_expire_us)
 struct wire_session_limits {
 #define X(name) uint64_t name;
@@ -46,19 +46,19 @@ struct wire_session_limits {
 };
 
 struct wire_machine_version {
-  uint64_t replaces; /* its own number is one more */
+  uint64_t replaces; /* the previous version's number; this is the next */
   bool closes_first;
-  char vm[16];       /* of the leader that proposed it */
+  char vm[16];       /* Lua VM of the leader that proposed the version */
   struct wire_session_limits limits;
   struct wire_view code;
 };
 
-/* What members read of the code. */
+/* The fields of the code map that a member reads itself. */
 struct wire_code {
   uint64_t hash;
   struct wire_view name;
   uint64_t semantics;
-  uint64_t options_hash; /* 0: there are none */
+  uint64_t options_hash; /* 0: there are no options */
 };
 
 struct wire_earlier_version {

@@ -64,7 +64,7 @@ enum wire_message_kind {
 struct wire_result_hash {
   raft_term term;
   raft_index index; /* a multiple of 256 */
-  uint64_t hash;    /* of all results up to 'index' */
+  uint64_t hash;    /* hash of all results up to 'index' */
   /* The same hash after each of the last indexes up to 'index', to locate the
   ** first difference. Empty if not sent. */
   struct wire_view trail;
@@ -76,10 +76,10 @@ struct wire_result_hash {
 ** snapshot files of one sender have the same pair. */
 struct wire_snapshot {
   raft_term term;
-  raft_index index;    /* of the last entry in the snapshot */
-  raft_term last_term; /* of that entry */
-  raft_time time;      /* of that entry */
-  uint64_t size;       /* of the whole snapshot, in bytes */
+  raft_index index;    /* index of the last entry in the snapshot */
+  raft_term last_term; /* term of that entry */
+  raft_time time;      /* time of that entry */
+  uint64_t size;       /* size of the whole snapshot, in bytes */
   uint64_t salt;
   uint64_t block;      /* number of this block, from 0 */
   /* WIRE_SNAPSHOT_BLOCK bytes, fewer in the last block. Empty: the sender

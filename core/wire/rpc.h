@@ -33,8 +33,8 @@ struct wire_view {
 /* A decoded message. Its views point into the received bytes. */
 struct wire_rpc {
   enum wire_rpc_type type;
-  uint32_t id;             /* of requests and responses */
-  struct wire_view method; /* of requests and notifications */
+  uint32_t id;             /* set in requests and responses */
+  struct wire_view method; /* set in requests and notifications */
   struct wire_view params; /* one MessagePack array */
   /* Response: 0 or a RAFT_E… code. Errors of an unknown format become
   ** RAFT_EUNKNOWN. */
@@ -52,7 +52,7 @@ struct wire_propose {
   uint64_t session;  /* 0: none */
   uint64_t sequence;
   uint64_t first_unacknowledged;
-  uint64_t checksum; /* of the command; computed if not sent */
+  uint64_t checksum; /* checksum of the command; computed if not sent */
   struct wire_view key; /* an idempotency key instead of a session; or empty */
 };
 
@@ -110,8 +110,8 @@ int wire_rpc_notification (struct raft_buffer *out, const char *method,
 ** Errors: RAFT_ENOMEM. */
 int wire_leader_detail (struct raft_buffer *out, raft_id leader,
                         const char *address);
-/* Decodes this map. Sets an id of 0 and an empty view for missing keys.
-** Errors: RAFT_EMALFORMED. */
+/* Decodes the detail map of not_leader. Sets an id of 0 and an empty view for
+** missing keys. Errors: RAFT_EMALFORMED. */
 int wire_leader_detail_decode (struct wire_view detail, raft_id *leader,
                                struct wire_view *address);
 

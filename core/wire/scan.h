@@ -16,7 +16,7 @@
 #define WIRE_DEPTH_MAX 68
 
 struct wire_scan_limits {
-  uint64_t bytes;    /* of the whole object */
+  uint64_t bytes;    /* size of the whole object */
   uint64_t elements; /* number of values, including nested ones */
   uint32_t depth;    /* at most WIRE_DEPTH_MAX */
 };

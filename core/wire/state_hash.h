@@ -16,7 +16,7 @@ struct wire_message;
 struct wire_state_hash {
   raft_term term;
   raft_index index;  /* 0: no hash; asks the leader for another comparison */
-  uint64_t hash;     /* of the sender's state after that entry */
+  uint64_t hash;     /* hash of the sender's state after that entry */
   uint64_t code;     /* hash of the machine's code */
   uint64_t evidence; /* enum machine_evidence */
   bool differs;      /* the receiver's state differed when last compared */

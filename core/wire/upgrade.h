@@ -15,8 +15,9 @@ enum wire_upgrade_subject {
   WIRE_UPGRADE_RUNS,       /* to the leader: 'hash' and 'parts' of the code */
   WIRE_UPGRADE_NO_VERSION, /* the answer of a leader without a version */
   WIRE_UPGRADE_READY,      /* the state is converted, and has this 'hash' */
-  WIRE_UPGRADE_FAILED,     /* it cannot be converted */
-  WIRE_UPGRADE_STOPPED,    /* the same after the version was activated */
+  WIRE_UPGRADE_FAILED,     /* the state cannot be converted */
+  /* Conversion failed after the version was activated. */
+  WIRE_UPGRADE_STOPPED,
   WIRE_UPGRADE_WANTS_LEAD  /* the sender has an upgrade to propose */
 };
 
@@ -30,7 +31,7 @@ struct wire_code_parts {
 struct wire_upgrade_report {
   raft_term term;
   enum wire_upgrade_subject subject;
-  raft_index index;      /* of the VERSION entry; 0 before version 1 */
+  raft_index index;      /* index of the VERSION entry; 0 before version 1 */
   uint64_t hash;
   struct wire_code_parts parts;
   struct wire_view text; /* the reason, for operators */

@@ -51,7 +51,8 @@ RAFT_HIDDEN_BEGIN
 
 /* Returns the protocol versions and features of this build. */
 struct wire_version wire_version_own (void);
-/* The same for a member that may store data up to this format, 1 or 2. */
+/* Like wire_version_own, for a member that may store data up to this format, 1
+** or 2. */
 struct wire_version wire_version_of_format (uint64_t format);
 
 /* Sets *both to the versions and features that 'own' and 'theirs' share.

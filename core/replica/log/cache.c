@@ -9,7 +9,7 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-#define CACHE_SLOTS_FIRST 16 /* slots of the first ring */
+#define CACHE_SLOTS_FIRST 16 /* initial size of the ring */
 
 void replica_cache_init (struct replica_cache *cache,
                          struct raft_memory *memory, raft_index first) {

@@ -21,9 +21,9 @@ struct replica_cache {
   struct raft_memory *memory;
   struct raft_slice *slots;
   size_t capacity;   /* a power of two, or 0 */
-  raft_index first;  /* of the oldest entry; if empty: of the next */
-  size_t count;      /* entries */
-  uint64_t bytes;    /* of all entries */
+  raft_index first;  /* index of the oldest entry; if empty, of the next */
+  size_t count;      /* number of entries */
+  uint64_t bytes;    /* size of all entries */
 };
 
 RAFT_HIDDEN_BEGIN

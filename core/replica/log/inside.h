@@ -19,23 +19,23 @@
 /* All state of this directory. */
 struct replica_log {
   struct wal *wal;
-  bool is_opened;          /* or opening failed */
+  bool is_opened;          /* opening has ended, even if it failed */
   bool is_usable;
   bool is_closing;
   bool is_closed;
   struct wal_recovered recovered; /* copied from the callback */
-  struct raft_term_run *runs;     /* of 'recovered' */
-  size_t runs_size;        /* bytes */
+  struct raft_term_run *runs;     /* the term runs of 'recovered' */
+  size_t runs_size;        /* size of 'runs' in bytes */
   raft_index last;         /* index of the last entry */
 
-  uint64_t ticket;         /* of the newest write */
+  uint64_t ticket;         /* ticket of the newest write */
   uint64_t durable;        /* writes up to this ticket are durable */
   uint64_t stepped;        /* the last durable ticket given to the engine */
   uint64_t voted;          /* term and vote of this write are durable,
                               before its entries; 0: nothing to report */
   raft_time write_since;   /* start of the oldest pending write */
   bool is_full;
-  bool is_full_reported;       /* the engine knows it */
+  bool is_full_reported;       /* the engine knows that the disk is full */
 
   struct replica_cache cache;
   struct raft_block *noop; /* reserved for the next leadership */
@@ -45,7 +45,7 @@ struct replica_log {
   struct raft_slice *slices;      /* for writes and messages; reused */
   size_t slice_capacity;
   struct replica_load loads[REPLICA_LOADS];
-  uint32_t load_count;     /* in use */
+  uint32_t load_count;     /* number of loads in use */
 };
 
 RAFT_HIDDEN_BEGIN

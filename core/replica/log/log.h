@@ -26,15 +26,15 @@ void replica_log_free (struct replica *replica);
 /* Starts opening the log; ends with replica_on_log_opened.
 ** Errors: RAFT_ENOMEM. */
 int replica_log_open (struct replica *replica);
-/* replica_log_open was called. */
+/* Whether replica_log_open was called. */
 bool replica_log_exists (const struct replica *replica);
-/* The member closes. True: the log is closed. */
+/* Called while the member closes. Returns true once the log is closed. */
 bool replica_log_close (struct replica *replica);
 void replica_log_on_time (struct replica *replica);
 raft_time replica_log_deadline (const struct replica *replica);
 /* Index of the last entry, durable or not. */
 raft_index replica_last (const struct replica *replica);
-/* All zero before replica_log_open. */
+/* The status is all zero before replica_log_open. */
 void replica_log_get_status (const struct replica *replica,
                              struct wal_status *status);
 void replica_log_map (const struct replica *replica, struct status_map *map);
@@ -46,12 +46,12 @@ const struct wal_recovered *replica_recovered (const struct replica *replica);
 ** it is left from an installation that was interrupted. */
 bool replica_log_goes_on (const struct replica *replica, raft_index index,
                           raft_term term);
-/* The member starts from a snapshot: only entries after it count. is_kept
-** false: none. */
+/* The member starts from a snapshot: only entries after it count. If 'is_kept'
+** is false, no entry of the log counts. */
 void replica_log_begin_after (struct replica *replica,
                               const struct wal_snapshot_head *head,
                               bool is_kept);
-/* The log ends at 'last', and nothing is cached. */
+/* Records that the log ends at 'last', and nothing is cached. */
 void replica_log_restart (struct replica *replica, raft_index last);
 
 /* ---- write.c: writes -------------------------------------------------- */
@@ -63,13 +63,13 @@ int replica_log_write_peer (struct replica *replica,
 /* Reports to the engine which writes are durable, and whether the disk is full.
 */
 bool replica_process_log (struct replica *replica);
-/* A write is durable, and the engine knows it. */
+/* Whether the write with this ticket is durable, and the engine knows it. */
 bool replica_log_has_stepped (const struct replica *replica,
                               uint64_t ticket);
-/* A write is pending, since that time. */
+/* Whether a write is pending, and since when. */
 bool replica_log_is_writing (const struct replica *replica);
 raft_time replica_log_write_since (const struct replica *replica);
-/* The disk is full, and the engine knows it. */
+/* Whether the disk is full, and the engine knows it. */
 bool replica_log_is_full (const struct replica *replica);
 /* Positions: see wal/wal.h. */
 struct wal_position replica_log_position (const struct replica *replica);
@@ -98,7 +98,7 @@ void replica_log_append (struct replica *replica,
 ** Errors: RAFT_ENOMEM. */
 int replica_log_receive (struct replica *replica,
                          const struct wire_message *message);
-/* It has been stepped. */
+/* Called after the engine has handled that AppendEntries. */
 void replica_log_received (struct replica *replica);
 /* Performs the PERSIST effect. */
 void replica_log_persist (struct replica *replica,
@@ -109,8 +109,8 @@ void replica_log_take_configuration (struct replica *replica,
 /* The bytes of a cached entry; data NULL: it is not in the cache. */
 struct raft_slice replica_log_cached (const struct replica *replica,
                                       raft_index index);
-/* The entries of an AppendEntries message, in *entries, valid until the next
-** call. ticket: of the LOAD that has them; 0: the cache has them.
+/* Sets *entries to the entries of an AppendEntries message, valid until the
+** next call. 'ticket' names the LOAD that read them; 0: they are in the cache.
 ** Errors: RAFT_ENOMEM. */
 int replica_log_entries (struct replica *replica,
                          const struct raft_message_append *append,

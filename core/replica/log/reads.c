@@ -92,8 +92,8 @@ static int load_describe (struct replica *replica,
   return status;
 }
 
-/* The detail of the log names the file, so it is better than the text of the
-** code. */
+/* Prefers the log's own error message, which names the file, to the standard
+** text of the error code. */
 static void load_damaged (struct replica *replica,
                           const struct replica_load *load) {
   replica_stop (replica, RAFT_ECORRUPT,

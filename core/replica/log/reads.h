@@ -18,7 +18,7 @@ enum replica_load_state { LOAD_FREE, LOAD_WANTED, LOAD_READING, LOAD_READ,
 struct replica_load {
   struct wal_load wal;
   struct replica *replica;
-  uint64_t ticket;         /* of the effect */
+  uint64_t ticket;         /* ticket of the LOAD effect */
   enum replica_load_state state;
 };
 
@@ -28,7 +28,7 @@ void replica_load_start (struct replica *replica,
                          const struct raft_effect *effect);
 struct replica_load *replica_load_find (struct replica *replica,
                                         uint64_t ticket);
-/* The same; the load is kept until replica_load_release. */
+/* Finds a load by its ticket, and keeps it until replica_load_release. */
 struct replica_load *replica_load_use (struct replica *replica,
                                        uint64_t ticket);
 void replica_load_release (struct replica_load *load);

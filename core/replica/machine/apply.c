@@ -23,13 +23,15 @@
 #include "replica/machine/inside.h"
 #include "session/keys.h"
 
-#define RESULTS_KEPT_BYTES (256 * RAFT_KIB) /* kept between two requests */
+/* Size up to which a result buffer is kept for the next request. */
+#define RESULTS_KEPT_BYTES (256 * RAFT_KIB)
 /* Bytes that one loop iteration plans, or whose results it handles. */
 #define APPLY_PART_BYTES RAFT_MIB
 
 static const uint8_t apply_nil[1] = { 0xc0 };
 
-/* Code and limits may change with such an entry. */
+/* Whether an entry is applied as a batch of its own, because it may change the
+** code and the limits. */
 static bool is_own_batch (struct raft_slice entry) {
   uint8_t kind = wire_entry_kind (entry.data);
   return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH
@@ -73,7 +75,8 @@ static int plan_reserve (struct replica *replica, raft_index end) {
   struct session_table *table = &replica->machine->sessions;
   size_t sessions = 0, commands = 0;
   raft_index i;
-  replica_keys_sweep (table, table->time); /* of an attempt that failed */
+  /* Cancel the reservations that a failed attempt has left. */
+  replica_keys_sweep (table, table->time);
   for (i = replica->machine->apply.next; i < end; i++) {
     struct raft_slice bytes = replica_committed (replica, i);
     struct wire_entry entry;
@@ -221,7 +224,8 @@ static void keep_result (struct replica *replica,
                          struct apply_outcome *outcome) {
   struct session_table *sessions = &replica->machine->sessions;
   if (plan->session == 0) {
-    /* Of a key. Commands that were accepted below the limit may exceed it. */
+    /* The command has an idempotency key. Commands that were accepted below the
+    ** limit key_bytes may exceed it, so twice the limit is allowed here. */
     if (sessions->keys.bytes / 2 < replica->options.limits.key_bytes) {
       replica_keys_keep (sessions, plan->record, outcome->status,
                          (struct wire_view){ outcome->data, outcome->size });

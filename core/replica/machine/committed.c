@@ -47,7 +47,7 @@ raft_index replica_apply_next (const struct replica *replica) {
   return apply->next < apply->end && apply->pinned == NULL ? apply->next : 0;
 }
 
-/* Without memory the cache keeps the entries. */
+/* If memory runs out, nothing is pinned and the cache keeps the entries. */
 static void pin (struct replica *replica) {
   struct replica_apply *apply = &replica->machine->apply;
   size_t count = (size_t)(apply->end - apply->next);

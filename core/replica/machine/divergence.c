@@ -67,7 +67,7 @@ static void stop_diverged (struct replica *replica,
   replica_stop_diverged (replica, difference->lo, difference->hi, why.text);
 }
 
-/* The hash of a majority is known. */
+/* Called when the hash of a majority is known. */
 static void accept_verdict (struct replica *replica,
                             const struct digest_point *verdict,
                             const struct digest_trail *trail) {

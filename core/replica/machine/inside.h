@@ -26,9 +26,9 @@ struct replica_plan {
   int status;
   uint32_t slot;
   raft_term term;
-  raft_time time;       /* of the entry */
+  raft_time time;       /* time of the entry */
   uint32_t size;        /* bytes of the entry */
-  uint64_t session;     /* of a command; 0: none */
+  uint64_t session;     /* the command's session; 0: none */
   uint64_t sequence;
   struct session_record *record; /* where the session stores the result; or
                                     NULL */
@@ -39,11 +39,12 @@ struct replica_apply {
   raft_index end;       /* end (exclusive) of the committed entries; next ==
                            end: there are none */
   struct replica_load *load; /* has the entries; NULL: they are in the cache */
-  struct raft_slice *pinned; /* the last ones before 'end'; NULL: none */
+  /* References to the last entries before 'end'; NULL: none is pinned. */
+  struct raft_slice *pinned;
   size_t pinned_count;
   raft_index batch_end; /* end (exclusive) of the batch; 0: no batch is
                            pending */
-  bool is_answered;     /* by the machine */
+  bool is_answered;     /* the machine has answered the batch */
   bool must_report;     /* the engine has to be told what was applied */
   raft_index done;      /* results up to here (exclusive) are handled */
   bool has_part;        /* this loop iteration may handle results */
@@ -62,15 +63,16 @@ struct replica_machine {
   bool is_open;
   bool is_closing;
   bool is_closed;
-  uint64_t hash;             /* of the machine's sources */
+  uint64_t hash;             /* hash of the machine's sources */
   char vm[16];               /* the Lua that runs the machine */
-  raft_index held_index;     /* up to which the machine stored its state
-                                itself; 0: it does not */
-  uint64_t held_version;     /* of that state */
-  uint64_t version;          /* of the code that runs, from 1 */
+  /* Last index in the state that the machine stores itself; 0: it stores
+  ** none. */
+  raft_index held_index;
+  uint64_t held_version;     /* code version of that state */
+  uint64_t version;          /* version of the code that runs, from 1 */
   raft_index last_command;   /* no later command was applied */
   raft_index applied;        /* all results up to here are handled */
-  raft_time applied_time;    /* of that entry */
+  raft_time applied_time;    /* time of that entry */
   struct session_table sessions;
   struct replica_apply apply;
   struct replica_digest digest;
@@ -93,12 +95,12 @@ void replica_plan_close (struct replica *replica,
                          struct replica_plan *plan);
 
 /* ---- committed.c ------------------------------------------------------ */
-/* An entry from apply.next up to apply.end. */
+/* Returns a committed entry with an index in [apply.next, apply.end). */
 struct raft_slice replica_committed (const struct replica *replica,
                                      raft_index index);
-/* Whether the machine runs the code for the next of them. */
+/* Whether the machine runs the code for the next committed entry. */
 bool replica_committed_have_code (struct replica *replica);
-/* All of them are applied. */
+/* Releases the committed entries once all of them are applied. */
 void replica_committed_release (struct replica *replica);
 void replica_committed_unpin (struct replica *replica);
 

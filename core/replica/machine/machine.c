@@ -44,8 +44,10 @@ static raft_index last_known (const struct replica *replica) {
   return chosen > last ? chosen : last;
 }
 
-/* A restored log is a snapshot and one configuration. A database that holds the
-** index of that entry has applied a command of the old cluster in its place. */
+/* Whether the machine's own database is newer than the restored backup. A
+** restored log is a snapshot and one configuration entry. A database that has
+** reached the index of that entry has applied a command of the old cluster
+** there. */
 static bool is_past_backup (const struct replica *replica, raft_index held) {
   return replica_configuration (replica)->recovered != 0
          && held == replica_opening_chosen (replica) + 1
@@ -60,7 +62,7 @@ static int take_machine (struct replica *replica,
   memcpy (replica->machine->vm, request->vm, sizeof replica->machine->vm);
   replica->machine->vm[sizeof replica->machine->vm - 1] = '\0';
   if (request->status == RAFT_ENOT_FOUND && request->version.number == 0) {
-    return RAFT_OK; /* the member has no file */
+    return RAFT_OK; /* the member has no machine file */
   }
   if (request->status != RAFT_OK) {
     return raft_fail (detail, request->status, "%.*s",

@@ -32,8 +32,8 @@ void replica_machine_open (struct replica *replica,
                            void (*done) (struct replica *replica,
                                          struct wire_view code));
 bool replica_machine_is_open (const struct replica *replica);
-/* The member closes: closes the machine when it has answered all requests.
-** True: it is closed. */
+/* Called while the member closes. Closes the machine once it has answered all
+** requests, and returns true when it is closed. */
 bool replica_machine_close (struct replica *replica);
 /* The index of the last entry whose result is known, and the time of that
 ** entry. */
@@ -51,9 +51,10 @@ void replica_machine_map (const struct replica *replica,
                           struct status_map *map);
 
 /* ---- machine.c: versions ---------------------------------------------- */
-/* No command after this index was applied. 0: the log has had none so far. */
+/* Returns an index after which no command was applied; 0: the log has had no
+** command so far. */
 raft_index replica_last_command (const struct replica *replica);
-/* The machine's own files belong to a later version than its code. */
+/* Whether the machine's own files belong to a later version than its code. */
 bool replica_machine_is_ahead (const struct replica *replica);
 void replica_machine_switched (struct replica *replica, uint64_t version,
                                uint64_t hash);
@@ -77,15 +78,15 @@ void replica_machine_adopt (struct replica *replica,
                             const struct replica_meta *meta,
                             struct session_table *old);
 /* Results up to 'index' are in the result hash. If the machine has a later
-** state, those between are missing, and the hash is not compared. */
+** state, the results in between are missing, and the hash is not compared. */
 void replica_machine_hash_from (struct replica *replica, raft_index index);
-/* What a snapshot contains of result hash and versions. */
+/* Fills in the result hash and the versions for a snapshot. */
 void replica_machine_describe (const struct replica *replica,
                                struct replica_meta *meta);
 
 /* ---- apply.c, committed.c --------------------------------------------- */
-/* The engine has committed entries. ticket: of the LOAD that has them; 0: they
-** are in the cache. */
+/* The engine has committed entries. 'ticket' names the LOAD that read them; 0:
+** they are in the cache. */
 void replica_apply (struct replica *replica, raft_index first, uint32_t count,
                     uint64_t ticket);
 /* Drops committed entries that the snapshot being installed covers. False: call
@@ -97,13 +98,13 @@ bool replica_process_sessions (struct replica *replica);
 /* A new iteration of the runtime's loop: long work may take its next step. */
 void replica_apply_on_time (struct replica *replica);
 raft_time replica_apply_deadline (const struct replica *replica);
-/* The machine has a batch of entries. */
+/* Whether the machine is applying a batch of entries. */
 bool replica_is_applying (const struct replica *replica);
-/* All committed entries are applied, and the engine has been told. */
+/* Whether all committed entries are applied, and the engine has been told. */
 bool replica_has_applied (const struct replica *replica);
-/* The engine has not been told yet what was applied. */
+/* Whether the engine has not been told yet what was applied. */
 bool replica_has_unreported (const struct replica *replica);
-/* Entries from here on are still needed in the cache; 0: none. */
+/* Returns the first index that the cache must keep for applying; 0: none. */
 raft_index replica_apply_next (const struct replica *replica);
 /* Answers a request whose command was applied before, in the same session.
 ** False: it was not, or its result is gone. */
@@ -122,7 +123,7 @@ void replica_on_result_hash (struct replica *replica, raft_id from,
 ** from 'first' to 'last'. A leader steps down first. */
 void replica_stop_diverged (struct replica *replica, raft_index first,
                             raft_index last, const char *why);
-/* Results differ between members, and no majority agrees. */
+/* Whether results differ between members, and no majority agrees. */
 bool replica_is_diverged (const struct replica *replica);
 
 RAFT_HIDDEN_END

@@ -55,10 +55,11 @@ enum digest_state { DIGEST_OPEN, DIGEST_DECIDED, DIGEST_UNDECIDABLE };
 struct digest_poll {
   raft_index index; /* 0: none */
   enum digest_state state;
-  uint64_t hash;    /* of the majority, if decided */
+  uint64_t hash;    /* the majority's hash, if decided */
   bool is_reported;     /* the decision was sent to all that reported */
-  struct digest_trail trail; /* of the majority, if decided; else of the
-                                first member that sent one */
+  /* The majority's trail if the point is decided; otherwise the first trail
+  ** that a member sent. */
+  struct digest_trail trail;
   uint32_t count;
   struct replica_digest_report reports[RAFT_MEMBERS_MAX];
 };
@@ -90,14 +91,14 @@ void replica_digest_result (struct replica_digest *digest, raft_index index,
 /* All results up to 'index' were added. Returns whether members compare their
 ** hashes at this index. */
 bool replica_digest_reached (struct replica_digest *digest, raft_index index);
-/* The own point at an index. NULL: there is none, or it is too old. */
+/* This member's point at an index. NULL: there is none, or it is too old. */
 const struct digest_point *replica_digest_point_at (
   const struct replica_digest *digest, raft_index index);
-/* The own trail that ends at 'last'. */
+/* Gets this member's trail that ends at 'last'. */
 void replica_digest_trail (const struct replica_digest *digest,
                            raft_index last, struct digest_trail *trail);
-/* Where the own results differ from those of another trail, if the last hashes
-** differ. */
+/* Finds where this member's results differ from those of another trail, if the
+** last hashes differ. */
 struct digest_difference
 replica_digest_difference (const struct replica_digest *digest,
                            const struct digest_trail *trail);

@@ -274,7 +274,8 @@ static int check_pair (const struct wire_member *a,
                     (unsigned long long)b->id, a->address);
 }
 
-/* Members that are removed count until the change is complete. */
+/* Members that are removed count towards the limit until the change is
+** complete. */
 static int check_count (const struct wire_configuration *now,
                         const struct wire_configuration *wanted,
                         struct raft_detail *why) {
@@ -333,8 +334,8 @@ static int check_encoding (struct replica *replica,
   return status == RAFT_OK ? RAFT_OK : RAFT_EINVALID;
 }
 
-/* While a change is pending, only the same request is accepted, if its first
-** client has disconnected. */
+/* While a change is pending, only the same request is accepted, and only if the
+** client that first sent it has disconnected. */
 static int check_moment (const struct replica *replica,
                          const struct set_reader *reader) {
   const struct replica_admin *admin = &replica->members->admin;

@@ -13,7 +13,8 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* Below 2^53, so that every Lua can represent it; never 0. */
+/* Returns a random number that is not 0, and below 2^53 so that every Lua can
+** represent it. */
 static uint64_t init_draw (struct port_clock *clock) {
   uint64_t drawn = clock->random (clock) >> 11;
   return drawn != 0 ? drawn : 1;
@@ -121,7 +122,7 @@ struct raft_slice replica_first_entry (const struct replica *replica) {
 int replica_store_first_entry (struct replica *replica,
                                struct raft_slice entry) {
   if (replica->members->first.data != NULL) {
-    return RAFT_OK; /* a snapshot contained it */
+    return RAFT_OK; /* entry 1 is known from a snapshot */
   }
   return raft_slice_copy (replica->memory, entry.data, entry.size,
                           &replica->members->first);

@@ -7,7 +7,7 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* The voters of a joint configuration are the new ones. */
+/* For a joint configuration, takes the new voters. */
 static void take_voters (struct replica *replica) {
   struct raft_configuration sets;
   wire_configuration_to_engine (&replica->members->configuration, &sets);
@@ -199,7 +199,7 @@ static void reconnect_if_moved (struct replica *replica) {
     }
     net->set_address (net, dialled->ids[i], NULL); /* reconnect */
     if (peer != NULL) {
-      peer->link = LINK_SILENT; /* by our own doing */
+      peer->link = LINK_SILENT; /* this member closed the link itself */
     }
   }
 }
@@ -212,8 +212,8 @@ void replica_connect_members (struct replica *replica) {
   }
 }
 
-/* Whoever was away for long meets members that it has never heard of, and
-** must answer them before it can learn of them. */
+/* After a long absence this member is greeted by members that its log does not
+** name yet. It must answer them to receive the entries that add them. */
 void replica_connect_newer (struct replica *replica,
                             const struct wire_greeting *greeting) {
   if (greeting->address[0] != '\0'
@@ -240,7 +240,8 @@ static void disconnect_removed (struct replica *replica) {
   dialled->count = kept;
 }
 
-/* Others have time to take its last messages; then it ends. */
+/* A removed member stops after a delay, so that its last messages can reach the
+** others. */
 static bool leave_cluster (struct replica *replica) {
   struct replica_dialled *dialled = &replica->members->dialled;
   struct raft_detail why;

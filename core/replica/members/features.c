@@ -38,9 +38,10 @@ bool replica_has_applied_own_term (const struct replica *replica) {
          && term == replica->term;
 }
 
-/* Of a member that has not greeted. Every build with TLS has format 2, which
-** stores the names of clients. If the log has commands, nothing is assumed: the
-** absent member may be the one that keeps the way back with --format 1. */
+/* Returns the features assumed for a member that has not greeted. Every build
+** with TLS has format 2, which stores the names of clients. If the log has
+** commands, nothing is assumed: the absent member may run with --format 1 to
+** keep a downgrade possible. */
 static uint64_t assumed_features (const struct replica *replica) {
   return replica->options.requires_tls && replica_last_command (replica) == 0
              && replica_has_applied_own_term (replica)

@@ -12,8 +12,8 @@
 #include "wire/entry.h"
 
 struct replica_features {
-  uint64_t agreed;    /* in use by all members: a set of bits */
-  uint64_t proposed;  /* by this member, as the leader of 'term' */
+  uint64_t agreed;    /* bit set of the features that all members use */
+  uint64_t proposed;  /* features that this leader proposed in 'term' */
   raft_term term;
   raft_time again_at; /* a refused proposal is repeated then */
 };

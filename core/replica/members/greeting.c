@@ -58,10 +58,10 @@ static int check_cluster (const struct replica *replica,
   return RAFT_OK;
 }
 
-/* A member with an unknown, higher id may have been added since. While the
-** latest configuration is uncommitted, it is no reason to refuse a member: one
-** that it removes may be the leader that truncates it, and one that it lacks
-** may have been added instead. */
+/* A member with an unknown, higher id may have been added recently. An
+** uncommitted configuration is no reason to refuse a member: a member that it
+** removes may be the leader that truncates it, and a member that it lacks may
+** be added by the entry that replaces it. */
 static bool may_be_member (const struct replica *replica, raft_id id) {
   bool is_sure = replica->members->previous_index == 0
                  || replica->commit >= replica->members->configuration_index;
@@ -156,7 +156,8 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
 }
 
 /* Members may run different machines while one is replaced. If results differ,
-** the result hashes show it. Once the log has a version, it decides. */
+** the result hashes show it. Once the log has a version, that version
+** determines the code. */
 static void compare_machine (struct replica *replica,
                              struct replica_peer *peer, uint64_t theirs) {
   if (peer != NULL && theirs != 0 && replica_machine_hash (replica) != 0
@@ -224,7 +225,7 @@ int replica_check_greeting (struct replica *replica,
       peer->version = version_of (greeting);
       peer->semantics = greeting->semantics;
       if (origin->dialled == RAFT_ID_NONE) {
-        peer->start = greeting->start; /* it will send on this connection */
+        peer->start = greeting->start; /* the peer sends on this connection */
       }
     }
     replica_connect_newer (replica, greeting);
@@ -264,8 +265,9 @@ static bool is_shut_out (struct replica *replica) {
   return voters->count - refusing < voters->count / 2 + 1;
 }
 
-/* Rule: only a member at its configured address counts. If it has accepted
-** this process before, the other member has changed, not this one. */
+/* Rule: a refusal counts only if it comes from a member at its configured
+** address. If that member accepted this process earlier, then the refusing
+** member has changed, not this one. */
 static void maybe_give_up (struct replica *replica,
                            const struct replica_origin *origin,
                            const struct wire_refusal *refusal) {
@@ -289,7 +291,8 @@ static void maybe_give_up (struct replica *replica,
   replica_stop (replica, refusal->code, why.text);
 }
 
-/* One member is enough, because only a committed configuration removes. */
+/* One member's report is enough, because a member reports a removal only after
+** it is committed. */
 static bool reports_removal (const struct replica *replica,
                              const struct replica_origin *origin,
                              const struct wire_refusal *refusal) {

@@ -26,9 +26,9 @@ struct admin_round {
   raft_id member;
   raft_index target;   /* the leader's last entry when the round began */
   raft_time started;
-  raft_index match;    /* when last checked */
+  raft_index match;    /* the learner's match index at the last check */
   raft_time moved;     /* when 'match' last grew */
-  unsigned count;      /* started so far */
+  unsigned count;      /* rounds started so far */
   bool is_ready;       /* the last round was shorter than an election
                           timeout */
 };
@@ -36,12 +36,12 @@ struct admin_round {
 struct replica_admin {
   bool is_changing;
   struct replica_caller caller;      /* connection 0: there is none */
-  raft_term term;                    /* the term of the leader that received
-                                        it */
+  raft_term term;                    /* the term in which the request arrived */
   struct wire_configuration wanted;
   struct admin_round rounds[RAFT_MEMBERS_MAX];
   uint32_t round_count;
-  struct raft_buffer *payload;       /* of the configuration being stepped */
+  /* The encoded configuration being stepped. */
+  struct raft_buffer *payload;
   struct raft_block *entry;          /* reserved for its entry */
   bool is_transferring;
   bool is_handed_over;               /* waiting for the next leader */
@@ -63,7 +63,7 @@ struct replica_dialled {
 struct replica_positions {
   bool is_awaiting;
   raft_time await_until;
-  raft_id heard[REPLICA_PEERS_MAX]; /* have answered, or refused */
+  raft_id heard[REPLICA_PEERS_MAX]; /* members that answered or refused */
   uint32_t heard_count;
 };
 
@@ -71,9 +71,10 @@ struct replica_positions {
 struct replica_members {
   struct wire_configuration configuration; /* the latest in the log */
   raft_index configuration_index;
-  struct wire_configuration previous; /* applies again if that is truncated */
+  /* Applies again if the latest configuration is truncated. */
+  struct wire_configuration previous;
   raft_index previous_index;          /* 0: there is none */
-  struct raft_id_set voters;          /* of the latest */
+  struct raft_id_set voters;          /* voters of the latest configuration */
   struct raft_slice first;            /* entry 1, once applied */
   struct replica_dialled dialled;
   struct replica_positions positions;
@@ -97,11 +98,11 @@ void replica_connect_newer (struct replica *replica,
 /* ---- position.c ------------------------------------------------------- */
 /* A member has answered the greeting of this one, or refused the connection. */
 void replica_positions_heard (struct replica *replica, raft_id member);
-/* Fills in the positions of a greeting that answers one of 'answered'. */
+/* Fills in the positions of a greeting that replies to member 'answered'. */
 void replica_positions_greet (const struct replica *replica, raft_id answered,
                               struct wire_greeting *greeting);
-/* Sends the position to a member whose link is up, once: it may get no other
-** message for long, as followers do from each other. */
+/* Sends the log's position to a member once after its link comes up. No other
+** message may carry it for a long time, for example between two followers. */
 void replica_positions_tell (struct replica *replica,
                              struct replica_peer *peer);
 /* Checks the answer to our greeting. RAFT_ECLOSED: the log lacks a batch that

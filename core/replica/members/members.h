@@ -61,7 +61,7 @@ const struct wire_configuration *replica_configuration_at (
 ** log is truncated there. */
 bool replica_configuration_is_known (const struct replica *replica,
                                      raft_index index);
-/* The voters of the latest configuration; of a joint one: the new ones. */
+/* The voters of the latest configuration. If it is joint, the new voters. */
 const struct raft_id_set *replica_voters (const struct replica *replica);
 /* Decodes a configuration entry, and makes it the latest configuration. */
 int replica_configure (struct replica *replica, struct raft_slice entry,
@@ -137,17 +137,18 @@ int replica_positions_receive (struct replica *replica,
 uint64_t replica_features (const struct replica *replica);
 /* The stored format that is in use: 1 or 2. */
 uint32_t replica_format (const struct replica *replica);
-/* Until then, entries of earlier leaders may hold an agreement or a command. */
+/* Whether an entry of the current term is applied. Until then, unapplied
+** entries of earlier leaders may contain an AGREED entry or a command. */
 bool replica_has_applied_own_term (const struct replica *replica);
 /* A member that has not announced format 2 to this one; 0: there is none. */
 raft_id replica_format_lacking (struct replica *replica);
 /* As the leader, proposes features that all members have announced. */
 bool replica_process_features (struct replica *replica);
-/* An entry that agrees on features was appended to the own log. */
+/* An entry that agrees on features was appended to this member's log. */
 void replica_features_appended (struct replica *replica,
                                 const struct wire_entry *entry);
-/* Such an entry is applied. False: this build lacks one of the features, and
-** the member has stopped. */
+/* Applies an AGREED entry. False: this build lacks one of the features, and the
+** member has stopped. */
 bool replica_apply_features (struct replica *replica,
                              const struct wire_entry *entry);
 
@@ -181,7 +182,7 @@ void replica_admin_transferred (struct replica *replica, raft_id member,
 bool replica_process_transfer (struct replica *replica);
 /* Takes the next step of a configuration change. */
 bool replica_process_change (struct replica *replica);
-/* A configuration change may need another step. */
+/* Whether a configuration change may need another step. */
 bool replica_is_changing (const struct replica *replica);
 /* Appends the configuration that the engine has accepted. */
 void replica_append_configuration (struct replica *replica,

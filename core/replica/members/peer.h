@@ -24,29 +24,33 @@ enum replica_link { LINK_NONE, LINK_UP, LINK_ENDED, LINK_GONE, LINK_SILENT };
 struct replica_peer {
   raft_id member;
   uint64_t incarnation;
-  uint64_t wal_ticket;   /* if PEER_WRITING */
+  uint64_t wal_ticket;   /* ticket of the write, if PEER_WRITING */
   enum replica_peer_state state;
   enum replica_link link; /* as the runtime reported */
   enum replica_link reported; /* the last state that the engine got */
-  bool has_accepted;     /* this process's greeting */
-  struct wire_version version; /* of its greeting; 0: none since the start */
-  uint64_t semantics;    /* of its greeting */
-  uint64_t start;        /* of the process that last connected; 0: unknown */
-  bool has_position;     /* ours was sent since the link is up */
-  uint64_t machine_hash; /* if it differs from ours, and this was traced; 0:
-                            no */
+  bool has_accepted;     /* the peer accepted this process's greeting */
+  /* From the peer's greeting; 0: it has not greeted this process. */
+  struct wire_version version;
+  uint64_t semantics;    /* from the peer's greeting */
+  /* Start number of the peer's process that last connected; 0: unknown. */
+  uint64_t start;
+  bool has_position;     /* our position was sent since the link came up */
+  /* The peer's machine hash, once it was traced as differing from ours; else
+  ** 0. */
+  uint64_t machine_hash;
 };
 
 struct replica_peers {
   struct replica_peer list[REPLICA_PEERS_MAX];
   uint32_t count;
   uint64_t written;      /* durable writes of incarnations so far */
-  uint64_t reset_ticket; /* of a pending restart of the log; 0: none */
+  /* Ticket of the pending write that restarts the log; 0: none. */
+  uint64_t reset_ticket;
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* NULL: it has never greeted. */
+/* Returns NULL if the member has never greeted. */
 struct replica_peer *replica_peer_find (struct replica_peers *peers,
                                         raft_id member);
 /* NULL: the table is full. */

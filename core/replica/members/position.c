@@ -66,9 +66,9 @@ static bool has_heard_all (const struct replica *replica) {
   return true;
 }
 
-/* The member must not promise anything before its start is durable, because the
-** position of the promise would be unknown. On a full disk it does: the vote
-** that it may give has space, and nothing else is new. */
+/* The member must not vote or acknowledge before its START record is durable,
+** because such a message would carry no position. A full disk is the exception:
+** space is reserved for a vote, and nothing else can be written. */
 bool replica_takes_part (struct replica *replica) {
   struct replica_positions *positions = &replica->members->positions;
   if (positions->is_awaiting
@@ -110,9 +110,9 @@ static void list_voters (const struct replica *replica, raft_id added,
                    (unsigned long long)added);
 }
 
-/* Stops this member for good. The record in the log is not needed for that: if
-** it is lost, the next start ends here again. But then the others may have
-** changed. */
+/* Stops this member for good. If the RETIRED record is lost, the next start
+** normally detects the old copy again. The record covers the case that the
+** other members have changed by then. */
 static void retire (struct replica *replica, raft_id member,
                     const struct wal_position *missing) {
   raft_id added = replica->members->configuration.used + 1;
@@ -180,8 +180,9 @@ void replica_positions_tell (struct replica *replica,
   }
 }
 
-/* A message of an earlier start must not count any more: its sender has been
-** answered without the position of that message. */
+/* Ignores messages from an earlier process of the sender. The greeting of its
+** new process was answered without the positions in those messages, so the
+** sender has not checked them against its log. */
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message) {
   const struct replica_peer *peer

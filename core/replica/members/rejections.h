@@ -10,8 +10,8 @@
 
 #include "replica/members/peer.h"
 
-/* Between two traces about one member: with another code; with the same code
-** after a link was up. */
+/* Minimum times between two traces about one member: first if the error code
+** differs, second if it is the same but a link was up in between. */
 #define REJECTION_OTHER_US (5 * RAFT_SECOND)
 #define REJECTION_AGAIN_US (60 * RAFT_SECOND)
 
@@ -22,10 +22,10 @@
 struct replica_rejection {
   raft_id member;      /* 0: not in the configuration */
   bool is_theirs;      /* the other member refused this one */
-  int code;            /* 0: a link was up since */
+  int code;            /* 0: a link has been up since the refusal */
   int traced_code;
   raft_time traced;
-  bool was_linked;     /* since the last trace */
+  bool was_linked;     /* a link was up since the last trace */
 };
 
 struct replica_rejections {

@@ -18,10 +18,10 @@
 
 struct replica_obstacle {
   raft_id member;          /* 0: this slot is free */
-  enum raft_reason reason; /* of the last attempt; NONE: within the first
-                              UNREACHABLE_AFTER_US */
+  /* Reason of the last attempt; NONE: within the first UNREACHABLE_AFTER_US. */
+  enum raft_reason reason;
   uint64_t traced;         /* a bit set of the reasons that were traced */
-  raft_time since;         /* the first failed attempt */
+  raft_time since;         /* time of the first failed attempt */
   char address[WIRE_ADDRESS_MAX];
 };
 

@@ -13,7 +13,7 @@
 #include "replica/requests/inside.h"
 
 #define DENIAL_PERIOD_US (10 * RAFT_SECOND)
-#define DENIAL_TRACES 100 /* per period */
+#define DENIAL_TRACES 100 /* most denials traced per period */
 
 static void trace_denial (struct replica *replica, const char *why) {
   struct replica_denials *denials = &replica->requests->denials;

@@ -15,8 +15,8 @@
 struct replica_denials {
   uint64_t count;
   raft_time period_end;
-  uint32_t traced;    /* in this period */
-  uint64_t last_hash; /* of the text that was traced last */
+  uint32_t traced;    /* denials traced in this period */
+  uint64_t last_hash; /* hash of the text that was traced last */
 };
 
 /* All state of this directory. */
@@ -26,9 +26,10 @@ struct replica_requests {
   struct replica_reads reads;
   struct replica_outcomes proposed, queried;
   struct replica_denials denials;
-  raft_term warned_term;     /* that names of clients are not stored */
+  /* The last term with a warning that names of clients are not stored. */
+  raft_term warned_term;
   struct raft_buffer value;  /* the answer being encoded */
-  uint64_t *ids;             /* of the reads being stepped */
+  uint64_t *ids;             /* ids of the reads being stepped */
   size_t id_capacity;
   struct raft_block *batch;  /* entries of the proposals being stepped */
   size_t batch_first;        /* index of the first of these proposals */

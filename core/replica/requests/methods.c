@@ -304,7 +304,8 @@ static void serve_query (struct replica *replica,
   }
 }
 
-/* For health checks, which know no question that every machine answers. */
+/* Serves health checks. They cannot send a query, because there is none that
+** every machine answers. */
 static void serve_check_read (struct replica *replica,
                               struct service_request *request) {
   request->is_check = true;

@@ -14,8 +14,8 @@ struct status_map;
 
 struct replica_outcomes {
   uint64_t counts[REPLICA_OUTCOME_CODES]; /* by number of the error; 0: ok */
-  /* Only of requests that the machine answered: quick refusals would make an
-  ** overloaded member look fast. */
+  /* Durations only of requests that the machine answered: quick refusals would
+  ** make an overloaded member look fast. */
   struct raft_durations took;
 };
 

@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-#define CALLS_SLOTS_FIRST 16 /* of the first tables */
+#define CALLS_SLOTS_FIRST 16 /* initial size of the tables */
 
 void replica_calls_init (struct replica_calls *calls,
                          struct raft_memory *memory) {
@@ -112,8 +112,8 @@ void replica_connection_remove (struct replica_calls *calls,
   calls->connection_count--;
   hole = (size_t)(slot - table);
   memset (slot, 0, sizeof *slot);
-  /* Moves the following slots up, unless that would put them before their
-  ** home. */
+  /* Moves the following elements into the hole, unless that would put one
+  ** before the slot that it hashes to. */
   for (at = (hole + 1) & mask; table[at].number != 0; at = (at + 1) & mask) {
     size_t home = connection_home (calls->connection_slots, table[at].number);
     if (((at - home) & mask) >= ((at - hole) & mask)) {

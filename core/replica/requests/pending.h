@@ -17,16 +17,16 @@
 
 struct replica_connection {
   uint64_t number;   /* given by the runtime; 0: a free slot */
-  uint64_t serial;   /* of this record: a number that is used after its
-                        connection ended is another connection */
-  uint64_t bytes;    /* of unanswered requests */
+  /* Distinguishes this connection from an earlier one with the same number. */
+  uint64_t serial;
+  uint64_t bytes;    /* size of unanswered requests */
   raft_time keep_alive_us; /* interval of keep-alives (keep_alive.c); 0: none */
   raft_time sent_at; /* when the last answer or keep-alive was sent */
-  uint32_t requests; /* unanswered */
-  bool greeted;      /* errors have details */
+  uint32_t requests; /* number of unanswered requests */
+  bool greeted;      /* the client has greeted: errors have details */
   bool text_errors;  /* errors are plain strings */
-  bool busy_errors;  /* repeats requests after the error 'busy' */
-  struct raft_client client; /* of the request that is being served */
+  bool busy_errors;  /* the client retries after the error 'busy' */
+  struct raft_client client; /* sender of the request being served */
 };
 
 /* A proposal of this loop iteration. */
@@ -36,7 +36,7 @@ struct replica_proposal {
   uint64_t sequence;
   uint64_t first_unacknowledged;
   uint64_t checksum;
-  size_t offset;       /* in 'payloads' of its payload, name and key */
+  size_t offset;       /* start of payload, name and key in 'payloads' */
   uint32_t size;       /* bytes of the payload */
   uint8_t kind;        /* enum raft_entry_kind */
   uint8_t client_size;
@@ -58,10 +58,10 @@ struct replica_calls {
                                              addressing */
   size_t connection_slots; /* a power of two, or 0 */
   size_t connection_count;
-  uint64_t serial;         /* of the newest connection */
-  struct replica_proposal *proposals; /* of this loop iteration */
+  uint64_t serial;         /* serial of the newest connection */
+  struct replica_proposal *proposals; /* received in this loop iteration */
   size_t proposal_count;
-  size_t proposal_next;    /* those before it were stepped or answered */
+  size_t proposal_next;    /* earlier proposals were stepped or answered */
   size_t proposal_capacity;
   struct raft_buffer payloads;
   struct replica_call *waiting; /* a ring: slot modulo capacity */
@@ -79,18 +79,19 @@ void replica_calls_free (struct replica_calls *calls);
 /* NULL: there is none. Valid until a connection is added or removed. */
 struct replica_connection *replica_connection_find (
   const struct replica_calls *calls, uint64_t number);
-/* The same; adds the connection if it is new. NULL: out of memory. */
+/* Finds a connection, or adds it if it is new. NULL: out of memory. */
 struct replica_connection *replica_connection_make (
   struct replica_calls *calls, uint64_t number);
 void replica_connection_remove (struct replica_calls *calls,
                                 uint64_t number);
 
-/* Adds a proposal with a copy of what the caller decides of an entry. Errors:
-** RAFT_ENOMEM. */
+/* Adds a proposal with a copy of the entry fields that the client chooses.
+** Errors: RAFT_ENOMEM. */
 int replica_calls_propose (struct replica_calls *calls,
                            const struct replica_caller *caller,
                            const struct wire_entry *entry);
-/* Sets those fields of *entry again. They are valid until the next proposal. */
+/* Copies the stored fields of a proposal to *entry. They are valid until the
+** next proposal. */
 void replica_calls_describe (const struct replica_calls *calls,
                              const struct replica_proposal *proposal,
                              struct wire_entry *entry);

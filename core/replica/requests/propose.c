@@ -18,7 +18,8 @@
 /* A new leader that has more unapplied entries does not look for commands in
 ** them: it would take too long. */
 #define INHERITED_MAX 65536
-#define INTAKE_KEPT_BYTES (4 * RAFT_MIB) /* kept between loop iterations */
+/* Size up to which the buffer of payloads is kept between loop iterations. */
+#define INTAKE_KEPT_BYTES (4 * RAFT_MIB)
 
 /* As wire_entry_weight. */
 static uint32_t weight_of (const struct replica_proposal *proposal) {
@@ -76,7 +77,7 @@ static int batch_step (struct replica *replica) {
            .proposals[replica->requests->batch_first + i];
     struct raft_entry *entry = &entries[i];
     entry->term = 0; /* set by the engine */
-    entry->time = 0; /* likewise */
+    entry->time = 0; /* set by the engine */
     entry->checksum = proposal->checksum;
     entry->size = weight_of (proposal);
     entry->kind = proposal->kind;
@@ -258,7 +259,7 @@ bool replica_take_call (struct replica *replica, raft_index index,
     raft_assert (call == NULL || call->index > index);
     return false;
   }
-  /* If another entry had replaced it, the request would have failed then. */
+  /* Had the entry been replaced, its request would have failed already. */
   raft_assert (call->term == term);
   *caller = call->caller;
   replica_calls_pop_oldest (calls);

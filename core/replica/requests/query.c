@@ -25,7 +25,8 @@ static int reserve_ids (struct replica *replica, size_t count) {
   return status;
 }
 
-/* Without a leader the age of the own state is unknown: the error says so. */
+/* Without a leader the age of this member's state is unknown: the error says
+** so. */
 static void refuse_read (struct replica *replica, uint32_t slot,
                          int status) {
   const struct replica_read *read = replica_reads_at (
@@ -208,7 +209,7 @@ static void on_answered (struct machine_request *request) {
   replica_leave (replica);
 }
 
-/* Allocated with the first read. */
+/* Allocates the requests to the machine when the first read needs them. */
 static bool ask_reserve (struct replica *replica) {
   struct replica_reads *reads = &replica->requests->reads;
   size_t i;
@@ -301,7 +302,8 @@ void replica_fail_reads (struct replica *replica, int status) {
       replica_answer_error (replica, &caller, status, NULL);
     }
   }
-  /* Reads that the machine has are answered now, and not again later. */
+  /* Reads that are pending in the machine are answered now, and not again
+  ** later. */
   for (slot = reads->lists[READ_ASKED].first; slot != 0;
        slot = replica_reads_at (reads, slot)->next) {
     struct replica_read *read = replica_reads_at (reads, slot);

@@ -33,11 +33,13 @@ enum read_state {
 
 struct replica_read {
   enum read_state state;
-  uint32_t next;       /* slot in the same list; 0: none */
+  uint32_t next;       /* next slot in the same list; 0: none */
   uint32_t previous;
   uint64_t life;       /* how often the slot was used */
   struct replica_caller caller;
-  raft_index index;    /* must be applied first; of a state hash: its index */
+  /* The index that must be applied first. For a state hash: the hashed
+  ** index. */
+  raft_index index;
   bool is_backup;      /* asks for a snapshot */
   bool is_digest;      /* asks for the state hash */
   bool is_check;       /* answered with nil, without the machine */
@@ -58,14 +60,15 @@ struct replica_reads {
   size_t capacity;
   size_t used;                /* slots used so far, slot 0 included */
   struct read_list lists[READ_STATES];
-  /* Queries that the machine has. */
+  /* Queries that are pending in the machine. */
   struct machine_request *requests; /* READS_ASKED_MAX, allocated with the
                                        first read; request i serves asked[i] */
   struct machine_entry questions[READS_ASKED_MAX];
   struct machine_result results[READS_ASKED_MAX];
   uint32_t asked[READS_ASKED_MAX];  /* slots; 0: the request is free */
   uint32_t asked_count;
-  uint64_t served[RAFT_READ_STALE + 1]; /* by kind, since the start */
+  /* Reads served, by kind, since the start. */
+  uint64_t served[RAFT_READ_STALE + 1];
   uint64_t leases_missed; /* lease reads that needed a heartbeat round */
 };
 
@@ -88,10 +91,11 @@ void replica_reads_move (struct replica_reads *reads, uint32_t slot,
 /* Frees a read. */
 void replica_reads_end (struct replica_reads *reads, uint32_t slot);
 
-/* The id of a read for the engine, and back. 0: the read has ended. */
+/* Convert a slot to the read's id for the engine, and back. Slot 0: the read
+** has ended. */
 uint64_t replica_reads_id (const struct replica_reads *reads, uint32_t slot);
 uint32_t replica_reads_of_id (const struct replica_reads *reads, uint64_t id);
-/* Reads that are not free. */
+/* Returns the number of pending reads. */
 uint64_t replica_reads_waiting (const struct replica_reads *reads);
 
 RAFT_HIDDEN_END

@@ -2,9 +2,9 @@
 **
 ** reply.c - answers to clients and operators.
 **
-** An answer ends what its request counts on its connection. Without memory for
-** the answer the connection is closed: the client then repeats the request, or
-** reports 'unknown', and need not wait for its timeout. */
+** An answered request no longer counts towards its connection's limits. Without
+** memory for the answer the connection is closed: the client then repeats the
+** request, or reports 'unknown', and need not wait for its timeout. */
 
 #include <string.h>
 

@@ -24,10 +24,10 @@ struct status_map;
 ** has ended in the meantime. */
 struct replica_caller {
   uint64_t connection; /* 0: none; answers are dropped */
-  uint64_t serial;     /* of the connection's record */
-  uint32_t id;         /* of the request */
-  uint32_t bytes;      /* of the request, as counted on the connection */
-  struct replica_outcomes *outcomes; /* counts its answer; NULL: nothing */
+  uint64_t serial;     /* serial of the connection's record */
+  uint32_t id;         /* id of the request */
+  uint32_t bytes;      /* request size, as counted on the connection */
+  struct replica_outcomes *outcomes; /* where the answer is counted, or NULL */
   raft_time arrived;
 };
 
@@ -40,7 +40,7 @@ void replica_requests_free (struct replica *replica);
 /* The member stops: answers all requests that wait. 'closed' if nothing was
 ** proposed; else 'unknown', because the entry may be committed. */
 void replica_requests_fail (struct replica *replica);
-/* Proposals or reads have come since the last flush. */
+/* Whether proposals or reads have come since the last flush. */
 bool replica_has_requests (const struct replica *replica);
 bool replica_is_connected (const struct replica *replica,
                            const struct replica_caller *caller);
@@ -54,8 +54,8 @@ void replica_requests_map (const struct replica *replica,
 /* Proposes an entry that no client waits for. Errors: RAFT_ENOMEM. */
 int replica_propose (struct replica *replica, uint8_t kind,
                      const uint8_t *payload, size_t size);
-/* The same, but at once, ahead of the proposals that wait. Errors: those of
-** raft_step. */
+/* Like replica_propose, but at once, ahead of the proposals that wait. Errors:
+** those of raft_step. */
 int replica_propose_now (struct replica *replica, uint8_t kind,
                          const uint8_t *payload, size_t size);
 /* Steps the proposals that came in this loop iteration, unless they are held
@@ -64,12 +64,12 @@ void replica_flush_proposals (struct replica *replica);
 /* The engine has accepted proposals: encodes their entries. */
 void replica_append_proposals (struct replica *replica,
                                const struct raft_effect *effect);
-/* The result of an entry is there. True: *caller waits for it, and is to be
-** answered. */
+/* Called when an entry has its result. Returns true and sets *caller if a
+** request waits for that result. */
 bool replica_take_call (struct replica *replica, raft_index index,
                         raft_term term, struct replica_caller *caller);
-/* The same for a request that repeats the command of this entry. True: *caller
-** waits for it; call again. */
+/* Like replica_take_call, for requests that repeat the command of this entry.
+** Call it until it returns false. */
 bool replica_take_retry (struct replica *replica, raft_index index,
                          uint64_t session, uint64_t sequence,
                          struct replica_caller *caller);
@@ -78,8 +78,8 @@ bool replica_take_retry (struct replica *replica, raft_index index,
 void replica_inherit_commands (struct replica *replica);
 /* Entries from 'first' on were truncated: answers 'unknown'. */
 void replica_fail_truncated (struct replica *replica, raft_index first);
-/* A snapshot has replaced the log: answers 'unknown' to all that wait for an
-** entry. */
+/* A snapshot has replaced the log: answers 'unknown' to all requests that wait
+** for an entry. */
 void replica_fail_calls (struct replica *replica);
 
 /* ---- query.c: reads --------------------------------------------------- */
@@ -88,9 +88,9 @@ void replica_flush_reads (struct replica *replica);
 /* The engine has confirmed or refused a read. */
 void replica_read_confirmed (struct replica *replica,
                              const struct raft_effect *effect);
-/* Sends queries to the machine whose index is applied. */
+/* Sends the machine the queries whose read index is applied. */
 bool replica_process_reads (struct replica *replica);
-/* The machine has queries that it has not answered yet. */
+/* Whether the machine has queries that it has not answered yet. */
 bool replica_is_querying (const struct replica *replica);
 
 /* ---- keep_alive.c: messages to clients that wait ---------------------- */
@@ -114,19 +114,20 @@ void replica_answer_number (struct replica *replica,
 void replica_answer_pair (struct replica *replica,
                           const struct replica_caller *caller,
                           const char *key, uint64_t number);
-/* text NULL: the text of the code. The answer also names the leader, or when to
-** try again. */
+/* Sends an error. If 'text' is NULL, the code's standard text is used. The
+** answer also names the leader, or when to try again. */
 void replica_answer_error (struct replica *replica,
                            const struct replica_caller *caller, int status,
                            const char *text);
-/* The same for a proposal or a read that was not accepted. During a leadership
-** transfer the engine refuses them with 'busy', an error for operators. Clients
-** get 'overloaded', unless their greeting says that they handle 'busy'. */
+/* Sends the error for a proposal or a read that was not accepted. During a
+** leadership transfer the engine refuses them with 'busy', an error for
+** operators. Clients get 'overloaded', unless their greeting says that they
+** handle 'busy'. */
 void replica_answer_refused (struct replica *replica,
                              const struct replica_caller *caller, int status,
                              const char *text);
 /* A value is encoded into the buffer that _begin returns; _end sends it.
-** 'status' is that of encoding. */
+** 'status' is the result of encoding. */
 struct raft_buffer *replica_answer_begin (struct replica *replica);
 void replica_answer_end (struct replica *replica,
                          const struct replica_caller *caller, int status);

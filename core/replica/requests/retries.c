@@ -10,7 +10,7 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-#define COMMANDS_FIRST 64 /* slots of the first table */
+#define COMMANDS_FIRST 64 /* initial number of slots */
 
 void replica_commands_init (struct replica_commands *commands,
                             struct raft_memory *memory) {
@@ -101,8 +101,8 @@ struct replica_command *replica_commands_find (
   return slot->session != 0 ? slot : NULL;
 }
 
-/* Commands after the free slot move up, unless they are at their home or after
-** it. */
+/* Later commands move into the freed slot, unless that would put one before the
+** slot that it hashes to. */
 void replica_commands_remove (struct replica_commands *commands,
                               struct replica_command *command) {
   struct replica_command *slots = commands->slots;

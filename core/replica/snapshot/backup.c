@@ -14,8 +14,10 @@
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
-#define BACKUP_PART RAFT_MIB /* the log's next write waits for one read */
-#define BACKUP_IDLE_US (30 * RAFT_SECOND) /* until an unread file is closed */
+/* Bytes per read. Small, because a write of the log may wait for one read. */
+#define BACKUP_PART RAFT_MIB
+/* A backup file that is not read for this time is closed. */
+#define BACKUP_IDLE_US (30 * RAFT_SECOND)
 
 /* ---- files ------------------------------------------------------------- */
 
@@ -56,7 +58,7 @@ static void end (struct replica_backup *backup) {
 
 /* ---- requests ---------------------------------------------------------- */
 
-/* index 0: any. */
+/* Finds a backup in 'state' with no pending request. Index 0 matches any. */
 static struct replica_backup *find (struct replica *replica,
                                     enum replica_backup_state state,
                                     raft_index index) {

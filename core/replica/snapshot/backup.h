@@ -8,11 +8,11 @@
 #include "replica/requests/requests.h"
 #include "wal/snapshot/format.h"
 
-#define REPLICA_BACKUPS_MAX 4 /* at the same time */
+#define REPLICA_BACKUPS_MAX 4 /* backups at the same time */
 
 enum replica_backup_state {
   BACKUP_FREE,
-  BACKUP_WAITING, /* for a snapshot of at least 'index' */
+  BACKUP_WAITING, /* waits for a snapshot of at least 'index' */
   BACKUP_OPENING,
   BACKUP_OPEN,    /* no request waits */
   BACKUP_READING
@@ -20,8 +20,8 @@ enum replica_backup_state {
 
 struct replica_backup {
   enum replica_backup_state state;
-  bool is_busy; /* the disk has 'request' */
-  bool is_open; /* request.file */
+  bool is_busy; /* 'request' is pending on the disk */
+  bool is_open; /* request.file is open */
   raft_index index;
   raft_time idle_at;
   struct replica *replica;

@@ -30,7 +30,8 @@
 static void next_snapshot (struct replica *replica);
 static void restore_chosen (struct replica *replica);
 
-/* The first refusal is about the newest snapshot, and explains most. */
+/* Only the first error is kept: it concerns the newest snapshot, and explains
+** most. */
 static void refuse (struct replica *replica, raft_index index, int status,
                     const struct raft_detail *why) {
   struct replica_opening *opening = &replica->snapshots->opening;
@@ -106,8 +107,8 @@ static void await (struct replica *replica) {
                  replica_recovered (replica)->last_index, 0);
 }
 
-/* The own snapshots stay until the leader's is installed. That one must not be
-** older, or the next start would choose an own one. */
+/* This member's snapshots stay until the leader's snapshot is installed. The
+** leader's must not be older, or the next start would choose a local one. */
 static bool await_replacement (struct replica *replica) {
   raft_index newest = replica->snapshots->opening.newest;
   if (!can_await (replica)) {
@@ -141,7 +142,7 @@ static void go_on (struct replica *replica) {
     await (replica);
   }
   if (opening->is_chosen && opening->head.is_format_2) {
-    restore_chosen (replica); /* its metadata names the code */
+    restore_chosen (replica); /* the snapshot's metadata names the code */
   } else {
     replica_code_load (replica, raft_slice_borrowed (NULL, 0), restore_chosen);
   }
@@ -165,7 +166,8 @@ static int check_snapshot (const struct replica *replica,
                       (unsigned long long)own->member,
                       (unsigned long long)head->identity.member);
   }
-  /* Other code may have applied the entries up to version 1. */
+  /* Entries before version 1 may have been applied by other code, so they must
+  ** not be replayed. */
   if (head->index < version && version <= replica_opening_newest (replica)) {
     return raft_fail (detail, RAFT_ENOT_FOUND, "%s: older than version 1 of "
                       "the machine", name);
@@ -212,7 +214,7 @@ static void head_is_read (struct replica *replica) {
 static void on_closed (struct wal_snapshot_reader *reader, int status,
                        const uint8_t *data, size_t size) {
   struct replica *replica = reader->owner;
-  (void)status; /* nothing was written */
+  (void)status; /* the file was only read */
   (void)data;
   (void)size;
   replica_enter (replica);
@@ -366,7 +368,7 @@ static int begin_with (struct replica *replica) {
     replica_machine_was_reset (replica);
   }
   replica_restore_adopt (replica, &old);
-  replica_session_table_free (&old); /* it is empty */
+  replica_session_table_free (&old); /* the old table is empty */
   return RAFT_OK;
 }
 

@@ -20,7 +20,8 @@
 #include "replica/status_map.h"
 
 #define REPEAT_US RAFT_SECOND
-/* Between the decision to stop and the stop, to send this member's hash. */
+/* Delay between the decision to stop and the stop, so that this member's hash
+** is still sent. */
 #define STOP_US (20 * RAFT_MILLISECOND)
 /* Limits requests for a mark: each mark makes all members take a snapshot. */
 #define REQUESTS_MAX 5
@@ -70,7 +71,7 @@ static const struct wire_state_hash *hash_at (
 
 /* ---- deciding ---------------------------------------------------------- */
 
-/* Whether a difference from the own hash would prove different states. */
+/* Whether a difference from this member's hash would prove different states. */
 static bool is_proof (const struct wire_state_hash *own,
                       const struct wire_state_hash *other) {
   return own->evidence == MACHINE_EVIDENCE_STRONG
@@ -172,7 +173,8 @@ static void send_to_all (struct replica *replica) {
   }
 }
 
-/* Another member knows a difference, and its newest hash is that of 'index'. */
+/* Called when another member reports that this member's state differed. 'index'
+** is the index of that member's newest hash. */
 static void maybe_request_mark (struct replica *replica, raft_index index) {
   struct replica_snapshots *snapshots = replica->snapshots;
   struct replica_compare *compare = &snapshots->compare;

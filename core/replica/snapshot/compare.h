@@ -13,11 +13,12 @@ struct replica;
 struct status_map;
 
 struct replica_marks {
-  uint64_t bytes;     /* of entries applied since the last mark */
+  uint64_t bytes;     /* size of entries applied since the last mark */
   raft_index due;     /* a snapshot is to begin at this index; 0: none */
-  bool is_required;   /* do not skip it while another one is being taken */
+  /* Do not skip the due snapshot, even if another one is being taken. */
+  bool is_required;
   bool is_wanted;     /* propose a mark, whatever the size of the log */
-  raft_term term;     /* in which a mark was appended, until it is applied */
+  raft_term term;     /* term of the appended mark, until it is applied */
   raft_time again_at; /* no proposal before this time */
 };
 
@@ -28,17 +29,18 @@ struct replica_marks {
 struct compare_member {
   raft_id id;                                 /* 0: the slot is free */
   struct wire_state_hash hashes[COMPARE_KEPT]; /* the newest first */
-  raft_index compared; /* the last index with a hash of it and an own one */
-  bool differs;        /* at that index */
+  /* The last index at which that member's hash was compared with ours. */
+  raft_index compared;
+  bool differs;        /* the hashes differ at that index */
 };
 
 struct replica_compare {
   struct compare_member own;
   struct compare_member others[COMPARE_MEMBERS];
-  raft_index agreed;   /* the last index with the state of a majority */
+  raft_index agreed;   /* last index where our state matched a majority's */
   raft_index outvoted; /* a majority had another state here; 0: never */
   raft_time send_at;   /* when to repeat the newest own hash, or to stop */
-  uint32_t requests;   /* for another comparison, by this process */
+  uint32_t requests;   /* comparisons that this process has requested */
   raft_time request_at; /* no further request before this time */
 };
 
@@ -51,7 +53,7 @@ raft_time replica_marks_deadline (const struct replica *replica);
 uint64_t replica_marks_threshold (const struct replica *replica);
 /* Whether a compared snapshot is to begin at the applied index. */
 bool replica_mark_is_due (const struct replica *replica);
-/* That snapshot has begun, or cannot be taken. */
+/* Called when the due snapshot has begun, or cannot be taken. */
 void replica_mark_clear (struct replica *replica);
 /* Makes a leader propose a mark soon. */
 void replica_mark_want (struct replica *replica);

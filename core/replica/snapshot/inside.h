@@ -30,8 +30,8 @@ struct replica;
 
 enum replica_take_state {
   TAKE_IDLE,
-  TAKE_ENCODING,  /* the sessions, some in each loop iteration; no entry is
-                     applied */
+  /* Encoding the sessions, some in each loop iteration; no entry is applied. */
+  TAKE_ENCODING,
   TAKE_MACHINE,   /* the machine starts a snapshot, or returns a part */
   TAKE_WRITING,   /* the disk writes a part */
   TAKE_PAUSING,   /* waiting for the rate limit, or for a child process */
@@ -46,19 +46,20 @@ enum replica_take_state {
 
 struct replica_take {
   enum replica_take_state state;
-  bool is_asked;            /* take one, whatever the size of the log */
+  bool is_asked;            /* take a snapshot, whatever the log's size */
   bool has_no_method;       /* the machine has no snapshots */
   bool is_busy;             /* a request is pending */
   bool is_cleanup_due;
-  int status;               /* of the last request */
+  int status;               /* result of the last request */
   int failed;               /* why the snapshot failed */
   raft_index index;
   struct replica_caller caller; /* the operator that waits; connection 0:
                                    none */
-  uint64_t log_bytes;       /* of entries applied since the last snapshot */
-  struct replica_rate_limit rate; /* of writing */
-  uint64_t taken;           /* since the process started */
-  uint64_t forked;          /* of those begun: by a child process */
+  /* Size of entries applied since the last snapshot. */
+  uint64_t log_bytes;
+  struct replica_rate_limit rate; /* limits the rate of writing */
+  uint64_t taken;           /* snapshots taken since the process started */
+  uint64_t forked;          /* snapshots begun in a child process */
   raft_time pull_at;        /* no part is requested before this time */
   struct wal_snapshot_writer writer;
   struct machine_request request;
@@ -66,7 +67,7 @@ struct replica_take {
                                    more */
   struct replica_meta_writer meta;
   struct fs_request cleanup;
-  struct raft_buffer names; /* a list; allocated outside the arena */
+  struct raft_buffer names; /* file names; allocated outside the arena */
   size_t name_at;
 };
 
@@ -76,18 +77,18 @@ struct replica_restore {
   struct wal_snapshot_reader reader;
   struct machine_request request;
   struct machine_entry piece;
-  bool is_reading;          /* until 'done' is called */
-  bool wants_machine;       /* false: only the metadata */
+  bool is_reading;          /* true until 'done' is called */
+  bool wants_machine;       /* false: read only the metadata */
   bool has_machine;         /* the machine has started restoring */
   bool has_meta;
-  uint64_t next;            /* block to read */
+  uint64_t next;            /* the next block to read */
   bool is_known;            /* 'meta' was decoded before */
   struct replica_meta_reader decoding;
   struct replica_meta meta;
-  const uint8_t *rest;      /* of the block, for the machine */
+  const uint8_t *rest;      /* the part of the block left for the machine */
   size_t rest_size;
   int status;
-  bool is_machine_fault;    /* 'status' is of the machine, not of the file */
+  bool is_machine_fault;    /* the machine caused 'status', not the file */
   struct raft_detail detail;
   void (*done) (struct replica *replica, int status);
   void (*restored) (struct replica *replica); /* replica_restore_machine */
@@ -96,24 +97,25 @@ struct replica_restore {
 /* ---- opening ----------------------------------------------------------- */
 
 struct replica_opening {
-  raft_index listed[WAL_SNAPSHOTS_LISTED]; /* ascending */
-  size_t count;             /* those from here on were tried */
-  raft_index newest;        /* damaged or not: the log may lack the entries
-                               that it covers */
+  raft_index listed[WAL_SNAPSHOTS_LISTED]; /* snapshot indexes, ascending */
+  size_t count;             /* snapshots from listed[count] on were tried */
+  /* Index of the newest snapshot, damaged or not. The log may lack the entries
+  ** that it covers. */
+  raft_index newest;
   bool is_busy;             /* a request is pending */
   bool is_chosen;
   struct wal_snapshot_head head;
-  struct raft_buffer names; /* a list; allocated outside the arena */
+  struct raft_buffer names; /* file names; allocated outside the arena */
   struct fs_request request;
   struct wal_snapshot_reader reader;
-  struct raft_detail refused; /* why the newest one cannot be used */
+  struct raft_detail refused; /* why the newest snapshot cannot be used */
 };
 
 /* ---- to a follower ----------------------------------------------------- */
 
 #define SNAPSHOT_SILENT 20 /* offers without an answer before giving up */
-#define SNAPSHOT_ASK_US (200 * RAFT_MILLISECOND) /* between two requests for
-                                                    a snapshot */
+/* Time between two requests for a snapshot. */
+#define SNAPSHOT_ASK_US (200 * RAFT_MILLISECOND)
 #define SNAPSHOT_IDLE_US (10 * RAFT_SECOND) /* how long an incomplete
                                                snapshot is kept for a sender
                                                that does not continue */
@@ -131,14 +133,14 @@ struct replica_send {
   enum replica_send_state state;
   raft_id member;
   raft_index least;         /* the lowest index that the snapshot may have */
-  raft_term term;           /* of the leader that requested it */
+  raft_term term;           /* term in which the transfer was requested */
   bool is_busy;             /* a request is pending */
   bool is_wanted_anew;      /* start again when the file is closed */
-  int status;               /* of the request, then of the transfer */
-  uint64_t next;            /* block to read and send */
+  int status;               /* result of the request, then of the transfer */
+  uint64_t next;            /* the next block to read and send */
   uint64_t stored;          /* blocks that are durable on the follower */
   uint64_t reading;         /* the block being read */
-  const uint8_t *data;      /* read, not sent; or NULL */
+  const uint8_t *data;      /* a block that is read but not sent, or NULL */
   size_t size;
   raft_time resend_at;
   raft_time give_up_at;
@@ -159,7 +161,7 @@ enum replica_receive_state {
                       decoded ones, or after an installation the previous
                       ones */
   INSTALL_NAMING,     /* accepted: the file gets its name */
-  INSTALL_RESETTING,  /* the log is restarted after it */
+  INSTALL_RESETTING,  /* the log is restarted after the snapshot */
   INSTALL_WAITING,    /* the machine completes earlier requests */
   INSTALL_RESTORING,  /* the machine is restored */
   INSTALL_REPORTING     /* the engine has to be told */
@@ -173,20 +175,20 @@ struct replica_receive {
                                dropped */
   bool is_install_wanted;   /* the engine accepted the snapshot */
   bool is_adopted;          /* the member has the state of the snapshot */
-  int status;               /* of the request */
+  int status;               /* result of the last request */
   raft_id from;
-  struct wire_snapshot what;/* as offered, without data */
-  uint64_t next;            /* blocks that are written */
-  struct raft_slice held[SNAPSHOT_HELD_MAX]; /* the blocks after them, in
-                                                order; the first is being
-                                                written if is_busy */
+  struct wire_snapshot what;/* the offered snapshot, without data */
+  uint64_t next;            /* number of blocks written */
+  /* Received blocks from 'next' on, in order. The first is being written if
+  ** is_busy is set. */
+  struct raft_slice held[SNAPSHOT_HELD_MAX];
   uint32_t held_count;
   raft_time heard;
   raft_time ask_at;         /* when to request a snapshot from the leader
                                again */
   bool keeps_log;           /* the log continues after the snapshot */
   uint64_t ticket;          /* identifies the write that restarts the log */
-  uint64_t installed;       /* since the process started */
+  uint64_t installed;       /* snapshots installed since the process started */
   struct wal_snapshot_writer writer;
   bool has_meta;
   bool may_continue;            /* this loop iteration may free sessions */
@@ -196,22 +198,23 @@ struct replica_receive {
 
 /* All state of this directory. */
 struct replica_snapshots {
-  raft_index awaited;       /* a leader's snapshot of at least this index is
-                               needed, since the own ones are damaged; 0: no */
-  raft_index index;         /* of the newest complete snapshot; 0: none */
-  raft_index previous;      /* of the one before it */
-  bool is_damaged;          /* the newest could not be read */
-  uint64_t bytes;           /* of the newest: size of its content */
-  raft_time time;           /* of the newest: when its last entry was made */
+  /* If not 0, this member's snapshots are damaged, and it needs a snapshot from
+  ** the leader that covers at least this index. */
+  raft_index awaited;
+  raft_index index;         /* index of the newest complete snapshot; 0: none */
+  raft_index previous;      /* index of the snapshot before it */
+  bool is_damaged;          /* the newest snapshot could not be read */
+  uint64_t bytes;           /* content size of the newest snapshot */
+  raft_time time;           /* time of the newest snapshot's last entry */
   struct replica_opening opening;
   struct replica_restore restore;
   struct replica_take take;
   struct replica_marks marks;
   struct replica_compare compare;
   struct replica_send sends[REPLICA_PEERS_MAX];
-  uint32_t send_count;      /* not free */
-  struct replica_rate_limit send_rate; /* of all of them together */
-  uint64_t sent;            /* to followers, since the process started */
+  uint32_t send_count;      /* number of transfers in progress */
+  struct replica_rate_limit send_rate; /* shared by all transfers */
+  uint64_t sent;            /* snapshots sent since the process started */
   struct replica_receive receive;
   struct replica_backup backups[REPLICA_BACKUPS_MAX];
 };
@@ -224,9 +227,9 @@ void replica_opening_free (struct replica *replica);
 /* ---- restore.c -------------------------------------------------------- */
 void replica_restore_init (struct replica_restore *restore,
                            struct raft_memory *memory);
-/* Reads the snapshot of 'index'. 'done' is called once, when no request to
-** disk or machine is pending any more. wants_machine false: only the part
-** before the machine's is read. */
+/* Reads the snapshot of 'index'. 'done' is called once, when no request to disk
+** or machine is pending any more. wants_machine false: only the metadata is
+** read. */
 void replica_restore_start (struct replica *replica, raft_index index,
                             void (*done) (struct replica *replica,
                                           int status));
@@ -234,8 +237,8 @@ void replica_restore_start (struct replica *replica, raft_index index,
 ** received. It is moved, and not decoded again. */
 void replica_restore_reuse (struct replica *replica,
                             struct replica_meta *meta);
-/* Makes what was read besides the machine's part the state of this member.
-** *old receives the previous session table. */
+/* Makes the metadata that was read the state of this member. *old receives the
+** previous session table. */
 void replica_restore_adopt (struct replica *replica,
                             struct session_table *old);
 void replica_restore_free (struct replica *replica);

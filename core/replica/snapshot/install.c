@@ -169,7 +169,8 @@ static bool process_waiting (struct replica *replica) {
   return true;
 }
 
-/* The log is empty: configuration, cache and waiting requests follow it. */
+/* The log is empty now. Updates the configuration, the cache and the waiting
+** requests to match. */
 static void adopt_log (struct replica *replica, raft_index index) {
   const struct replica_meta *meta = &replica->snapshots->restore.meta;
   replica_configuration_replace (replica, &meta->configuration,

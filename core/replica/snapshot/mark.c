@@ -15,7 +15,7 @@
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
-#define MARK_AGAIN_US RAFT_SECOND /* after a proposal that was refused */
+#define MARK_AGAIN_US RAFT_SECOND /* delay after a refused proposal */
 
 static bool uses_marks (const struct replica *replica) {
   return replica_format (replica) == 2
@@ -23,8 +23,8 @@ static bool uses_marks (const struct replica *replica) {
          && !replica->snapshots->take.has_no_method;
 }
 
-/* Not a multiple of the limit: a member that has skipped one mark would then
-** be busy at all later ones. */
+/* The threshold is not a multiple of the limit: a member that has skipped one
+** mark would then be busy at all later ones. */
 uint64_t replica_marks_threshold (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return uses_marks (replica) && !replica_is_full (replica)

@@ -24,7 +24,7 @@ struct replica_rate_limit {
 
 RAFT_HIDDEN_BEGIN
 
-/* When the next piece may pass. Not after now: at once. */
+/* Returns when the next piece may pass. That time may be in the past. */
 raft_time replica_rate_next (const struct replica_rate_limit *rate);
 /* Counts a piece that passes. */
 void replica_rate_spend (struct replica_rate_limit *rate, raft_time now,

@@ -238,7 +238,7 @@ static void on_offer (struct replica *replica, raft_id from,
     if (replica->snapshots->take.state == TAKE_IDLE) {
       receive->heard = replica->now;
       begin (replica, from, what);
-    } /* an own snapshot is being taken; the leader offers this one again */
+    } /* busy taking a snapshot; the leader repeats its offer */
   } else if (!replica_is_installing (replica)) {
     receive->is_outdated = true;
   }
@@ -256,7 +256,7 @@ static bool is_of_use (const struct replica *replica, raft_index index) {
 void replica_on_snapshot (struct replica *replica, raft_id from,
                           const struct wire_snapshot *snapshot) {
   if (snapshot->term != replica->term || from != replica->leader) {
-    return; /* the leader of this term repeats it */
+    return; /* the current leader repeats its offer */
   }
   if (is_same (&replica->snapshots->receive, from, snapshot)) {
     on_block (replica, snapshot);
@@ -309,7 +309,8 @@ static bool process_whole (struct replica *replica) {
   } else if (receive->is_install_wanted) {
     replica_install_start (replica);
   } else {
-    replica_receive_cancel (replica); /* the log has all its entries */
+    /* The log has all entries of the snapshot. */
+    replica_receive_cancel (replica);
   }
   return true;
 }
@@ -349,7 +350,7 @@ static bool has_to_ask (const struct replica *replica) {
          && replica->leader != RAFT_ID_NONE;
 }
 
-/* Leaders of older builds cannot be asked. */
+/* Leaders of older builds cannot be asked for a snapshot. */
 static bool process_idle (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   if (has_to_ask (replica) && replica->now >= receive->ask_at) {

@@ -26,7 +26,7 @@ static void end (struct replica *replica) {
 static void on_file_closed (struct wal_snapshot_reader *reader, int status,
                             const uint8_t *data, size_t size) {
   struct replica *replica = reader->owner;
-  (void)status; /* nothing was written */
+  (void)status; /* the file was only read */
   (void)data;
   (void)size;
   replica_enter (replica);
@@ -156,8 +156,9 @@ static int take_meta (struct replica *replica, struct wire_view *data) {
   return status;
 }
 
-/* Files of the machine that are ahead only by a conversion are replaced: the
-** log may not confirm it. */
+/* Whether the machine has to be restored. If its own files are ahead of the
+** snapshot only by a conversion to a new version, they are replaced, because
+** the log may not confirm that version. */
 static bool lacks_state (const struct replica *replica, raft_index index) {
   return replica_machine_needs (
     replica, replica_machine_is_ahead (replica) ? index + 1 : index);

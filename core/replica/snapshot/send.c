@@ -272,7 +272,7 @@ static bool process_pausing (struct replica *replica,
   event.kind = RAFT_EVENT_SENT;
   event.as.sent.member = send->member;
   event.as.sent.status = send->status;
-  set_free (replica, send); /* the step may start another one */
+  set_free (replica, send); /* the step may start another transfer */
   if (replica_step (replica, &event) != RAFT_OK) {
     send->state = SEND_PAUSING;
     replica->snapshots->send_count++;
@@ -341,7 +341,7 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
     return;
   }
   if (result->outcome != WIRE_SNAPSHOT_CONTINUE && send->is_busy) {
-    return; /* the follower repeats it */
+    return; /* the follower will repeat its result */
   }
   if (result->outcome == WIRE_SNAPSHOT_INSTALLED) {
     replica->snapshots->sent++;
@@ -357,8 +357,8 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   }
 }
 
-/* The engine does not know that this follower needs one, because its log is
-** complete. If a snapshot is being sent already, that is enough. */
+/* The engine does not know that this follower needs a snapshot, because its log
+** is complete. If a snapshot is being sent already, that is enough. */
 void replica_on_snapshot_wanted (struct replica *replica, raft_id from,
                                  const struct wire_snapshot_request *wanted) {
   if (replica->role == RAFT_LEADER && wanted->term == replica->term

@@ -33,8 +33,8 @@ bool replica_snapshots_close (struct replica *replica);
 void replica_snapshots_on_applied (struct replica *replica, uint64_t bytes);
 /* Index of the newest complete snapshot; 0: there is none. */
 raft_index replica_snapshot_index (const struct replica *replica);
-/* Not 0: all own snapshots are damaged, and the member takes part without
-** state until a leader sends one that covers at least this index. */
+/* Not 0: all snapshots of this member are damaged, and the member takes part
+** without state until a leader sends one that covers at least this index. */
 raft_index replica_snapshot_awaited (const struct replica *replica);
 void replica_snapshots_get_status (const struct replica *replica,
                                    struct replica_status *status);
@@ -55,19 +55,20 @@ raft_index replica_opening_chosen (const struct replica *replica);
 const char *replica_opening_error (const struct replica *replica);
 
 /* ---- take.c, request.c ------------------------------------------------ */
-/* A snapshot is to begin at the applied index, or its session table is being
-** encoded: no entry may be applied. */
+/* Whether applying has to pause, because a snapshot is to begin at the applied
+** index or its session table is being encoded. */
 bool replica_is_encoding (const struct replica *replica);
-/* A snapshot is being taken. */
+/* Whether a snapshot is being taken. */
 bool replica_is_taking (const struct replica *replica);
-/* One was requested, and has neither succeeded nor failed yet. */
+/* Whether a snapshot was requested, and has neither succeeded nor failed
+** yet. */
 bool replica_snapshot_is_asked (const struct replica *replica);
 /* Serves the admin request 'snapshot'. */
 void replica_admin_snapshot (struct replica *replica,
                              const struct replica_caller *caller,
                              struct wire_view params);
-/* Answers an operator that waits for a snapshot. why NULL: the text of the
-** code. */
+/* Answers an operator that waits for a snapshot. If 'why' is NULL, the standard
+** text of the error code is used. */
 void replica_take_failed (struct replica *replica, int status,
                           const char *why);
 
@@ -90,9 +91,9 @@ void replica_backup_read (struct replica *replica,
 /* ---- mark.c, compare.c ------------------------------------------------ */
 /* This leader has appended an entry of kind SNAPSHOT. */
 void replica_mark_appended (struct replica *replica);
-/* Such an entry is being applied, as the last of its batch. */
+/* A SNAPSHOT entry is being applied, as the last of its batch. */
 void replica_on_mark (struct replica *replica, raft_index index);
-/* The same for another entry, after which a snapshot is required. */
+/* Like replica_on_mark, for another kind of entry that requires a snapshot. */
 void replica_snapshot_compare_at (struct replica *replica, raft_index index);
 void replica_on_state_hash (struct replica *replica, raft_id from,
                             const struct wire_state_hash *hash);
@@ -112,9 +113,9 @@ void replica_on_snapshot (struct replica *replica, raft_id from,
 /* The engine accepts the snapshot that was received. keeps_log: the log
 ** continues after it, and is not restarted. */
 void replica_install_snapshot (struct replica *replica, bool keeps_log);
-/* A snapshot is being installed: nothing is read from the log. */
+/* Whether a snapshot is being installed. The log is not read meanwhile. */
 bool replica_is_installing (const struct replica *replica);
-/* The machine is being restored: it is sent no queries. */
+/* Whether the machine is being restored. It gets no queries meanwhile. */
 bool replica_is_restoring (const struct replica *replica);
 
 RAFT_HIDDEN_END

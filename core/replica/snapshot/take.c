@@ -158,7 +158,8 @@ bool replica_is_encoding (const struct replica *replica) {
          || replica_mark_is_due (replica);
 }
 
-/* Lets entries continue that wait for a snapshot to begin. True: some did. */
+/* Unblocks the entries that wait for a snapshot to begin. Returns true if there
+** were any. */
 static bool pass_mark (struct replica *replica) {
   bool is_marked = replica_mark_is_due (replica);
   if (is_marked) {
@@ -384,7 +385,9 @@ static bool process_reporting (struct replica *replica) {
 
 /* ---- older ones -------------------------------------------------------- */
 
-/* Other code may have applied the entries up to version 1. */
+/* The two newest snapshots are kept. The older one is dropped if version 1 lies
+** between them, since other code may have applied the entries before that
+** version. */
 static bool is_kept (const struct replica *replica, raft_index index) {
   raft_index version = replica_versions_since (replica);
   return index == replica->snapshots->index
@@ -392,7 +395,8 @@ static bool is_kept (const struct replica *replica, raft_index index) {
              && (index >= version || replica->snapshots->index < version));
 }
 
-/* No snapshot is being written: none starts during the cleanup. */
+/* Whether a file is an abandoned, unfinished snapshot. No new snapshot starts
+** during the cleanup. */
 static bool is_leftover (const struct replica *replica, const char *name) {
   return replica->snapshots->receive.state == RECEIVE_IDLE
          && strcmp (name, WAL_SNAPSHOT_NEW) == 0;
@@ -438,9 +442,8 @@ void replica_take_cleanup (struct replica *replica) {
 
 /* ---- pending work ------------------------------------------------------ */
 
-/* A member that waits for a leader's snapshot has no state to take one of. It
-** keeps damaged snapshots, because their names say which entries the log may
-** lack. */
+/* A member that waits for a leader's snapshot has no state to save. It keeps
+** damaged snapshots, because their names say which entries the log may lack. */
 static bool process_idle (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   if (replica->snapshots->awaited > 0) {

@@ -3,8 +3,8 @@
 ** code.c - opens the machine with the code that belongs to a state.
 **
 ** Rule: that is the version in force at the state's index. Before version 1 it
-**       is version 1 if the log has it, because all members ran that code when
-**       it was proposed. Only without both it is the member's own file. */
+** is version 1 if the log has it, because all members ran that code when it was
+** proposed. If the log has no version, the member's own file runs. */
 
 #include <string.h>
 

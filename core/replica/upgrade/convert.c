@@ -114,7 +114,8 @@ static void report (struct replica *replica,
 
 static void save (struct replica *replica) {
   replica->upgrade->convert.phase = CONVERT_SAVING;
-  (void)replica_snapshot (replica); /* a failure shows in its index */
+  /* A failure is noticed later, from the index of the newest snapshot. */
+  (void)replica_snapshot (replica);
 }
 
 static void prepare_if_saved (struct replica *replica) {
@@ -255,7 +256,7 @@ bool replica_convert_admits (struct replica *replica, struct raft_slice next) {
   }
   if (wire_entry_decode (next.data, next.size, &entry) != RAFT_OK
       || !wire_entry_is_intact (&entry)) {
-    return true; /* applying it stops the member */
+    return true; /* applying the damaged entry stops the member */
   }
   if (entry.kind == RAFT_ENTRY_SWITCH
       && wire_switch_is_yes (

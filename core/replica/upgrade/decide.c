@@ -14,7 +14,8 @@
 #include "replica/upgrade/inside.h"
 
 #define OTHERS_US (5 * RAFT_SECOND)
-#define TAKEOVER_ELECTIONS 4 /* timeouts that a follower waits for leadership */
+/* Election timeouts that a follower waits for the leadership it asked for. */
+#define TAKEOVER_ELECTIONS 4
 
 bool replica_is_upgrading (const struct replica *replica) {
   return replica->upgrade->decide.stage != DECIDE_IDLE;
@@ -97,7 +98,8 @@ void replica_decide_hand_over (struct replica *replica, raft_id to) {
   event.as.transfer.member = to;
   if (replica->role == RAFT_LEADER && !replica_is_upgrading (replica)
       && !replica_is_changing (replica)) {
-    (void)replica_step (replica, &event); /* else the follower's wait ends */
+    /* On failure the follower times out. */
+    (void)replica_step (replica, &event);
   }
 }
 
@@ -228,7 +230,8 @@ static bool is_ready (const struct replica *replica, raft_id member) {
          != NULL;
 }
 
-/* A member without which there can be no yes; 0: enough are ready. */
+/* Returns a member that has to be ready before the verdict can be yes; 0:
+** enough members are ready. */
 static raft_id needed_member (const struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
   raft_id missing = RAFT_ID_NONE;

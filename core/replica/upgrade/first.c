@@ -27,7 +27,8 @@ static bool knows_versions (const struct replica *replica) {
   return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0;
 }
 
-/* A member that has lost its snapshots cannot tell. */
+/* Whether the log is known to have no version. A member that has lost its
+** snapshots cannot know that. */
 static bool has_no_version (const struct replica *replica) {
   return replica->upgrade->versions.current.number == 0
          && replica->upgrade->first.index == 0
@@ -72,8 +73,9 @@ raft_index replica_first_version_index (const struct replica *replica) {
 
 /* ---- which code applies the entries before it -------------------------- */
 
-/* The code of a truncated version 1 stays if commands came before it: all
-** members ran that code. Otherwise it may be code for new logs only. */
+/* If the entry of version 1 was truncated, the machine keeps its code only if
+** commands came before it, because all members then ran that code. Otherwise
+** the code may be meant for new logs only. */
 static bool has_right_code (const struct replica *replica) {
   const struct upgrade_first *first = &replica->upgrade->first;
   return replica_code_is (replica, &first->version)
@@ -94,7 +96,9 @@ static bool change_code (struct replica *replica) {
   if (replica_last_command (replica) <= replica_snapshot_index (replica)) {
     replica_code_reload (replica);
   } else if (!replica_is_member (replica, replica->identity.member)) {
-    return false; /* it was not asked; it applies nothing until it has left */
+    /* The leader does not check the code of a removed member. Such a member
+    ** applies nothing more until it stops. */
+    return false;
   } else {
     replica_stop (replica, RAFT_EMACHINE, "this member has applied commands "
                   "with a file that differs from version 1: start it again");
@@ -118,7 +122,7 @@ static struct wire_upgrade_report announcement (const struct replica *replica) {
   return report;
 }
 
-/* NULL: nothing. */
+/* Describes how another member's code or limits differ; NULL: they do not. */
 static const char *difference (const struct wire_upgrade_report *own,
                                const struct upgrade_report *other) {
   if (other->hash == own->hash) {

@@ -10,7 +10,7 @@
 #include "replica/members/peer.h"
 #include "wire/machine_version.h"
 
-/* Until a report to the leader is repeated. */
+/* Time until a report to the leader is repeated. */
 #define UPGRADE_REPEAT_US (50 * RAFT_MILLISECOND)
 
 /* A decoded VERSION entry. Its views point into bytes that its owner keeps. */
@@ -22,17 +22,18 @@ struct upgrade_version {
 
 /* versions.c: the versions at the applied index. Equal on all members. */
 struct upgrade_versions {
-  struct raft_slice stored;        /* the other fields point into it */
+  struct raft_slice stored;        /* the other fields point into these bytes */
   struct wire_versions value;
   struct upgrade_version current;
-  struct upgrade_version proposed; /* by the last applied entry */
+  struct upgrade_version proposed; /* proposed by the last applied entry */
 };
 
 /* code.c: the code that the machine runs. */
 struct upgrade_code {
   struct raft_slice bytes;         /* 'running' and 'fresh' point into it */
   struct upgrade_version running;  /* number 0: the member's own file */
-  struct wire_view fresh;          /* version 1 of a log without commands */
+  /* Code of version 1 if the log has no commands. */
+  struct wire_view fresh;
   bool is_loaded;                  /* the machine was opened with 'running' */
   bool is_missing;                 /* the member has no file of its own */
   bool is_reloading;
@@ -41,7 +42,7 @@ struct upgrade_code {
 
 enum upgrade_phase {
   CONVERT_IDLE,      /* the machine has the old state only */
-  CONVERT_SAVING,    /* a snapshot is written, as the way back */
+  CONVERT_SAVING,    /* a snapshot is written, to allow a rollback */
   CONVERT_PREPARED,  /* MACHINE_PREPARE was submitted, or could not be */
   CONVERT_DISCARDED, /* the machine returns to the old state */
   CONVERT_SWITCHED   /* the machine changes to the new state */
@@ -51,8 +52,9 @@ enum upgrade_outcome { OUTCOME_OPEN, OUTCOME_YES, OUTCOME_NO };
 /* convert.c: this member's part in an upgrade. */
 struct upgrade_convert {
   enum upgrade_phase phase;
-  enum upgrade_outcome outcome; /* by the committed entry after VERSION */
-  bool is_busy;                 /* the machine has 'request' */
+  /* Decided by the committed entry after VERSION. */
+  enum upgrade_outcome outcome;
+  bool is_busy;                 /* 'request' is pending in the machine */
   bool is_closed;               /* the old state is gone */
   struct machine_request request;
   struct machine_entry entry;
@@ -62,7 +64,7 @@ struct upgrade_convert {
 /* The latest report of each member, at the leader. */
 struct upgrade_report {
   raft_id member;
-  uint64_t start; /* of its process */
+  uint64_t start; /* start number of the member's process */
   uint64_t hash;
   struct wire_code_parts parts;
 };
@@ -74,11 +76,12 @@ struct upgrade_reports {
 /* first.c: the time before version 1 is applied. */
 struct upgrade_first {
   struct raft_slice entry;        /* version 1 in the log, committed or not */
-  raft_index index;               /* of that entry; 0: none */
+  raft_index index;               /* index of that entry; 0: none */
   struct upgrade_version version;
-  bool may_run_file;              /* a leader had no version */
-  raft_term term;                 /* of the following fields */
-  raft_time since;                /* its leader is known since then */
+  /* A leader had no version either, so this member may run its own file. */
+  bool may_run_file;
+  raft_term term;                 /* the term that the fields below belong to */
+  raft_time since;                /* when that term's leader became known */
   raft_time announce_at;
   bool is_holding;
   struct upgrade_reports reports; /* leader: the code that members run */
@@ -94,7 +97,7 @@ struct upgrade_request {
   bool closes_first;
   bool takes_lead;                   /* a follower asks for leadership */
   raft_time timeout_us;
-  struct wire_session_limits limits; /* 0: as before */
+  struct wire_session_limits limits; /* 0: the limit is unchanged */
 };
 
 enum upgrade_stage {
@@ -111,12 +114,14 @@ struct upgrade_decide {
   enum upgrade_stage stage;
   struct upgrade_request request;
   raft_term term;
-  raft_index index;              /* of VERSION */
+  raft_index index;              /* index of the VERSION entry */
   raft_time deadline;
-  bool is_disk_full;             /* SWITCH was refused for that reason */
+  /* A full disk has prevented the SWITCH entry. */
+  bool is_disk_full;
   struct upgrade_reports ready;
   char failure[320];             /* "": the verdict is yes */
-  struct upgrade_report stopped; /* a member that could not follow a yes */
+  /* Report of a member that failed to convert after the verdict yes. */
+  struct upgrade_report stopped;
   struct raft_detail stopped_why;
 };
 
@@ -131,10 +136,10 @@ struct replica_upgrade {
 RAFT_HIDDEN_BEGIN
 
 /* ---- reports.c -------------------------------------------------------- */
-/* Sets the term, and sends. */
+/* Sends a report to a member, with the current term filled in. */
 void replica_upgrade_send (struct replica *replica, raft_id to,
                            struct wire_upgrade_report *report);
-/* The number of the start of a member's process; 0: unknown. */
+/* The random number that a member's process drew at its start; 0: unknown. */
 uint64_t replica_upgrade_start_of (const struct replica *replica, raft_id id);
 void replica_reports_put (const struct replica *replica,
                           struct upgrade_reports *reports, raft_id from,
@@ -148,7 +153,7 @@ const struct upgrade_report *replica_reports_find (
 /* Empty bytes give number 0. Errors: RAFT_EMALFORMED. */
 int replica_version_decode (struct wire_view payload,
                             struct upgrade_version *version);
-/* The same for all versions; 'stored' is borrowed. */
+/* Decodes all versions that a snapshot stores; 'stored' is borrowed. */
 int replica_versions_decode (struct raft_slice stored,
                              struct upgrade_versions *versions);
 /* The proposed version is void. False: the member has stopped. */
@@ -158,7 +163,7 @@ int replica_version_propose (struct replica *replica,
                              struct wire_machine_version version);
 /* The size of the largest code that fits an entry. */
 size_t replica_version_code_max (const struct replica *replica);
-/* The session limits that decide answers now. */
+/* The session limits that are in force now. */
 struct wire_session_limits replica_version_limits (
   const struct replica *replica);
 
@@ -201,7 +206,8 @@ int replica_first_obstacle (const struct replica *replica,
 /* Takes over the request with its reference to the code. */
 void replica_decide_start (struct replica *replica,
                            const struct upgrade_request *request);
-/* Transfers leadership to a member with an upgrade, unless this one is busy. */
+/* Transfers leadership to a member that wants to propose an upgrade, unless
+** this leader is busy. */
 void replica_decide_hand_over (struct replica *replica, raft_id to);
 bool replica_process_decide (struct replica *replica);
 raft_time replica_decide_deadline (const struct replica *replica);

@@ -39,7 +39,7 @@ static bool read_limit (struct wire_cursor *cursor,
   return false;
 }
 
-/* An empty table of Lua is an array. */
+/* Also accepts an empty array, which is how an empty Lua table is encoded. */
 static bool read_limits (struct wire_cursor *cursor,
                          struct wire_session_limits *limits) {
   struct wire_value head;
@@ -133,7 +133,8 @@ static int check_code (const struct replica *replica, struct wire_view bytes,
   return RAFT_OK;
 }
 
-/* A leader with a higher priority would take it back during the upgrade. */
+/* A leader with a higher priority would take leadership back during the
+** upgrade. */
 static bool can_take_lead (const struct replica *replica) {
   const struct wire_configuration *all = replica_configuration (replica);
   const struct wire_member *own

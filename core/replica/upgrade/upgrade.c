@@ -55,7 +55,7 @@ raft_time replica_upgrade_deadline (const struct replica *replica) {
 void replica_on_upgrade_report (struct replica *replica, raft_id from,
                                 const struct wire_upgrade_report *report) {
   if (report->term != replica->term) {
-    return; /* it is repeated in this term */
+    return; /* the sender repeats its report in the current term */
   }
   if (report->subject == WIRE_UPGRADE_RUNS
       || report->subject == WIRE_UPGRADE_NO_VERSION) {
@@ -87,7 +87,8 @@ bool replica_upgrade_admits (struct replica *replica, struct raft_slice next) {
            ? replica_convert_admits (replica, next) : is_settled (replica);
 }
 
-/* Queries wait here during a conversion, which has the machine's thread. */
+/* Queries wait here during a conversion, which occupies the machine's
+** thread. */
 bool replica_upgrade_allows_queries (const struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;
   return has_state (upgrade) && !upgrade->convert.is_closed

@@ -56,7 +56,8 @@ bool replica_versions_apply (struct replica *replica,
 raft_index replica_versions_since (const struct replica *replica);
 /* What a snapshot stores of the versions; borrowed. Empty: there is none. */
 struct raft_slice replica_versions_stored (const struct replica *replica);
-/* Takes over those bytes, which replica_code_load has accepted. */
+/* Takes over the encoded versions of a snapshot, which replica_code_load has
+** accepted. */
 void replica_versions_adopt (struct replica *replica,
                              struct raft_slice stored);
 
@@ -68,13 +69,14 @@ void replica_code_load (struct replica *replica, struct raft_slice stored,
                         void (*done) (struct replica *replica));
 /* The number of the version that the machine runs; 0: the member's own file. */
 uint64_t replica_code_number (const struct replica *replica);
-/* The member was started without a file, and knows no version yet. */
+/* Whether the member was started without a machine file, and knows no version
+** yet. */
 bool replica_code_is_missing (const struct replica *replica);
-/* Stops the member for that reason. */
+/* Stops the member because it has no code for its machine. */
 void replica_code_stop_missing (struct replica *replica);
 
 /* ---- convert.c -------------------------------------------------------- */
-/* The machine has a request of this directory. */
+/* Whether a request of the conversion is pending in the machine. */
 bool replica_is_converting (const struct replica *replica);
 
 /* ---- first.c ---------------------------------------------------------- */
@@ -89,9 +91,10 @@ raft_index replica_first_version_index (const struct replica *replica);
 bool replica_first_version_holds (const struct replica *replica);
 
 /* ---- decide.c --------------------------------------------------------- */
-/* This leader has accepted an upgrade, and not answered it yet. */
+/* Whether this leader has accepted an upgrade, and not answered it yet. */
 bool replica_is_upgrading (const struct replica *replica);
-/* Its log ends with VERSION: it holds all proposals. */
+/* Whether the leader holds back all proposals, because its log ends with a
+** VERSION entry. */
 bool replica_upgrade_holds (const struct replica *replica);
 
 /* ---- request.c, status.c ---------------------------------------------- */

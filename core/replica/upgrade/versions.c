@@ -104,7 +104,8 @@ void replica_versions_adopt (struct replica *replica,
 
 /* ---- entries ----------------------------------------------------------- */
 
-/* 'replaced' joins the earlier versions; NULL: none. */
+/* Encodes and stores the versions. 'replaced' is added to the earlier versions
+** unless it is NULL. */
 static bool store (struct replica *replica, const struct wire_versions *value,
                    const struct wire_earlier_version *replaced) {
   struct raft_buffer bytes;
@@ -125,8 +126,8 @@ static bool store (struct replica *replica, const struct wire_versions *value,
   return true;
 }
 
-/* The snapshot spares later starts the earlier code, and shows whether all
-** members begin the version with the same state. */
+/* A snapshot is taken here so that a restart does not need the earlier code. It
+** also shows whether all members begin the version with the same state. */
 static bool activate (struct replica *replica, struct wire_view payload,
                       raft_index index) {
   const struct upgrade_versions *versions = &replica->upgrade->versions;

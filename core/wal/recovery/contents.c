@@ -247,7 +247,8 @@ struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
   return NULL;
 }
 
-/* Checkpoints repeat the incarnation. The position belongs to it. */
+/* Checkpoints repeat a peer's incarnation. The peer's position is valid only
+** for that incarnation. */
 void wal_contents_peer (struct wal_contents *contents,
                         const struct wal_peer *peer) {
   struct wal_peer *known = wal_contents_find_peer (contents, peer->member);

@@ -40,15 +40,15 @@ struct wal_configuration {
 /* One start of a process that used the log. */
 struct wal_start {
   uint64_t first; /* number of its first batch */
-  uint64_t number; /* random */
+  uint64_t number; /* random number drawn at this start */
 };
 
 struct wal_contents {
   struct raft_memory *memory;
   raft_term term;
   raft_id vote;
-  raft_index base_index; /* the entries start after it */
-  raft_term base_term;   /* of that entry; 0: unknown */
+  raft_index base_index; /* the entries start after this index */
+  raft_term base_term;   /* term of that entry; 0: unknown */
   raft_index last_index;
   raft_time last_time;   /* the latest time of any entry so far */
   struct wal_place *places;
@@ -67,7 +67,7 @@ struct wal_contents {
   size_t start_count;
   /* The log may not be used: it lacks this batch, which 'retired_by' knows. */
   uint64_t retired_batch;
-  raft_id retired_by; /* 0: it may */
+  raft_id retired_by; /* 0: the log may be used */
   bool keeps_runs;       /* only during recovery */
   struct raft_term_run *runs;
   size_t run_count;
@@ -87,7 +87,8 @@ struct wal_new_entry {
   raft_term term;
   raft_time time;
   bool is_configuration;
-  struct raft_slice bytes; /* of a configuration: a reference is added */
+  /* Set for a configuration entry. The contents add their own reference. */
+  struct raft_slice bytes;
 };
 
 RAFT_HIDDEN_BEGIN

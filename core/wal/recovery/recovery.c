@@ -36,11 +36,11 @@ struct wal_recovery {
   struct wal *wal;
   struct wal_replay replay;
   struct raft_buffer list;    /* file names, each followed by a zero byte */
-  struct raft_buffer bytes;   /* of the segment being read */
-  struct raft_buffer kept;    /* of the last segment with a batch */
+  struct raft_buffer bytes;   /* bytes of the segment being read */
+  struct raft_buffer kept;    /* bytes of the last segment with a batch */
   uint64_t count;             /* number of the last segment in the list */
   uint64_t number;            /* number of the segment being read */
-  uint64_t size;              /* of its file */
+  uint64_t size;              /* size of that segment's file */
   uint64_t kept_used; /* only zeros follow in 'kept' after this position */
   uint64_t cut;               /* number of bytes overwritten with zeros */
   uint64_t missing; /* number of a missing segment before the first; 0: none */

@@ -17,7 +17,7 @@ struct replaying {
   struct wal_replay *replay;
   struct wal_place place;
   bool begins_segment;
-  const uint8_t *body;   /* of the current record */
+  const uint8_t *body;   /* body of the current record */
   struct wal_record record;
 };
 

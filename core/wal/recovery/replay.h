@@ -15,7 +15,7 @@
 
 struct wal_replay {
   struct wal_contents *contents;
-  struct wal_identity identity; /* of the first segment */
+  struct wal_identity identity; /* read from the first segment */
   uint64_t first;               /* number of the first segment */
   raft_index covered;           /* last index of the newest snapshot */
   /* If segments were removed, the log starts after this index; 0: it is

@@ -26,7 +26,7 @@ struct wal_segment_summary {
   uint64_t first_batch;   /* numbers of the first and last batch; 0: none */
   uint64_t last_batch;
   uint64_t entries;       /* including entries that were removed later */
-  uint64_t compact_entries; /* those of them in format 2 */
+  uint64_t compact_entries; /* how many of 'entries' are in format 2 */
   raft_index first_index; /* lowest and highest index; 0: no entries */
   raft_index last_index;
   raft_term first_term;

@@ -91,7 +91,7 @@ int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
   head->is_format_2 = raft_load_u32 (bytes + 8) == 2;
   head->salt = raft_load_u64 (bytes + 72);
   if (head->index == 0
-      || (wal_snapshot_index (name) != 0 /* a backup has any name */
+      || (wal_snapshot_index (name) != 0 /* a backup may have any name */
           && head->index != wal_snapshot_index (name))) {
     return raft_fail (detail, RAFT_ECORRUPT, "%s: the head at offset 0 "
                       "belongs to index %llu", name,

@@ -50,7 +50,7 @@
 #include "wal/record.h"
 
 #define WAL_SNAPSHOT_MAGIC "luasnap" /* followed by a zero byte */
-#define WAL_SNAPSHOT_VERSION 2 /* the newest */
+#define WAL_SNAPSHOT_VERSION 2 /* the newest format version */
 #define WAL_SNAPSHOT_FEATURES 0
 #define WAL_SNAPSHOT_SALT 0x6c7561736e617031u
 #define WAL_SNAPSHOT_HEAD 512        /* in bytes */
@@ -70,7 +70,7 @@ struct wal_snapshot_head {
   raft_index index;
   raft_term term;
   raft_time time;
-  uint64_t size; /* of the content, in bytes */
+  uint64_t size; /* size of the content, in bytes */
   uint64_t salt;
   bool is_format_2;
 };

@@ -97,7 +97,7 @@ static void on_created (struct fs_request *request) {
 static void on_leftover_removed (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (request->status == RAFT_ENOT_FOUND) {
-    request->status = RAFT_OK; /* usually there is none */
+    request->status = RAFT_OK; /* usually there is no such file */
   }
   if (is_good (writer)) {
     submit (writer, FS_CREATE, "create", on_created);
