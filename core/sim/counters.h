@@ -49,6 +49,7 @@
   X(names_lost, "unsynced names of files lost with power")                     \
   X(lies, "syncs that succeeded but made nothing durable")                     \
   X(orders, "requests for configuration changes and transfers")                \
+  X(orders_refused, "requests of operators that ended with an error")          \
   X(orders_done, "successful changes of the configuration and transfers")      \
   X(configurations, "configurations that leaders proposed")                    \
   X(removed, "members that stopped because they were removed")                 \

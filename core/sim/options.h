@@ -60,6 +60,8 @@
   X(corrupt, 0, "permille", "messages between members with flipped bits")      \
   X(forge_every, 0, "messages",                                                \
     "every Nth also arrives on the link of a third member; 0: none")           \
+  X(wrong_expected, 0, "yes or no",                                            \
+    "changes of members are first requested for the wrong configuration")      \
   X(redial_us, 50000, "us", "pause before a member reconnects")                \
   X(silent_us, 3 * RAFT_SECOND, "us",                                          \
     "a member gives a link up after so long without an answer")                \

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "base/checksum.h"
 #include "sim/member/editions.h"
 #include "wire/rpc.h"
 #include "wire/value.h"
@@ -55,17 +56,55 @@ static int put_members (struct simulation *sim, struct raft_buffer *out,
   return status;
 }
 
-void sim_admin_set_members (struct sim_member *member, uint32_t voters,
-                            uint32_t learners) {
+/* 'expected' is the index of the configuration to replace; 0: any. */
+static void request_members (struct sim_member *member, uint32_t voters,
+                             uint32_t learners, raft_index expected) {
   struct raft_buffer params = begin ();
   int status = wire_value_array (&params, 1);
-  status |= wire_value_map (&params, 2);
+  status |= wire_value_map (&params, expected != 0 ? 3 : 2);
+  if (expected != 0) {
+    status |= wire_value_string (&params, "expected", 8);
+    status |= wire_value_unsigned (&params, expected);
+  }
   status |= wire_value_string (&params, "learners", 8);
   status |= put_members (member->sim, &params, learners);
   status |= wire_value_string (&params, "voters", 6);
   status |= put_members (member->sim, &params, voters);
   raft_assert (status == RAFT_OK);
   request_admin (member, "set_members", &params);
+}
+
+/* Requests the change as an operator would who has seen another configuration:
+** a random older one, or the next. The member must refuse at once. */
+static void request_with_wrong_index (struct sim_member *member,
+                                      uint32_t voters, uint32_t learners) {
+  struct simulation *sim = member->sim;
+  uint64_t refused = sim->counters.orders_refused;
+  struct raft_status status;
+  raft_index wrong;
+  raft_get_status (replica_raft (member->replica), &status);
+  if (status.role != RAFT_LEADER) {
+    return;
+  }
+  wrong = 1 + raft_mix (sim->now) % status.configuration_index;
+  wrong += wrong == status.configuration_index;
+  request_members (member, voters, learners, wrong);
+  if (sim->counters.orders_refused == refused && sim_member_is_up (member)) {
+    sim_violate (sim, "configuration", "member %llu accepts a change of "
+                 "configuration %llu, but the latest is %llu",
+                 (unsigned long long)member->id, (unsigned long long)wrong,
+                 (unsigned long long)status.configuration_index);
+  }
+}
+
+void sim_admin_set_members (struct sim_member *member, uint32_t voters,
+                            uint32_t learners) {
+  /* A member that is short of memory may be unable to answer. */
+  if (member->sim->options.wrong_expected != 0 && sim_member_is_up (member)
+      && !member->is_paused && member->arena.fail_at == 0) {
+    request_with_wrong_index (member, voters, learners);
+  }
+  request_members (member, voters, learners, 0);
 }
 
 void sim_admin_transfer (struct sim_member *member, raft_id to) {
@@ -114,6 +153,7 @@ void sim_admin_on_answer (struct sim_member *member,
                           const struct wire_rpc *answer) {
   struct sim_machine *machine = &member->machine;
   member->sim->counters.orders_done += answer->error == RAFT_OK;
+  member->sim->counters.orders_refused += answer->error != RAFT_OK;
   if (answer->id == machine->upgrade_id) {
     machine->has_upgrade_answer = true;
     machine->upgrade_status = raft_fail (

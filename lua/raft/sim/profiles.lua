@@ -268,7 +268,7 @@ end
 
 --- Membership changes. At the end, the leader is asked for a transfer and must
 --- complete it (obey).
-profiles.members = changing { obey = 1, heal = "some" }
+profiles.members = changing { obey = 1, heal = "some", wrong_expected = 1 }
 
 --- Membership changes, with members that have different priorities as leaders.
 profiles.priorities = changing { priorities = 1 }
