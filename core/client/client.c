@@ -434,7 +434,9 @@ static void be_patient (struct client *client, unsigned endpoint) {
         && request->silence_us < CLIENT_SILENCE_DOUBLED_MAX) {
       request->silence_us *= 2;
       client->endpoints[endpoint].silent_until
-        = client->now + 2 * request->silence_us;
+        = request->deadline > client->now + 2 * CLIENT_AVOID_US
+            ? client->now + CLIENT_AVOID_US
+            : (client->now + request->deadline) / 2;
     }
   }
 }

@@ -36,6 +36,10 @@
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
+/* A member that fell silent is avoided for a few elections, and for at most
+** half of the request's remaining time: it may be a leader that the other
+** members do not know. */
+#define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
 /* A response is slow, and not just under way, if it takes longer than this. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
 /* The time for connecting. TCP, TLS and the greeting need a round trip each, so
