@@ -108,6 +108,7 @@ struct wal {
   raft_time sync_started;
 
   struct wal_maker maker;
+  bool spare_lacks_memory; /* creating it is tried again at retry_at */
   bool is_making;
   bool is_full;
   raft_time retry_at;

@@ -57,11 +57,16 @@ void wal_spare_continue (struct wal *wal, uint64_t size) {
   uint64_t needed = size + 2 * WAL_SECTOR;
   uint64_t wanted = wal_sectors (wal->options.limits.segment_bytes);
   struct wal_maker *maker = &wal->maker;
+  wal->spare_lacks_memory = false;
   if (wal->is_making || wal->is_closing_file
       || wal->current.offset == WAL_SECTOR
       || (wal->spare_is_made && wal->spare.size >= needed)
-      || (wal->is_full && wal_now (wal) < wal->retry_at)
-      || wal_remover_reserve (wal) != RAFT_OK) {
+      || (wal->is_full && wal_now (wal) < wal->retry_at)) {
+    return;
+  }
+  wal->spare_lacks_memory = wal_remover_reserve (wal) != RAFT_OK;
+  if (wal->spare_lacks_memory) {
+    wal->retry_at = wal_now (wal) + WAL_RETRY_US;
     return;
   }
   maker->head.identity = wal->identity;

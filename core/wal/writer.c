@@ -555,8 +555,8 @@ void wal_on_time (struct wal *wal) {
 
 raft_time wal_deadline (const struct wal *wal) {
   raft_time deadline = mark_deadline (wal);
-  if (wal->state == WAL_OPEN && wal->is_full && !wal->is_making
-      && wal->retry_at < deadline) {
+  if (wal->state == WAL_OPEN && (wal->is_full || wal->spare_lacks_memory)
+      && !wal->is_making && wal->retry_at < deadline) {
     deadline = wal->retry_at;
   }
   return deadline;
