@@ -194,7 +194,9 @@ static void update_kind (struct plan_component *component,
                       : CHECK_STEP;
 }
 
-/* Updates which action all changes of a component use. */
+/* Tracks in component->change whether all operations that change the state are
+** CHECK_INSERT or all CHECK_ADD, so that their order does not matter. Otherwise
+** sets it to CHECK_STEP. */
 static void update_change (struct plan_component *component,
                            enum check_action action) {
   if (plan_is_observation (action) || action == component->change) {

@@ -142,8 +142,8 @@ int replica_session_encode_more (struct replica_meta_writer *writer) {
 
 /* ---- in ---------------------------------------------------------------- */
 
-/* The longest value that has to be complete before it is decoded: a result and
-** what surrounds it. */
+/* The table arrives in pieces, but an item is decoded only when it is complete.
+** The largest item is a record: a result and three numbers. */
 #define IMAGE_MAX (2 * MACHINE_RESULT_MAX)
 
 bool replica_session_may_grow (size_t size, bool more) {
@@ -267,8 +267,9 @@ static int get_key (struct session_table *table, struct session_reader *reader,
   return record->has_result == image.has_result ? RAFT_OK : RAFT_ENOMEM;
 }
 
-/* A cursor refuses an array with more elements than it has bytes, and these
-** bytes have not arrived. So the head of a long array is read here. */
+/* wire_cursor_array rejects an array whose element count exceeds the bytes left
+** in the buffer. Not all keys may have arrived yet, so the header of a long
+** array (0xdd) is decoded here. */
 static int get_key_count (struct session_reader *reader,
                           struct wire_cursor *cursor) {
   int status = RAFT_OK;

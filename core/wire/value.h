@@ -61,8 +61,7 @@ int wire_key_compare (const void *a, size_t a_size, const void *b,
 
 bool wire_is_utf8 (const void *data, size_t size);
 
-/* A cursor over one encoded object. It never reads outside of its bytes, even
-** if they are invalid. */
+/* The type of a value that wire_cursor_next has read. */
 enum wire_value_type {
   WIRE_NIL, WIRE_BOOLEAN, WIRE_INTEGER, WIRE_UNSIGNED, WIRE_DOUBLE,
   WIRE_STRING, WIRE_ARRAY, WIRE_MAP
@@ -76,6 +75,8 @@ struct wire_value {
   const uint8_t *data; /* WIRE_STRING */
   uint32_t count;      /* bytes, elements, or pairs */
 };
+/* A read position in one MessagePack object. A cursor never reads outside of
+** the object's bytes, even if they are invalid. */
 struct wire_cursor {
   const uint8_t *data;
   size_t size;

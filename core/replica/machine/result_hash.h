@@ -94,7 +94,8 @@ bool replica_digest_reached (struct replica_digest *digest, raft_index index);
 /* This member's point at an index. NULL: there is none, or it is too old. */
 const struct digest_point *replica_digest_point_at (
   const struct replica_digest *digest, raft_index index);
-/* Gets this member's trail that ends at 'last'. */
+/* Copies this member's latest result hashes up to index 'last' into *trail. The
+** trail is empty if the hash at 'last' is no longer kept. */
 void replica_digest_trail (const struct replica_digest *digest,
                            raft_index last, struct digest_trail *trail);
 /* Finds where this member's results differ from those of another trail, if the

@@ -2,8 +2,8 @@
 **
 ** rate_limit.h - limits bytes per second.
 **
-** Invariant: in any time t at most limit * (t + RATE_AHEAD_US) bytes and one
-**            piece pass.
+** Invariant: the bytes that pass in any interval of length t are at most
+**            limit * (t + RATE_AHEAD_US), plus the size of the last piece.
 **
 **        now   now + AHEAD
 **   ──────┼────────┼──────►   paid < now + AHEAD: the next piece may pass

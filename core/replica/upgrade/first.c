@@ -246,7 +246,8 @@ bool replica_first_version_holds (const struct replica *replica) {
          && has_no_version (replica) && replica->now < hold_end (replica);
 }
 
-/* Whether the log has a command is known when all of it is applied. */
+/* On the leader: proposes version 1 if possible. If no command was applied yet,
+** it waits until the whole log is applied, because the rest may contain one. */
 static bool lead (struct replica *replica) {
   const struct upgrade_code *code = &replica->upgrade->code;
   struct wire_machine_version version = { 0 };

@@ -244,7 +244,7 @@ function Cluster:transfer(id)
 end
 
 --- Asks the leader for a new list of members. Members beyond the first ones
---- must be declared as spares: options = { spares = 2 }.
+--- must be declared as spares: sim_options = { spares = 2 }.
 ---@param voters integer|integer[]
 ---@param learners integer|integer[]|nil members that do not vote
 ---@return true? is_sent nil: there is no leader
