@@ -126,7 +126,7 @@ describe("a real member", function ()
     assert.same({ 1, false }, { result.number, result.changed })
   end)
 
-  it("is upgraded over the network, after a dry run on a backup", function ()
+  it("is upgraded remotely, after a dry run on a backup #once", function ()
     local tls = cluster.dir .. "/tls"
     for _, words in ipairs { "authority --name spec",
       "member 1 --host " .. cluster.host,
