@@ -134,9 +134,9 @@ local HINTS = {
 -- Bug -> seed at which the search in that profile starts, because it has found
 -- the bug before. After a change of the traces it is as good as any other.
 local FIRST_SEEDS = {
-  believe_page_cache = 183, learner_refuses = 243, lease_forgotten = 202,
-  lease_ignores_drift = 82, position_without_start = 68, read_old_round = 211,
-  refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 68,
+  believe_page_cache = 209, learner_refuses = 610, lease_forgotten = 202,
+  lease_ignores_drift = 82, position_without_start = 68, read_old_round = 438,
+  refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 378,
 }
 
 -- Runs one simulation with the bug; returns the failed check, or nil.

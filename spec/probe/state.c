@@ -76,6 +76,7 @@ static const struct field engine_fields[] = {
   RAFT (evicted_bytes, NUMBER),
   RAFT (time_floor_at, NUMBER), RAFT (term_began, NUMBER),
   RAFT (has_stood_back, NUMBER), RAFT (took_over, NUMBER),
+  RAFT (gave_way_in, NUMBER),
   RAFT (timing, NUMBER),
   RAFT (load_ticket, NUMBER), RAFT (time_floor, NUMBER),
   RAFT (snapshot_index, NUMBER), RAFT (awaits_snapshot, NUMBER),

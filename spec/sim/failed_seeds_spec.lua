@@ -14,6 +14,7 @@ local FULL = {
 
 -- { profile, seed, what failed, further options }
 local FAILED = {
+  { "upgrades", 82463, "a client avoided the leader for too long" },
   { "upgrades", 78377, "no next segment after one failed allocation" },
   { "members", 56, "a client avoided the only voter for too long" },
   { "upgrades", 6602, "version 1 stopped a member that was being removed" },

@@ -74,7 +74,7 @@ local STORY = [[
 local raft = require "raft"
 return raft.scenario { options = { loss = 200 }, run = function(cluster)
   cluster:await_leader()
-  local client = cluster:client()
+  local client = cluster:client { timeout = "60s" }
   for i = 1, 20 do
     local began = cluster:now()
     client:propose { "set", "x", i }

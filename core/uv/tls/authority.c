@@ -2,6 +2,8 @@
 **
 ** authority.c - issues and revokes certificates (RFC 5280). */
 
+#define OPENSSL_NO_FILENAMES /* or OPENSSL_free stores the path of this file */
+
 #include "uv/tls/authority.h"
 
 #include <arpa/inet.h>
