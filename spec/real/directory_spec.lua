@@ -59,7 +59,7 @@ describe("a data directory", function ()
     assert_stops()
   end)
 
-  it("is missed by a member that writes nothing #tsan", function ()
+  it("is missed by a member that writes nothing", function ()
     Cluster.sh("rm -r " .. dir)
     assert(raft.init { id = 1, dir = dir,
       members = { address, (address:gsub("1$", "2")) } })

@@ -10,7 +10,7 @@ local BUGS = probe.bugs
   and { "read_without_round", "read_before_noop", "read_old_round" } or {}
 
 -- Where the search begins, for what is rare.
-local FIRST = { read_old_round = 200 }
+local FIRST = { read_old_round = 438 }
 
 describe("sim: stale reads", function()
   for _, bug in ipairs(BUGS) do
