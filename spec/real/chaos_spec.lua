@@ -62,14 +62,17 @@ end }]])
   it("runs a story with its verbs, and sees what they do", function ()
     local path = runs:scenario("story", [[
 return raft.scenario { nodes = 3, run = function(cluster)
-  local leader, client = cluster:await_leader(), cluster:client()
+  cluster:partition({ 3 }, { 1, 2 })
+  local client = cluster:client()
   client:propose { "set", "x", 1 }
-  local rest = cluster:others(leader)
-  cluster:snapshot(rest[1])
+  assert(cluster:snapshot(3)) -- although it has applied nothing yet
+  cluster:heal()
   assert(cluster:wait_until(function()
-    return (cluster:status(rest[1]).snapshot_index or 0) > 0
+    return (cluster:status(3).snapshot_index or 0) > 0
   end))
-  cluster:partition({ leader }, rest)
+  cluster:settle()
+  local leader = cluster:await_leader()
+  cluster:partition({ leader }, cluster:others(leader))
   local only = cluster:client(leader, { only = true, deadline = "1s" })
   local ok, _, code = only:try("query", { "get", "x" })
   assert(not ok, code)

@@ -58,6 +58,35 @@ describe("scenario: operators", function()
     end, { options = small })
   end)
 
+  it("have a member that lags take its snapshot later", function()
+    tell(function(cluster)
+      cluster:crash(3)
+      assert(select(2, cluster:snapshot(3)) == "no snapshot: member 3 is down")
+      for i = 1, 2 do -- without an earlier snapshot, and with one
+        cluster:crash(3)
+        cluster:client():propose { "set", "x", i }
+        cluster:restart(3)
+        assert(cluster:snapshot(3))
+        cluster:await("raft.snapshot", 3, "5s")
+      end
+      cluster:settle()
+      cluster:snapshot(3)
+      cluster:sleep "1s"
+      assert(select(2, cluster:snapshot(3))
+        == "no snapshot: member 3 has applied nothing since its last snapshot")
+    end)
+  end)
+
+  it("note that a member never caught up for its snapshot", function()
+    tell(function(cluster)
+      cluster:partition({ 3 }, { 1, 2 })
+      assert(cluster:snapshot(3))
+      cluster:sleep "11s"
+      assert(blame.unwrap(cluster).notes[1].text
+        == "no snapshot: member 3 has applied nothing")
+    end)
+  end)
+
   it("are told of members that cannot be", function()
     for _, call in ipairs {
       function(cluster) cluster:snapshot(4) end,

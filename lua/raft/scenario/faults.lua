@@ -261,16 +261,70 @@ function Cluster:set_members(voters, learners)
     learners and ids_of(learners))
 end
 
---- Asks a member to take a snapshot of its machine now. When it is done,
---- cluster:status(id).snapshot_index has grown.
+local CATCH_UP = "10s" -- how long a snapshot waits for a member that lags
+
+--- Says why a member cannot take a snapshot now.
+---@param self Cluster
 ---@param id integer
+---@return string? reason nil: it can
+---@return boolean? is_lagging whether the reason ends when it has caught up
+local function snapshot_obstacle(self, id)
+  local status = self.handle:status(id)
+  if status.paused then
+    return "is paused"
+  elseif status.state ~= "up" then
+    return "is " .. status.state, status.state == "opening"
+  elseif not status.applied then
+    return "does not answer", true
+  elseif status.applied == 0 then
+    return "has applied nothing", true
+  elseif status.applied <= status.snapshot_index then
+    local leader = self:leader()
+    local last = leader and self.handle:status(leader).last
+    return "has applied nothing since its last snapshot", last ~= status.applied
+  end
+end
+
+--- Asks for a snapshot, or notes in the trace why there is none.
+---@param self Cluster
+---@param id integer
+---@param obstacle string?
+---@return true?
+---@return string? message
+local function request_snapshot(self, id, obstacle)
+  if obstacle then
+    local message = ("no snapshot: member %d %s"):format(id, obstacle)
+    self:note(message)
+    return nil, message
+  end
+  self.handle:snapshot(id)
+  return true
+end
+
+--- Asks a member to take a snapshot of its machine, without waiting. When it is
+--- done, cluster:status(id).snapshot_index has grown. A member that still opens
+--- its log, or has yet to apply a new entry, is asked as soon as it has.
+---@param id integer
+---@return true? is_asked nil: it does not run, or has nothing new to save
+---@return string? message
 function Cluster:snapshot(id)
   check_id(self, "cluster:snapshot", id)
   local ok, message = self.takes_snapshots()
   if not ok then
     user_line.raise("cluster:snapshot: " .. message)
   end
-  self.handle:snapshot(id)
+  local obstacle, is_lagging = snapshot_obstacle(self, id)
+  if not is_lagging then
+    return request_snapshot(self, id, obstacle)
+  end
+  self:spawn(function()
+    self:wait_until(function()
+      obstacle, is_lagging = snapshot_obstacle(self, id)
+      return not is_lagging
+    end, CATCH_UP)
+    request_snapshot(self, id, obstacle)
+  end)
+  return true
 end
 
 return Cluster
