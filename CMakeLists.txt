@@ -269,6 +269,7 @@ set (uv_sources
   core/uv/clock.c
   core/uv/directory.c
   core/uv/disk.c
+  core/uv/disk_thread.c
   core/uv/engine.c
   core/uv/faults.c
   core/uv/http/bridge.c
@@ -302,6 +303,7 @@ set (uv_sources
   core/uv/net/stream.c
   core/uv/prefill.c
   core/uv/remote_lock.c
+  core/uv/runner.c
   core/uv/security.c
   core/uv/server.c
   core/uv/sweep.c

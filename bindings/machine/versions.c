@@ -165,6 +165,8 @@ static void perform (struct machine *machine,
     }
     machine_state_perform (self->running, request);
   }
+  /* Without the sandbox, a machine may use a library that needs one thread. */
+  machine->runs_on_any_thread = self->running->options.sandbox;
 }
 
 /* ---- making and freeing ------------------------------------------------ */

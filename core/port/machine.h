@@ -149,6 +149,9 @@ struct port_machine {
 struct machine {
   void (*perform) (struct machine *machine, struct machine_request *request);
   void (*free) (struct machine *machine);
+  /* APPLY and QUERY may run on another thread than earlier requests did. Only
+  ** 'perform' changes this flag. */
+  bool runs_on_any_thread;
 };
 
 #endif

@@ -17,7 +17,6 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
 #ifdef __linux__
@@ -371,11 +370,25 @@ static int do_sync (int file) {
 #endif
 }
 
+/* Returns the number of names of an open file; 1 if that is unknown. fstat also
+** reads the file's times. Linux then updates them at the next write (its
+** document "Multigrain Timestamps"), which makes the next sync slower. */
+static uint64_t link_count (int descriptor) {
+  struct stat about;
+#ifdef STATX_NLINK
+  struct statx links;
+  if (statx (descriptor, "", AT_EMPTY_PATH, STATX_NLINK, &links) == 0
+      && (links.stx_mask & STATX_NLINK) != 0) {
+    return links.stx_nlink;
+  }
+#endif
+  return fstat (descriptor, &about) == 0 ? about.st_nlink : 1;
+}
+
 /* A removed file can be written and synced until it is closed, and is gone
 ** then (unlink(2)). A file that was only moved keeps its link. */
-static int check_linked (struct real_disk *disk, int descriptor) {
-  struct stat about;
-  if (fstat (descriptor, &about) == 0 && about.st_nlink == 0) {
+int real_disk_check_linked (struct real_disk *disk, int descriptor) {
+  if (link_count (descriptor) == 0) {
     disk->was_removed = true;
     return RAFT_EIO;
   }
@@ -402,7 +415,7 @@ static int perform_file (struct real_disk *disk, struct fs_request *request) {
       return do_write (file, request);
     default:
       return do_sync (file->descriptor) == RAFT_OK
-               ? check_linked (disk, file->descriptor) : RAFT_EIO;
+               ? real_disk_check_linked (disk, file->descriptor) : RAFT_EIO;
   }
 }
 
@@ -472,72 +485,8 @@ void real_disk_explain (const struct real_disk *disk, int status,
   }
 }
 
-/* ---- the thread -------------------------------------------------------- */
-
-static void submit (struct port_fs *port, struct fs_request *request) {
-  struct real_disk *disk = (struct real_disk *)(void *)port;
-  real_worker_submit (&disk->worker, request);
-}
-
-/* Some network file systems report more than Lua 5.1 can hold exactly. */
-static uint64_t bytes_of (uint64_t blocks, uint64_t block_bytes) {
-  uint64_t bytes = blocks * block_bytes;
-  return bytes < RAFT_INDEX_MAX ? bytes : RAFT_INDEX_MAX;
-}
-
-static void perform (void *owner, void *job) {
-  struct real_disk *disk = owner;
-  struct statvfs about;
-  if (job == &disk->watch) {
-    disk->watch.status = check_linked (disk, disk->directory);
-  } else if (job != &disk->measuring) {
-    real_disk_perform (disk, job);
-  } else if (fstatvfs (disk->directory, &about) == 0) {
-    disk->measured.bytes = bytes_of (about.f_blocks, about.f_frsize);
-    disk->measured.free_bytes = bytes_of (about.f_bavail, about.f_frsize);
-  }
-}
-
-void real_disk_watch (struct real_disk *disk,
-                      void (*removed) (struct fs_request *request)) {
-  if (disk->watch.done == NULL) {
-    disk->watch.done = removed;
-    disk->watch.owner = disk->owner;
-    real_worker_submit (&disk->worker, &disk->watch);
-  }
-}
-
-void real_disk_measure (struct real_disk *disk) {
-  if (!disk->is_measuring) {
-    disk->is_measuring = true;
-    real_worker_submit (&disk->worker, &disk->measuring);
-  }
-}
-
-/* A completed write is not reported before the sync that follows it, since
-** nothing may rely on data that is not durable. */
-static bool can_wait (const void *job, const void *next) {
-  const struct fs_request *done = job;
-  const struct fs_request *sync = next;
-  return done->operation == FS_WRITE && sync->operation == FS_SYNC
-         && sync->file == done->file;
-}
-
-static void complete (void *owner, void *job) {
-  struct real_disk *disk = owner;
-  if (job == &disk->watch && disk->watch.status == RAFT_OK) {
-    disk->watch.done = NULL;
-  } else if (job != &disk->measuring) {
-    disk->complete (disk->owner, job);
-  } else {
-    disk->space = disk->measured;
-    disk->is_measuring = false;
-  }
-}
-
 int real_disk_init (struct real_disk *disk, const char *path) {
   memset (disk, 0, sizeof *disk);
-  disk->port.submit = submit;
   disk->directory = -1;
   disk->remote_lock = -1;
   disk->path = strdup (path);
@@ -569,17 +518,4 @@ void real_disk_free (struct real_disk *disk) {
   free (disk->path);
   memset (disk, 0, sizeof *disk);
   disk->directory = -1;
-}
-
-int real_disk_start (struct real_disk *disk, uv_loop_t *loop) {
-  disk->worker.link = offsetof (struct fs_request, runtime_data);
-  disk->worker.owner = disk;
-  disk->worker.perform = perform;
-  disk->worker.complete = complete;
-  disk->worker.can_wait = can_wait;
-  return real_worker_start (&disk->worker, loop);
-}
-
-bool real_disk_end (struct real_disk *disk, raft_time bound_us) {
-  return real_worker_end (&disk->worker, bound_us);
 }

@@ -79,6 +79,9 @@ uint64_t real_disk_holder (struct real_disk *disk);
 void real_disk_explain (const struct real_disk *disk, int status,
                         struct raft_detail *detail);
 
+/* Returns RAFT_EIO if this open file or directory was removed. May block. */
+int real_disk_check_linked (struct real_disk *disk, int descriptor);
+
 /* Lets the thread check that the directory still exists, unless a check is
 ** under way. Calls 'removed' only if it does not. */
 void real_disk_watch (struct real_disk *disk,

@@ -352,6 +352,7 @@ static void on_iteration_end (uv_prepare_t *prepare) {
   set_timer (server);
   real_faults_set_timer (server);
   real_loop_time_end (&server->loop_time, &server->loop);
+  real_runner_on_iteration_end (&server->runner);
 }
 
 /* ---- requests from the host --------------------------------------------- */
@@ -422,6 +423,8 @@ static void fill_options (struct real_server *server,
   add_extra (server, "turn_total_us", &server->loop_time.work.total, 0);
   add_extra (server, "turn_longest_us", &server->loop_time.work.longest, 0);
   add_extra (server, "turn_longest_cpu_us", &server->loop_time.longest_cpu, 0);
+  add_extra (server, "inline_runs", &server->runner.inline_runs, 0);
+  add_extra (server, "inline_takeovers", &server->runner.takeovers, 0);
   add_extra (server, "apply_us", server->apply.took.buckets,
              RAFT_DURATION_BUCKETS);
   add_extra (server, "apply_total_us", &server->apply.took.total, 0);
@@ -576,8 +579,12 @@ int real_engine_init (struct real_server *server) {
 
 void real_engine_run (void *argument) {
   struct real_server *server = argument;
+  server->runner.loop = &server->loop;
+  server->runner.loop_time = &server->loop_time;
+  server->runner.workers[0] = &server->disk.worker;
+  server->runner.workers[1] = &server->apply.worker;
   start (server);
-  (void)uv_run (&server->loop, UV_RUN_DEFAULT);
+  real_runner_run (&server->runner);
   uv_close ((uv_handle_t *)&server->bound, NULL);
   real_connections_close (server, false);
   (void)uv_run (&server->loop, UV_RUN_DEFAULT);

@@ -23,6 +23,7 @@
 #include "uv/incoming/connection.h"
 #include "uv/loop_time.h"
 #include "uv/net/listener.h"
+#include "uv/runner.h"
 #include "uv/security.h"
 #include "uv/server.h"
 #include "uv/thread/machine.h"
@@ -88,6 +89,7 @@ struct real_server {
   uv_timer_t sweep;
   uv_timer_t bound;               /* limits the time for closing */
   struct real_loop_time loop_time;
+  struct real_runner runner;
   struct port_clock clock;
   struct raft_tracer tracer;
   struct port_net net;

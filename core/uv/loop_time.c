@@ -18,6 +18,14 @@ static uint64_t cpu_time (void) {
   return (uint64_t)used.tv_sec * 1000000000u + (uint64_t)used.tv_nsec;
 }
 
+void real_loop_time_pause (struct real_loop_time *loop_time) {
+  loop_time->cpu_before_pause = cpu_time () - loop_time->cpu;
+}
+
+void real_loop_time_resume (struct real_loop_time *loop_time) {
+  loop_time->cpu = cpu_time () - loop_time->cpu_before_pause;
+}
+
 void real_loop_time_end (struct real_loop_time *loop_time, uv_loop_t *loop) {
   uint64_t now = uv_hrtime ();
   uint64_t idle = uv_metrics_idle_time (loop);

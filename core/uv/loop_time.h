@@ -19,6 +19,7 @@ struct real_loop_time {
   /* The thread's processor time at the end of the last iteration,
   ** nanoseconds. */
   uint64_t cpu;
+  uint64_t cpu_before_pause; /* used by this iteration so far, nanoseconds */
   uint64_t ended; /* end of the last iteration, nanoseconds; 0: none */
   uint64_t idle;  /* total time waited until then, nanoseconds */
 };
@@ -27,6 +28,10 @@ RAFT_HIDDEN_BEGIN
 
 /* Starts measuring. Returns 0 or a libuv error. */
 int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop);
+/* Call these when a thread leaves the loop, and when a thread continues it. The
+** pause counts as time of the iteration, but not as its processor time. */
+void real_loop_time_pause (struct real_loop_time *loop_time);
+void real_loop_time_resume (struct real_loop_time *loop_time);
 /* Call at the end of each iteration. */
 void real_loop_time_end (struct real_loop_time *loop_time, uv_loop_t *loop);
 

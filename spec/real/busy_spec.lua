@@ -81,7 +81,9 @@ describe("a busy machine", function ()
       .. " | sort -n | uniq -c"):format(cluster.pids[1]))
     local _, own = Cluster.sh "nice"
     local _, best = Cluster.sh "nice -n -7 nice 2> /dev/null"
-    assert.matches("^%s*1 " .. best:gsub("%-", "%%-"), nices)
+    -- The runner thread and the standby thread.
+    assert.matches((best == own and "" or "^%s*2 ") .. best:gsub("%-", "%%-"),
+      nices)
     assert.equal(best == own and 1 or 2, select(2, nices:gsub("\n", "")), nices)
   end)
 end)

@@ -50,6 +50,16 @@ static void perform (void *owner, void *job) {
   }
 }
 
+/* No job is running during this call, so the machine's flag can be read. */
+static bool is_short (void *owner, const void *job, const void *previous) {
+  const struct real_apply *apply = owner;
+  const struct machine_request *request = job;
+  (void)previous;
+  return apply->machine->runs_on_any_thread
+         && (request->operation == MACHINE_APPLY
+             || request->operation == MACHINE_QUERY);
+}
+
 static void complete (void *owner, void *job) {
   struct real_apply *apply = owner;
   const struct machine_request *request = job;
@@ -65,6 +75,7 @@ int real_apply_start (struct real_apply *apply, uv_loop_t *loop) {
   apply->worker.owner = apply;
   apply->worker.perform = perform;
   apply->worker.complete = complete;
+  apply->worker.is_short = is_short;
   return real_worker_start (&apply->worker, loop);
 }
 

@@ -3,7 +3,8 @@
 ** machine.h - runs the state machine on its own thread.
 **
 ** An apply that takes seconds, or a full garbage collection in the machine,
-** therefore never delays a heartbeat. */
+** therefore never delays a heartbeat. Short applies and queries run inline
+** (uv/runner.h). */
 
 #ifndef RAFT_UV_THREAD_MACHINE_H
 #define RAFT_UV_THREAD_MACHINE_H

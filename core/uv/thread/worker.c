@@ -10,6 +10,9 @@
 
 #include "base/error.h"
 
+/* Jobs run inline only while they take less than this on average. */
+#define SHORT_NS 700000u
+
 static void **link_of (const struct real_worker *worker, void *job) {
   return (void **)(void *)((char *)job + worker->link);
 }
@@ -42,29 +45,52 @@ static bool can_wait (const struct real_worker *worker, const void *job) {
          && worker->can_wait (job, worker->first);
 }
 
+/* Adds a duration to the moving average. One very long job counts little, so a
+** single pause does not end inline jobs. */
+static void note_duration (struct real_worker *worker, uint64_t took_ns) {
+  took_ns = took_ns < 4 * SHORT_NS ? took_ns : 4 * SHORT_NS;
+  worker->typical_ns = (7 * worker->typical_ns + took_ns) / 8;
+}
+
+/* Performs the first job. The caller holds the mutex, which is released
+** meanwhile. Returns whether the loop should complete the job now. */
+static bool perform_first (struct real_worker *worker) {
+  void *job = take (worker, &worker->first);
+  worker->performing = job;
+  worker->since = uv_hrtime ();
+  uv_mutex_unlock (&worker->mutex);
+  worker->perform (worker->owner, job);
+  uv_mutex_lock (&worker->mutex);
+  worker->performing = NULL;
+  push (worker, &worker->first_done, &worker->last_done, job);
+  if (can_wait (worker, job)) {
+    return false;
+  }
+  note_duration (worker, uv_hrtime () - worker->since);
+  return true;
+}
+
+static void wake_loop (struct real_worker *worker) {
+  if (!worker->is_woken && !worker->is_ending) {
+    worker->is_woken = true;
+    worker->wakes++;
+    real_wakeup_send (&worker->wakeup);
+  }
+}
+
 static void run (void *argument) {
   struct real_worker *worker = argument;
-  void *job;
   uv_mutex_lock (&worker->mutex);
   for (;;) {
-    while (worker->first == NULL && !worker->is_ending) {
+    while (worker->has_inline_jobs || worker->is_claimed
+           || (worker->first == NULL && !worker->is_ending)) {
       uv_cond_wait (&worker->changed, &worker->mutex);
     }
-    job = take (worker, &worker->first);
-    if (job == NULL) {
+    if (worker->first == NULL) {
       break;
     }
-    worker->performing = job;
-    worker->since = uv_hrtime ();
-    uv_mutex_unlock (&worker->mutex);
-    worker->perform (worker->owner, job);
-    uv_mutex_lock (&worker->mutex);
-    worker->performing = NULL;
-    push (worker, &worker->first_done, &worker->last_done, job);
-    if (!worker->is_woken && !worker->is_ending && !can_wait (worker, job)) {
-      worker->is_woken = true;
-      worker->wakes++;
-      real_wakeup_send (&worker->wakeup);
+    if (perform_first (worker)) {
+      wake_loop (worker);
     }
   }
   worker->has_ended = true;
@@ -97,10 +123,12 @@ int real_thread_start (uv_thread_t *thread, void (*body) (void *argument),
 
 /* ---- the loop's thread -------------------------------------------------- */
 
-static void on_wakeup (struct real_wakeup *wakeup) {
-  struct real_worker *worker = wakeup->owner;
+void real_worker_complete (struct real_worker *worker) {
   void *done;
   void *job;
+  if (worker->state != REAL_WORKER_RUNNING) {
+    return;
+  }
   uv_mutex_lock (&worker->mutex);
   done = worker->first_done;
   worker->first_done = NULL;
@@ -112,16 +140,11 @@ static void on_wakeup (struct real_wakeup *wakeup) {
   }
 }
 
+static void on_wakeup (struct real_wakeup *wakeup) {
+  real_worker_complete (wakeup->owner);
+}
+
 int real_worker_start (struct real_worker *worker, uv_loop_t *loop) {
-  worker->first = NULL;
-  worker->last = NULL;
-  worker->first_done = NULL;
-  worker->last_done = NULL;
-  worker->is_woken = false;
-  worker->is_ending = false;
-  worker->has_ended = false;
-  worker->performing = NULL;
-  worker->wakes = 0;
   if (uv_mutex_init (&worker->mutex) != 0) {
     return RAFT_ENOMEM;
   }
@@ -133,6 +156,7 @@ int real_worker_start (struct real_worker *worker, uv_loop_t *loop) {
   worker->wakeup.owner = worker;
   if (real_wakeup_start (&worker->wakeup, loop) == RAFT_OK) {
     if (real_thread_start (&worker->thread, run, worker) == RAFT_OK) {
+      worker->state = REAL_WORKER_RUNNING;
       return RAFT_OK;
     }
     real_wakeup_end (&worker->wakeup);
@@ -142,12 +166,25 @@ int real_worker_start (struct real_worker *worker, uv_loop_t *loop) {
   return RAFT_ENOMEM;
 }
 
+/* Returns whether the runner thread should perform this job and the jobs that
+** are already queued. */
+static bool should_inline (const struct real_worker *worker, const void *job) {
+  bool is_idle = worker->first == NULL && worker->performing == NULL;
+  return worker->allows_inline && worker->typical_ns < SHORT_NS
+         && (is_idle || worker->has_inline_jobs)
+         && worker->is_short (worker->owner, job,
+                              is_idle ? NULL : worker->last);
+}
+
 void real_worker_submit (struct real_worker *worker, void *job) {
   uv_mutex_lock (&worker->mutex);
+  worker->has_inline_jobs = should_inline (worker, job);
   push (worker, &worker->first, &worker->last, job);
   uv_mutex_unlock (&worker->mutex);
-  /* Signalled without the lock, so the worker need not wait for it. */
-  uv_cond_signal (&worker->changed);
+  if (!worker->has_inline_jobs) {
+    /* Signalled without the lock, so the worker need not wait for it. */
+    uv_cond_signal (&worker->changed);
+  }
 }
 
 const void *real_worker_stuck (struct real_worker *worker,
@@ -173,13 +210,15 @@ bool real_worker_end (struct real_worker *worker, raft_time bound_us) {
   bool has_ended;
   uv_mutex_lock (&worker->mutex);
   worker->is_ending = true;
+  worker->allows_inline = false;
+  worker->has_inline_jobs = false;
   uv_cond_broadcast (&worker->changed);
-  while (!worker->has_ended && uv_hrtime () < until) {
-    (void)uv_cond_timedwait (&worker->changed, &worker->mutex,
-                             until - uv_hrtime ());
+  for (uint64_t now; !worker->has_ended && (now = uv_hrtime ()) < until;) {
+    (void)uv_cond_timedwait (&worker->changed, &worker->mutex, until - now);
   }
   has_ended = worker->has_ended;
   uv_mutex_unlock (&worker->mutex);
+  worker->state = has_ended ? REAL_WORKER_STOPPED : REAL_WORKER_ABANDONED;
   real_wakeup_end (&worker->wakeup);
   if (has_ended) {
     (void)uv_thread_join (&worker->thread);
@@ -189,4 +228,47 @@ bool real_worker_end (struct real_worker *worker, raft_time bound_us) {
     (void)pthread_detach (worker->thread);
   }
   return has_ended;
+}
+
+/* ---- inline jobs -------------------------------------------------------- */
+
+bool real_worker_is_abandoned (const struct real_worker *worker) {
+  return worker->state == REAL_WORKER_ABANDONED;
+}
+
+bool real_worker_has_inline_jobs (const struct real_worker *worker) {
+  return worker->has_inline_jobs;
+}
+
+void real_worker_allow_inline (struct real_worker *worker, bool yes) {
+  if (worker->state != REAL_WORKER_RUNNING) {
+    return;
+  }
+  uv_mutex_lock (&worker->mutex);
+  worker->allows_inline = yes;
+  if (!yes && worker->has_inline_jobs) {
+    worker->has_inline_jobs = false;
+    uv_cond_signal (&worker->changed);
+  }
+  uv_mutex_unlock (&worker->mutex);
+}
+
+void real_worker_claim (struct real_worker *worker) {
+  uv_mutex_lock (&worker->mutex);
+  worker->has_inline_jobs = false;
+  worker->is_claimed = true;
+  uv_mutex_unlock (&worker->mutex);
+}
+
+void real_worker_perform_claimed (struct real_worker *worker) {
+  uv_mutex_lock (&worker->mutex);
+  while (worker->allows_inline && worker->first != NULL) {
+    (void)perform_first (worker);
+  }
+  worker->is_claimed = false;
+  if (!worker->allows_inline) { /* the standby thread has taken the loop */
+    wake_loop (worker);
+    uv_cond_broadcast (&worker->changed);
+  }
+  uv_mutex_unlock (&worker->mutex);
 }

@@ -11,7 +11,11 @@
 **
 ** The loop is woken once for all jobs that finish before it looks at the list,
 ** and not at all for a job that can be reported together with the next one.
-** All signals are blocked in the thread. */
+** All signals are blocked in the thread.
+**
+** With a runner (uv/runner.h), short jobs run "inline": the runner thread
+** performs them while the worker's thread sleeps. Jobs still run one at a time
+** and in order. */
 
 #ifndef RAFT_UV_THREAD_WORKER_H
 #define RAFT_UV_THREAD_WORKER_H
@@ -21,9 +25,16 @@
 #include "base/types.h"
 #include "uv/thread/wakeup.h"
 
+enum real_worker_state {
+  REAL_WORKER_STOPPED,
+  REAL_WORKER_RUNNING,
+  REAL_WORKER_ABANDONED
+};
+
 struct real_worker {
+  enum real_worker_state state;
   uv_thread_t thread;
-  /* Protects all fields except 'thread', 'wakeup' and those that the caller
+  /* Protects the following fields, except 'wakeup' and those that the caller
   ** sets. */
   uv_mutex_t mutex;
   uv_cond_t changed;
@@ -33,6 +44,12 @@ struct real_worker {
   void *first_done;
   void *last_done;
   bool is_woken;           /* the loop was woken and has not run yet */
+  bool allows_inline;
+  /* The jobs to do wait for the runner thread. Only the loop's thread writes
+  ** this flag, so it can read it without the lock. */
+  bool has_inline_jobs;
+  bool is_claimed;         /* the runner thread is performing the jobs */
+  uint64_t typical_ns;     /* moving average of the durations of jobs */
   bool is_ending;
   bool has_ended;          /* the thread no longer accesses any memory */
   const void *performing;  /* the current job; NULL: idle */
@@ -40,12 +57,14 @@ struct real_worker {
   uint64_t wakes;          /* how often the loop was woken */
   size_t link;             /* offset of 'runtime_data' in a job */
   void *owner;
-  void (*perform) (void *owner, void *job); /* called on the worker's thread */
+  void (*perform) (void *owner, void *job); /* never called by the loop */
   void (*complete) (void *owner, void *job); /* called on the loop's thread */
   /* Returns whether the completion of 'job' may be delayed until 'next', the
-  ** next job to do, is done as well. Called on the worker's thread. NULL:
-  ** never. */
+  ** next job to do, is done as well. NULL: never. */
   bool (*can_wait) (const void *job, const void *next);
+  /* Returns whether 'job' may run inline. 'previous' is the inline job that is
+  ** queued before it, or NULL. Only a worker with a runner needs this. */
+  bool (*is_short) (void *owner, const void *job, const void *previous);
 };
 
 RAFT_HIDDEN_BEGIN
@@ -54,8 +73,8 @@ RAFT_HIDDEN_BEGIN
 int real_thread_start (uv_thread_t *thread, void (*run) (void *argument),
                        void *argument);
 
-/* Starts the worker. The caller has set 'link', 'owner' and the functions.
-** Errors: RAFT_ENOMEM. */
+/* Starts the worker. The caller has zeroed the struct and set 'link', 'owner'
+** and the functions. Errors: RAFT_ENOMEM. */
 int real_worker_start (struct real_worker *worker, uv_loop_t *loop);
 void real_worker_submit (struct real_worker *worker, void *job);
 
@@ -71,6 +90,19 @@ const void *real_worker_stuck (struct real_worker *worker, raft_time *for_us);
 
 /* Returns how often the loop was woken. */
 uint64_t real_worker_wakes (struct real_worker *worker);
+
+/* ---- for the runner ----------------------------------------------------- */
+
+/* Forbidding inline jobs gives the queued ones to the worker's thread. */
+void real_worker_allow_inline (struct real_worker *worker, bool yes);
+bool real_worker_has_inline_jobs (const struct real_worker *worker);
+/* Reserves the inline jobs. Call this before leaving the loop: the worker
+** cannot end until real_worker_perform_claimed has returned. */
+void real_worker_claim (struct real_worker *worker);
+void real_worker_perform_claimed (struct real_worker *worker);
+/* Calls 'complete' for the jobs that are done. */
+void real_worker_complete (struct real_worker *worker);
+bool real_worker_is_abandoned (const struct real_worker *worker);
 
 RAFT_HIDDEN_END
 

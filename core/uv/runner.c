@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: MIT
+**
+** runner.c - the runner thread and the standby thread of an event loop. */
+
+#include "uv/runner.h"
+
+#include <pthread.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "base/error.h"
+
+/* ---- both threads ------------------------------------------------------- */
+
+/* Returns a worker with jobs for the runner thread, or NULL. The workers take
+** turns: under steady load, one of them may always have a job. */
+static struct real_worker *next_worker (const struct real_runner *runner) {
+  struct real_worker *next = NULL;
+  for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
+    if (real_worker_has_inline_jobs (runner->workers[i])
+        && (next == NULL || next == runner->last_served)) {
+      next = runner->workers[i];
+    }
+  }
+  return next;
+}
+
+/* After uv_stop, the iteration still handles the events that have arrived, but
+** does not wait for more (libuv's "Design overview", on the poll timeout). */
+void real_runner_on_iteration_end (struct real_runner *runner) {
+  if (runner->is_runner_waiting || next_worker (runner) != NULL) {
+    uv_stop (runner->loop);
+  }
+}
+
+/* Runs the loop until it is stopped. Returns false if it has ended. */
+static bool run_loop (struct real_runner *runner, bool allows_inline) {
+  bool is_alive;
+  real_loop_time_resume (runner->loop_time);
+  for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
+    real_worker_allow_inline (runner->workers[i], allows_inline);
+  }
+  /* Only now, since a completion may submit a job to any worker. */
+  for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
+    real_worker_complete (runner->workers[i]);
+  }
+  is_alive = uv_run (runner->loop, UV_RUN_DEFAULT) != 0;
+  real_loop_time_pause (runner->loop_time);
+  return is_alive;
+}
+
+/* ---- the runner thread -------------------------------------------------- */
+
+static void wake_standby_in (struct real_runner *runner, long delay_ns) {
+  struct itimerspec once = { .it_value.tv_nsec = delay_ns };
+  runner->timer_at_ns = uv_hrtime () + (uint64_t)delay_ns;
+  (void)timerfd_settime (runner->timer, 0, &once, NULL);
+}
+
+static void leave_loop (struct real_runner *runner) {
+  uv_mutex_lock (&runner->mutex);
+  runner->holder = REAL_LOOP_FREE;
+  runner->free_since_ns = uv_hrtime ();
+  if (runner->timer_at_ns < runner->free_since_ns + REAL_RUNNER_PATIENCE_NS) {
+    wake_standby_in (runner, 2 * REAL_RUNNER_PATIENCE_NS);
+  }
+  uv_mutex_unlock (&runner->mutex);
+}
+
+/* Returns false if the loop has ended on the standby thread. */
+static bool regain_loop (struct real_runner *runner) {
+  bool is_alive;
+  uv_mutex_lock (&runner->mutex);
+  while (runner->holder == REAL_LOOP_WITH_STANDBY) {
+    runner->is_runner_waiting = true;
+    uv_cond_wait (&runner->returned, &runner->mutex);
+    runner->is_runner_waiting = false;
+  }
+  is_alive = runner->holder != REAL_LOOP_ENDED;
+  if (is_alive) {
+    runner->holder = REAL_LOOP_WITH_RUNNER;
+  }
+  uv_mutex_unlock (&runner->mutex);
+  return is_alive;
+}
+
+static void run_loop_and_jobs (void *argument) {
+  struct real_runner *runner = argument;
+  while (run_loop (runner, true)) {
+    struct real_worker *worker = next_worker (runner);
+    if (worker != NULL) {
+      runner->last_served = worker;
+      runner->inline_runs++;
+      real_worker_claim (worker);
+      leave_loop (runner);
+      real_worker_perform_claimed (worker);
+      if (!regain_loop (runner)) {
+        return;
+      }
+    }
+  }
+  uv_mutex_lock (&runner->mutex);
+  runner->holder = REAL_LOOP_ENDED;
+  wake_standby_in (runner, 1);
+  uv_mutex_unlock (&runner->mutex);
+}
+
+/* ---- the standby thread ------------------------------------------------- */
+
+/* The caller holds the mutex. */
+static void take_over (struct real_runner *runner) {
+  bool is_alive;
+  runner->holder = REAL_LOOP_WITH_STANDBY;
+  runner->takeovers++;
+  uv_mutex_unlock (&runner->mutex);
+  is_alive = run_loop (runner, false);
+  uv_mutex_lock (&runner->mutex);
+  runner->holder = is_alive ? REAL_LOOP_WITH_RUNNER : REAL_LOOP_ENDED;
+  uv_cond_signal (&runner->returned);
+}
+
+static void stand_by (struct real_runner *runner) {
+  bool has_ended = false;
+  while (!has_ended) {
+    uint64_t expirations;
+    if (read (runner->timer, &expirations, sizeof expirations) < 0) {
+      uv_sleep (1);
+    }
+    uv_mutex_lock (&runner->mutex);
+    /* A younger job has set the timer again. */
+    if (runner->holder == REAL_LOOP_FREE
+        && uv_hrtime () - runner->free_since_ns >= REAL_RUNNER_PATIENCE_NS) {
+      take_over (runner);
+    }
+    has_ended = runner->holder == REAL_LOOP_ENDED;
+    uv_mutex_unlock (&runner->mutex);
+  }
+}
+
+/* The runner thread may be inside the job of an abandoned worker. */
+static void end_runner_thread (struct real_runner *runner, uv_thread_t thread) {
+  for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
+    if (real_worker_is_abandoned (runner->workers[i])) {
+      (void)pthread_detach (thread);
+      return;
+    }
+  }
+  (void)uv_thread_join (&thread);
+}
+
+void real_runner_run (struct real_runner *runner) {
+  uv_thread_t thread;
+  runner->mutex = (uv_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+  runner->returned = (uv_cond_t)PTHREAD_COND_INITIALIZER;
+  runner->timer = timerfd_create (CLOCK_MONOTONIC, TFD_CLOEXEC);
+  if (runner->timer >= 0
+      && real_thread_start (&thread, run_loop_and_jobs, runner) == RAFT_OK) {
+    stand_by (runner);
+    end_runner_thread (runner, thread);
+  } else {
+    (void)run_loop (runner, false);
+  }
+  if (runner->timer >= 0) {
+    (void)close (runner->timer);
+  }
+}

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT
+**
+** runner.h - runs an event loop, and short jobs of workers on the same thread.
+**
+** Waking a worker, and being woken by it, takes longer than applying a few
+** commands. So the runner thread performs short jobs itself, between two calls
+** of uv_run. Any job can turn out to be long; the standby thread then continues
+** the loop, so that heartbeats are not delayed.
+**
+**   runner    loop │ job │ loop │ a long job              │ waits │ loop
+**   standby   waits for a timer      │ loop                       │ waits
+**
+** Invariant: at most one thread runs the loop at a time. Other files call that
+** thread "the loop's thread" or "the member's thread". libuv does not tie a
+** loop to a thread; it only forbids concurrent calls.
+**
+** The timer (timerfd_create(2)) is postponed while jobs end in time, so the
+** standby thread does not wake up under load. */
+
+#ifndef RAFT_UV_RUNNER_H
+#define RAFT_UV_RUNNER_H
+
+#include "uv/loop_time.h"
+#include "uv/thread/worker.h"
+
+#define REAL_RUNNER_WORKERS 2
+/* A job stops the loop for at least this long, and at most twice as long,
+** before the standby thread continues it. */
+#define REAL_RUNNER_PATIENCE_NS 1000000u
+
+enum real_loop_holder {
+  REAL_LOOP_WITH_RUNNER,
+  REAL_LOOP_FREE, /* the runner thread performs a job */
+  REAL_LOOP_WITH_STANDBY,
+  REAL_LOOP_ENDED
+};
+
+struct real_runner {
+  /* The caller sets these three. */
+  uv_loop_t *loop;
+  struct real_loop_time *loop_time;
+  struct real_worker *workers[REAL_RUNNER_WORKERS];
+
+  const struct real_worker *last_served;
+  uint64_t inline_runs; /* how often the runner thread has performed jobs */
+  uint64_t takeovers;   /* how often the standby thread continued the loop */
+  _Atomic bool is_runner_waiting; /* the runner thread wants the loop back */
+  int timer;
+
+  uv_mutex_t mutex; /* protects the following fields */
+  uv_cond_t returned;
+  enum real_loop_holder holder;
+  uint64_t free_since_ns;
+  uint64_t timer_at_ns;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Runs the loop until it has no active handles. The calling thread is the
+** standby thread. If a thread or a timer cannot be created, the calling thread
+** runs the loop and the workers perform all jobs. If a worker was abandoned,
+** the struct must never be freed. */
+void real_runner_run (struct real_runner *runner);
+
+/* Call this in every iteration, right before the loop waits for events. */
+void real_runner_on_iteration_end (struct real_runner *runner);
+
+RAFT_HIDDEN_END
+
+#endif

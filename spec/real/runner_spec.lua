@@ -1,0 +1,72 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Short jobs run on the loop's thread; a standby thread continues the loop
+-- during a long one. spec/probe/runner.c explains the letters.
+
+local Cluster = require "spec.real.cluster"
+local probe = require "raft.probe"
+
+describe("the runner #tsan", function ()
+  -- On a busy computer any job can be long, and may then move later jobs to the
+  -- worker's thread. So the threads have to be right once, the jobs always.
+  local function assert_order(pattern, first, second)
+    local order
+    for _ = 1, 200 do
+      order = probe.runner_jobs(first, second)
+      assert.equal(first, (order:lower():gsub("t", "")))
+      if order:find(pattern) then
+        break
+      end
+    end
+    assert.matches(pattern, order)
+  end
+
+  it("performs short jobs itself, and leaves others to the worker", function ()
+    assert_order("^SlS$", "sls")
+  end)
+
+  it("serves the workers in turns", function ()
+    assert_order("^STSTST$", "sss", "ttt")
+  end)
+
+  it("continues the loop while a job blocks, and keeps the order", function ()
+    assert_order("^Bs$", "bs")
+  end)
+
+  it("serves the other worker, and ends, while a job blocks", function ()
+    local order, takeovers, is_abandoned = probe.runner_jobs("x", "ttt")
+    assert.equal("ttt", order:lower())
+    assert.is_true(takeovers > 0 and is_abandoned)
+  end)
+
+  it("leaves slow jobs to the worker until they are quick again", function ()
+    assert_order("^Z.*zzs+S+$", ("z"):rep(8) .. ("s"):rep(30))
+  end)
+end)
+
+describe("a member", function ()
+  -- Returns whether most of 50 queries ran inline. Stale reads do not write.
+  local function answers_inline(cluster, client)
+    local before = cluster:status(1).inline_runs
+    for _ = 1, 50 do
+      assert(client:query({ "size" }, { read = "stale" }))
+    end
+    return cluster:status(1).inline_runs - before >= 25
+  end
+
+  for _, sandbox in ipairs { true, false } do
+    it(sandbox and "runs a sandboxed machine inline"
+       or "keeps a machine without the sandbox on one thread", function ()
+      local cluster = Cluster.new { count = 1,
+        member = { machine = "raft.kv", sandbox = sandbox } }
+      finally(function () cluster:close() end)
+      cluster:start_all()
+      cluster:leader()
+      local client = cluster:client()
+      cluster:wait("the right thread", function ()
+        return answers_inline(cluster, client) == sandbox
+      end)
+      client:close()
+    end)
+  end
+end)
