@@ -353,6 +353,7 @@ set (binding_sources
   bindings/history.c
   bindings/inspect.c
   bindings/machine/body.c
+  bindings/machine/entries.c
   bindings/machine/freeze/child.c
   bindings/machine/freeze/copy.c
   bindings/machine/freeze/encoder.c
@@ -363,6 +364,7 @@ set (binding_sources
   bindings/machine/heap.c
   bindings/machine/host.c
   bindings/machine/machine.c
+  bindings/machine/metatables.c
   bindings/machine/migrate.c
   bindings/machine/null.c
   bindings/machine/open.c

@@ -41,9 +41,10 @@ void machine_set_slot (lua_State *L, int slot) {
 /* Appends the value on top of the stack to the answer. Raises an error if it
 ** cannot be encoded, and halts the machine if memory runs out. */
 void machine_encode_top (lua_State *L, struct machine_job *job) {
-  struct raft_detail detail = { "" };
+  struct raft_detail detail;
   struct raft_buffer *bytes = &job->request->bytes;
   int status;
+  detail.text[0] = '\0';
   job->offset = bytes->size;
   status = binding_value_encode (L, lua_gettop (L), bytes, &detail);
   if (status == RAFT_ENOMEM) {
@@ -52,32 +53,6 @@ void machine_encode_top (lua_State *L, struct machine_job *job) {
   if (status != RAFT_OK) {
     (void)luaL_error (L, "the machine's answer cannot be encoded: %s",
                       detail.text);
-  }
-}
-
-/* Appends the value on top of the stack as the answer to a client. Raises an
-** error if it is larger than the limit. */
-static void encode_answer (lua_State *L, struct machine_job *job) {
-  struct raft_buffer *bytes = &job->request->bytes;
-  size_t size;
-  machine_encode_top (L, job);
-  size = bytes->size - job->offset;
-  if (size > MACHINE_RESULT_MAX) {
-    bytes->size = job->offset;
-    (void)luaL_error (L, "the answer has %d bytes, the limit is %d",
-                      (int)size, (int)MACHINE_RESULT_MAX);
-  }
-}
-
-/* Pushes the decoded command or query. */
-static void decode (lua_State *L, const struct machine_entry *entry) {
-  struct raft_detail detail = { "" };
-  int status = binding_value_decode (L, entry->payload, entry->payload_size,
-                                     &detail);
-  if (status != RAFT_OK) {
-    (void)luaL_error (L, "the command cannot be decoded: %s",
-                      detail.text[0] == '\0' ? raft_error_text (status)
-                                             : detail.text);
   }
 }
 
@@ -116,18 +91,15 @@ void machine_body_message (lua_State *L, struct machine_job *job) {
   machine_encode_top (L, job);
 }
 
-/* Ends traversals with next() that an earlier request has begun. */
-static void begin (lua_State *L) {
-  if (lua_isfunction (L, MACHINE_SLOT_BEGIN)) {
-    lua_pushvalue (L, MACHINE_SLOT_BEGIN);
-    lua_call (L, 0, 0);
-  }
+void machine_seed_random (struct lua_machine *self,
+                          const struct machine_entry *entry) {
+  self->random = entry->random;
+  self->drawn = 0;
 }
 
 void machine_push_entry (lua_State *L, struct lua_machine *self,
                          const struct machine_entry *entry) {
-  self->random = entry->random;
-  self->drawn = 0;
+  machine_seed_random (self, entry);
   lua_createtable (L, 0, 3);
   set_number (L, "index", entry->index);
   set_number (L, "time", entry->time);
@@ -137,45 +109,6 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
   if (self->has_files && self->number > 1) {
     set_number (L, "version", self->number);
   }
-}
-
-void machine_body_apply (lua_State *L, struct machine_job *job) {
-  struct lua_machine *self = job->self;
-  const struct machine_entry *entry = &job->request->entries[job->position];
-  begin (L);
-  (void)machine_push_method (L, "apply");
-  decode (L, entry);
-  machine_push_entry (L, self, entry);
-  if (entry->client_size > 0) {
-    lua_pushlstring (L, (const char *)entry->client, entry->client_size);
-    lua_setfield (L, -2, "client");
-  }
-  self->in_apply = true;
-  lua_call (L, 3, 1);
-  self->in_apply = false;
-  encode_answer (L, job);
-}
-
-/* Checks for metatables that were changed to something that the sandbox
-** forbids. */
-void machine_body_check_metatables (lua_State *L, struct machine_job *job) {
-  (void)job;
-  lua_pushvalue (L, MACHINE_SLOT_CHECK);
-  lua_call (L, 0, 1);
-  if (!lua_isnil (L, -1)) {
-    (void)lua_error (L);
-  }
-}
-
-void machine_body_query (lua_State *L, struct machine_job *job) {
-  begin (L);
-  if (!machine_push_method (L, "query")) {
-    (void)luaL_error (L, "the machine answers no questions: it has no method "
-                         "'query'");
-  }
-  decode (L, &job->request->entries[job->position]);
-  lua_call (L, 2, 1);
-  encode_answer (L, job);
 }
 
 /* The function that restore() gets for a snapshot in pieces: returns the next

@@ -18,7 +18,6 @@
 #include "base/checksum.h"
 #include "bindings/machine/state.h"
 #include "bindings/system/time_limit.h"
-#include "wire/value.h"
 
 #define COUNT_STEP 1000 /* instructions between two checks of the limit */
 
@@ -36,6 +35,9 @@ static void on_count (lua_State *L, lua_Debug *debug) {
   self = lua_touserdata (L, -1);
   lua_pop (L, 1);
   self->instructions += COUNT_STEP;
+  if (self->instructions > self->spent) {
+    self->spent = self->instructions;
+  }
   binding_time_limit_check (L);
   if (self->cancelled != NULL && *self->cancelled) {
     machine_halt (self, RAFT_ECANCELLED, "the conversion was cancelled");
@@ -68,14 +70,20 @@ void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled) {
   }
 }
 
+void machine_begin_call (struct lua_machine *self) {
+  self->handled = false;
+  self->instructions = 0;
+  if (self->options.instructions > 0 || self->cancelled != NULL) {
+    lua_sethook (self->L, on_count, LUA_MASKCOUNT, COUNT_STEP);
+  }
+}
+
 /* The function of each protected call. Its arguments are the slots; upvalue 1
 ** is the machine. */
 static int run (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   struct machine_job *job = self->job;
-  if (self->options.instructions > 0 || self->cancelled != NULL) {
-    lua_sethook (L, on_count, LUA_MASKCOUNT, COUNT_STEP);
-  }
+  machine_begin_call (self);
   job->body (L, job);
   return 0;
 }
@@ -90,7 +98,6 @@ int machine_protected_call (struct machine_job *job,
   job->body = body;
   *self->active = L;
   self->handled = false;
-  self->instructions = 0;
   lua_settop (L, MACHINE_SLOT_COUNT);
   lua_pushvalue (L, MACHINE_SLOT_RUN);
   for (slot = 1; slot <= MACHINE_SLOT_COUNT; slot++) {
@@ -101,9 +108,6 @@ int machine_protected_call (struct machine_job *job,
   self->job = job;
   status = lua_pcall (L, MACHINE_SLOT_COUNT, 0, MACHINE_SLOT_HANDLER);
   self->in_apply = false;
-  if (self->instructions > self->spent) {
-    self->spent = self->instructions;
-  }
   if (status == LUA_OK) {
     return self->halted;
   }
@@ -237,12 +241,14 @@ static void perform_open (struct lua_machine *self,
   int status;
   close_state (self);
   self->halted = RAFT_OK;
+  self->checks_to_skip = 0;
   /* The memory limit does not apply to the libraries. LuaJIT crashes when
   ** lua_newstate runs out of memory, and Lua 5.1 closes the stdout of this
   ** process when that happens while it creates io.stdout. */
   self->limit = UINT64_MAX;
   self->L = lua_newstate (allocate, self);
-  ready = self->L != NULL && call_prepare (self) == LUA_OK;
+  ready = self->L != NULL && call_prepare (self) == LUA_OK
+          && lua_checkstack (self->L, 2 * MACHINE_SLOT_COUNT + 1);
   self->limit = self->options.memory_bytes;
   if (!ready) {
     machine_halt_memory (self);
@@ -271,81 +277,13 @@ static void perform_open (struct lua_machine *self,
   fetch_slots (self);
 }
 
-/* Writes the message of an error as the answer to a command or query. */
-static int answer_error (struct machine_job *job) {
-  static const char plain[] = "an error without a text";
-  struct raft_buffer *bytes = &job->request->bytes;
-  int status = machine_protected_call (job, machine_body_message);
-  /* converting the error to a string raised another error */
-  if (status == RAFT_EAPPLY_FAILED) {
-    job->offset = bytes->size;
-    status = wire_value_string (bytes, plain, sizeof plain - 1);
-    if (status != RAFT_OK) {
-      machine_halt (job->self, status, raft_error_text (status));
-    }
-  }
-  return status;
-}
-
-/* Checks whether a command has set a metatable that the sandbox forbids, also
-** after an error. Such a command fails on all members. */
-static int check_metatables (struct machine_job *job) {
-  size_t offset = job->offset;
-  int status = RAFT_OK;
-  if (lua_isfunction (job->self->L, MACHINE_SLOT_CHECK)) {
-    status = machine_protected_call (job, machine_body_check_metatables);
-    job->offset = offset;
-  }
-  return status;
-}
-
-/* Performs one entry. Returns RAFT_OK, or the reason why the machine has
-** halted. */
-static int perform_one (struct machine_job *job,
-                        void (*body) (lua_State *L,
-                                      struct machine_job *job)) {
-  struct machine_result *result = &job->request->results[job->position];
-  int status = machine_protected_call (job, body);
-  int late;
-  result->status = status;
-  if (status == RAFT_EAPPLY_FAILED) {
-    status = answer_error (job);
-  }
-  late = status == RAFT_OK ? check_metatables (job) : status;
-  if (late == RAFT_EAPPLY_FAILED && result->status == RAFT_OK) {
-    result->status = late;
-    late = answer_error (job);
-  }
-  result->offset = job->offset;
-  result->size = job->request->bytes.size - job->offset;
-  return late == RAFT_EAPPLY_FAILED ? RAFT_OK : late;
-}
-
-static void perform_entries (struct lua_machine *self,
-                             struct machine_request *request,
-                             void (*body) (lua_State *,
-                                           struct machine_job *)) {
-  struct machine_job job = { .self = self, .request = request };
-  for (job.position = 0; job.position < request->entry_count;
-       job.position++) {
-    if (perform_one (&job, body) != RAFT_OK) {
-      machine_report_halt (self, request);
-      return;
-    }
-  }
-}
-
 static void perform_opened (struct lua_machine *self,
                             struct machine_request *request) {
   struct machine_job job = { .self = self, .request = request };
   switch (request->operation) {
     case MACHINE_OPEN: break;
     case MACHINE_APPLY:
-      perform_entries (self, request, machine_body_apply);
-      break;
-    case MACHINE_QUERY:
-      perform_entries (self, request, machine_body_query);
-      break;
+    case MACHINE_QUERY: machine_perform_entries (self, request); break;
     case MACHINE_DIGEST:
     case MACHINE_SNAPSHOT:
     case MACHINE_PULL:

@@ -177,6 +177,7 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   keep_slot (L, -1, "instance", MACHINE_SLOT_INSTANCE);
   keep_slot (L, host, "begin", MACHINE_SLOT_BEGIN);
   keep_slot (L, host, "late", MACHINE_SLOT_CHECK);
+  keep_slot (L, host, "metatables", MACHINE_SLOT_METATABLES);
   keep_slot (L, host, "random", MACHINE_SLOT_RANDOM);
   lua_getfield (L, -1, "instance");
   lua_replace (L, MACHINE_SLOT_INSTANCE);

@@ -19,7 +19,8 @@ enum machine_slot {
   MACHINE_SLOT_INSTANCE,    /* the result of new() */
   MACHINE_SLOT_TEXT,        /* tostring, as the machine has it */
   MACHINE_SLOT_BEGIN,       /* called before each command, or nil */
-  MACHINE_SLOT_CHECK,       /* called after each command, or nil */
+  MACHINE_SLOT_CHECK,       /* removes refused fields of metatables, or nil */
+  MACHINE_SLOT_METATABLES,  /* has the machine's metatables as keys, or nil */
   MACHINE_SLOT_NEW,         /* makes a new instance */
   /* the function that the last snapshot() returned, or nil */
   MACHINE_SLOT_IMAGE,
@@ -28,6 +29,9 @@ enum machine_slot {
 };
 
 struct machine_job;
+
+/* The number of fields that the sandbox refuses in a metatable. */
+#define MACHINE_REFUSED_COUNT 3
 
 /* The first byte of a snapshot says what follows. */
 enum machine_image {
@@ -69,6 +73,7 @@ struct lua_machine {
   struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
   bool has_pieces;        /* snapshot() has returned a function */
   bool has_lost_child;    /* the next snapshot does not fork */
+  size_t checks_to_skip;  /* before the next search of all metatables */
   bool in_apply;          /* random numbers may be drawn */
   uint64_t random;        /* random seed of the current entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */
@@ -132,6 +137,9 @@ bool machine_upgrade_import (struct machine_upgrade *upgrade);
 
 /* Calls opened(), in a protected call. */
 struct machine_held machine_read_held (lua_State *L);
+/* Makes the next random numbers those of this entry. */
+void machine_seed_random (struct lua_machine *self,
+                          const struct machine_entry *entry);
 /* Pushes the argument 'entry' of apply(), and seeds its random numbers. */
 void machine_push_entry (lua_State *L, struct lua_machine *self,
                          const struct machine_entry *entry);
@@ -156,20 +164,28 @@ void machine_halt_memory (struct lua_machine *self);
 void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
                              int index);
 
-/* The functions of protected calls (body.c), for machine.c only. */
+/* The functions of protected calls (body.c, open.c). */
 void machine_body_open (lua_State *L, struct machine_job *job);
-void machine_body_apply (lua_State *L, struct machine_job *job);
-void machine_body_query (lua_State *L, struct machine_job *job);
 void machine_body_close (lua_State *L, struct machine_job *job);
 /* Stores a new instance in the table of slots. */
 void machine_body_new (lua_State *L, struct machine_job *job);
 /* Restores the state from 'image'. */
 void machine_body_restore (lua_State *L, struct machine_job *job);
-/* Raises an error if a metatable was changed to something that the sandbox
-** forbids. */
-void machine_body_check_metatables (lua_State *L, struct machine_job *job);
 /* Appends the last error as an encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job);
+
+/* Pushes the MACHINE_REFUSED_COUNT names of refused fields (metatables.c). */
+void machine_push_refused (lua_State *L);
+/* Raises an error if a metatable has a refused field, and removes the field.
+** 'names' is the stack index of the first value of machine_push_refused. */
+void machine_check_metatables (lua_State *L, struct lua_machine *self,
+                               int names);
+/* Does both, as the function of a protected call. */
+void machine_body_check_metatables (lua_State *L, struct machine_job *job);
+
+/* Performs APPLY and QUERY (entries.c). */
+void machine_perform_entries (struct lua_machine *self,
+                              struct machine_request *request);
 
 /* Pushes a method and the instance. Returns false, and pushes nothing, if there
 ** is no such method. */
@@ -189,6 +205,8 @@ void machine_perform_snapshot (struct lua_machine *self,
 int machine_protected_call (struct machine_job *job,
                             void (*body) (lua_State *,
                                           struct machine_job *));
+/* Gives the next Lua code in a protected call a new count of instructions. */
+void machine_begin_call (struct lua_machine *self);
 /* Writes the error in slot ERROR as one line into the request. Allocates no
 ** memory. */
 void machine_report_error (struct lua_machine *self,

@@ -2,9 +2,10 @@
 **
 ** value.c - raft.null, raft.map, and decoding values.
 **
-** The bytes are validated first (wire_value_check_valid). So the counts in
-** them are true, tables can be created with their final size, and the recursion
-** is at most 64 deep. */
+** The decoder rejects what wire_value_check_valid rejects, so a small value
+** takes one pass. Tables are created with their final size. A value with many
+** elements is therefore validated first: false counts must not reserve much
+** memory. The recursion is at most 64 deep. */
 
 #include "bindings/value/value.h"
 
@@ -15,6 +16,8 @@
 #define MAP_NAME "raft.map"
 #define BUFFER_NAME "raft.buffer"
 #define NULL_VALUE "raft.null.value" /* key in the registry */
+#define LEVEL_SLOTS 3 /* stack slots for a table, a key and a value */
+#define UNCHECKED_ELEMENTS 256 /* most that are created before validation */
 
 /* ---- raft.null and raft.map -------------------------------------------- */
 
@@ -121,6 +124,8 @@ struct decoder {
   lua_State *L;
   struct wire_cursor cursor;
   struct raft_detail *detail;
+  uint64_t elements; /* keys and values that all containers have announced */
+  enum wire_value_type type; /* of the value that was decoded last */
 };
 
 static int decode_value (struct decoder *decoder, unsigned depth);
@@ -175,7 +180,8 @@ static int decode_map (struct decoder *decoder, uint32_t count,
   for (i = 0; i < count; i++) {
     int status = decode_value (decoder, depth);
     if (status == RAFT_OK) {
-      status = decode_value (decoder, depth);
+      status = decoder->type == WIRE_STRING || decoder->type == WIRE_INTEGER
+                 ? decode_value (decoder, depth) : RAFT_EMALFORMED;
     }
     if (status != RAFT_OK) {
       return status;
@@ -183,6 +189,27 @@ static int decode_map (struct decoder *decoder, uint32_t count,
     lua_rawset (decoder->L, -3);
   }
   return RAFT_OK;
+}
+
+static int decode_container (struct decoder *decoder,
+                             const struct wire_value *head, unsigned depth) {
+  bool is_map = head->type == WIRE_MAP;
+  bool is_valid = decoder->elements > UNCHECKED_ELEMENTS;
+  int status;
+  decoder->elements += (uint64_t)head->count * (is_map ? 2 : 1);
+  if (depth == WIRE_VALUE_DEPTH
+      || (!is_valid && decoder->elements > UNCHECKED_ELEMENTS
+          && wire_value_check_valid (decoder->cursor.data, decoder->cursor.size,
+                                     decoder->detail) != RAFT_OK)) {
+    return RAFT_EMALFORMED;
+  }
+  if (depth > 0) {
+    luaL_checkstack (decoder->L, LEVEL_SLOTS, "value");
+  }
+  status = is_map ? decode_map (decoder, head->count, depth + 1)
+                  : decode_array (decoder, head->count, depth + 1);
+  decoder->type = head->type;
+  return status;
 }
 
 /* Pushes one value; after an error, other values may be left on the stack.
@@ -194,7 +221,7 @@ static int decode_value (struct decoder *decoder, unsigned depth) {
   if (status != RAFT_OK) {
     return status;
   }
-  luaL_checkstack (L, 4, "value");
+  decoder->type = value.type;
   switch (value.type) {
     case WIRE_NIL:
       if (depth == 0) {
@@ -215,24 +242,26 @@ static int decode_value (struct decoder *decoder, unsigned depth) {
     case WIRE_STRING:
       lua_pushlstring (L, (const char *)value.data, value.count);
       return RAFT_OK;
-    case WIRE_ARRAY: return decode_array (decoder, value.count, depth + 1);
-    case WIRE_MAP: return decode_map (decoder, value.count, depth + 1);
+    case WIRE_ARRAY:
+    case WIRE_MAP: return decode_container (decoder, &value, depth);
   }
   return RAFT_EMALFORMED;
 }
 
 int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
                           struct raft_detail *detail) {
-  struct decoder decoder = { L, { data, size, 0 }, detail };
+  struct decoder decoder = { L, { data, size, 0 }, detail, 0, WIRE_NIL };
   int top = lua_gettop (L);
-  int status = wire_value_check_valid (data, size, detail);
-  if (status == RAFT_OK) {
-    status = decode_value (&decoder, 0);
+  int status;
+  luaL_checkstack (L, LEVEL_SLOTS, "value");
+  status = decode_value (&decoder, 0);
+  if (status == RAFT_OK && decoder.cursor.at == size) {
+    return RAFT_OK;
   }
-  if (status != RAFT_OK) {
-    lua_settop (L, top);
-  }
-  return status;
+  lua_settop (L, top);
+  /* The check writes the violated rule and its offset into *detail. */
+  return wire_value_check_valid (data, size, detail) != RAFT_OK
+           ? RAFT_EMALFORMED : status;
 }
 
 /* ---- functions for Lua ------------------------------------------------- */

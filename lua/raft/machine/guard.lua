@@ -141,13 +141,13 @@ local function refusal(meta)
   end
 end
 
-local SCAN = 1024 -- metatables checked per command, on average
-
 -- A machine can add a refused field to a metatable later. So after a command
--- the host calls host.late, which finds and removes such fields.
+-- bindings/machine/metatables.c searches the keys of host.metatables for such
+-- fields, and calls host.late if it finds one. That file has its own list of
+-- the names in REFUSED.
 local function add_metatables(made, host)
   local in_use = real_setmetatable({}, { __mode = "k" })
-  local to_skip = 0
+  host.metatables = in_use
 
   function made.setmetatable(table, meta)
     if type(table) ~= "table" then
@@ -168,15 +168,16 @@ local function add_metatables(made, host)
     return real_setmetatable(table, meta)
   end
 
+  -- Removes the refused fields from all metatables, so that only one command
+  -- fails.
+  --
+  -- The result is nil if the collector has freed the metatable since the host
+  -- found it.
+  ---@return string? message why a field is refused
   function host.late()
-    local found, count = nil, 0
-    if to_skip > 0 then
-      to_skip = to_skip - 1
-      return nil
-    end
+    local found
     for meta in next, in_use do
       local why = refusal(meta)
-      count = count + 1
       if why then
         found = why
         for name in next, REFUSED do
@@ -184,7 +185,6 @@ local function add_metatables(made, host)
         end
       end
     end
-    to_skip = (count - count % SCAN) / SCAN
     return found
   end
 end

@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: MIT
+**
+** entries.c - applies the commands, or answers the queries, of one request.
+**
+** One protected call performs entries until one of them raises an error. The
+** error becomes the result of that entry, and another protected call continues
+** with the next entry. */
+
+#include "bindings/machine/state.h"
+#include "bindings/value/value.h"
+#include "wire/value.h"
+
+/* The stack of the protected call, above the slots. */
+enum entries_stack {
+  STACK_REFUSED = MACHINE_SLOT_COUNT + 1, /* see machine_push_refused */
+  STACK_NAME = STACK_REFUSED + MACHINE_REFUSED_COUNT, /* "apply" or "query" */
+  STACK_APPLY, /* the function that 'takes_entry' describes */
+  STACK_TOP = STACK_APPLY
+};
+
+struct entries_job {
+  struct machine_job job;
+  bool is_guarded;  /* the machine runs in the sandbox */
+  bool takes_entry; /* apply() can see its argument 'entry' */
+  bool is_checking; /* the check of metatables has begun for this entry */
+};
+
+/* ---- arguments and results --------------------------------------------- */
+
+/* Pushes the decoded command or query. */
+static void push_payload (lua_State *L, const struct machine_entry *entry) {
+  struct raft_detail detail;
+  int status;
+  detail.text[0] = '\0';
+  status = binding_value_decode (L, entry->payload, entry->payload_size,
+                                 &detail);
+  if (status != RAFT_OK) {
+    (void)luaL_error (L, "the command cannot be decoded: %s",
+                      detail.text[0] == '\0' ? raft_error_text (status)
+                                             : detail.text);
+  }
+}
+
+/* Appends the value on top of the stack as the answer to a client. Raises an
+** error if it is larger than the limit. */
+static void encode_answer (lua_State *L, struct machine_job *job) {
+  struct raft_buffer *bytes = &job->request->bytes;
+  size_t size;
+  machine_encode_top (L, job);
+  size = bytes->size - job->offset;
+  if (size > MACHINE_RESULT_MAX) {
+    bytes->size = job->offset;
+    (void)luaL_error (L, "the answer has %d bytes, the limit is %d",
+                      (int)size, (int)MACHINE_RESULT_MAX);
+  }
+}
+
+/* Stores the result of the current entry, and moves to the next entry. */
+static void finish_entry (struct machine_job *job, int status) {
+  struct machine_result *result = &job->request->results[job->position++];
+  result->status = status;
+  result->offset = job->offset;
+  result->size = job->request->bytes.size - job->offset;
+}
+
+/* Whether the value on top of the stack can see a third argument when it is
+** called. The C interface of Lua 5.1 does not count parameters. */
+static bool takes_third_argument (lua_State *L) {
+#if LUA_VERSION_NUM >= 502
+  if (lua_isfunction (L, -1)) {
+    lua_Debug debug;
+    lua_pushvalue (L, -1);
+    (void)lua_getinfo (L, ">u", &debug);
+    return debug.isvararg || debug.nparams >= 3;
+  }
+#else
+  (void)L;
+#endif
+  return true;
+}
+
+/* ---- in the protected call --------------------------------------------- */
+
+/* Replaces the method on top of the stack with its result. The table 'entry'
+** costs as much as a short command, so it is made only if it can be seen. */
+static void call_apply (lua_State *L, struct entries_job *entries,
+                        const struct machine_entry *entry) {
+  struct lua_machine *self = entries->job.self;
+  if (!lua_rawequal (L, -1, STACK_APPLY)) {
+    entries->takes_entry = takes_third_argument (L);
+    lua_pushvalue (L, -1);
+    lua_replace (L, STACK_APPLY);
+  }
+  lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  push_payload (L, entry);
+  if (entries->takes_entry) {
+    machine_push_entry (L, self, entry);
+    if (entry->client_size > 0) {
+      lua_pushlstring (L, (const char *)entry->client, entry->client_size);
+      lua_setfield (L, -2, "client");
+    }
+  } else {
+    machine_seed_random (self, entry);
+  }
+  self->in_apply = true;
+  lua_call (L, entries->takes_entry ? 3 : 2, 1);
+  self->in_apply = false;
+}
+
+/* Replaces the method on top of the stack with its result. */
+static void call_query (lua_State *L, const struct machine_entry *entry) {
+  if (lua_isnil (L, -1)) {
+    (void)luaL_error (L, "the machine answers no questions: it has no method "
+                         "'query'");
+  }
+  lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  push_payload (L, entry);
+  lua_call (L, 2, 1);
+}
+
+/* Runs the machine's code for one entry, and appends the answer. */
+static void run_entry (lua_State *L, struct entries_job *entries,
+                       const struct machine_entry *entry) {
+  struct machine_job *job = &entries->job;
+  machine_begin_call (job->self);
+  if (entries->is_guarded) {
+    /* Ends traversals with next() that an earlier entry has begun. */
+    lua_pushvalue (L, MACHINE_SLOT_BEGIN);
+    lua_call (L, 0, 0);
+  }
+  lua_pushvalue (L, STACK_NAME);
+  lua_gettable (L, MACHINE_SLOT_INSTANCE);
+  if (job->request->operation == MACHINE_APPLY) {
+    call_apply (L, entries, entry);
+  } else {
+    call_query (L, entry);
+  }
+  encode_answer (L, job);
+  lua_settop (L, STACK_TOP);
+  if (entries->is_guarded) {
+    entries->is_checking = true;
+    machine_check_metatables (L, job->self, STACK_REFUSED);
+    entries->is_checking = false;
+  }
+}
+
+static void run_entries (lua_State *L, struct machine_job *job) {
+  struct entries_job *entries = (struct entries_job *)job;
+  const struct machine_request *request = job->request;
+  machine_push_refused (L);
+  lua_pushstring (L, request->operation == MACHINE_APPLY ? "apply" : "query");
+  lua_pushnil (L);
+  /* Without the sandbox, a machine can catch the error that halts it. */
+  while (job->position < request->entry_count
+         && job->self->halted == RAFT_OK) {
+    run_entry (L, entries, &request->entries[job->position]);
+    finish_entry (job, RAFT_OK);
+  }
+}
+
+/* ---- errors ------------------------------------------------------------ */
+
+/* Makes the last error the result of the current entry. */
+static void fail_entry (struct entries_job *entries) {
+  static const char plain[] = "an error without a text";
+  struct machine_job *job = &entries->job;
+  struct raft_buffer *bytes = &job->request->bytes;
+  int status = machine_protected_call (job, machine_body_message);
+  /* Converting the error to a string has raised another error. */
+  if (status == RAFT_EAPPLY_FAILED) {
+    job->offset = bytes->size;
+    status = wire_value_string (bytes, plain, sizeof plain - 1);
+    if (status != RAFT_OK) {
+      machine_halt (job->self, status, raft_error_text (status));
+    }
+  }
+  /* Refused fields are removed, but the first error stays the result. */
+  if (status == RAFT_OK && entries->is_guarded && !entries->is_checking) {
+    (void)machine_protected_call (job, machine_body_check_metatables);
+  }
+  entries->is_checking = false;
+  finish_entry (job, RAFT_EAPPLY_FAILED);
+}
+
+void machine_perform_entries (struct lua_machine *self,
+                              struct machine_request *request) {
+  struct entries_job entries = {
+    .job = { .self = self, .request = request },
+    .is_guarded = self->options.sandbox,
+  };
+  while (entries.job.position < request->entry_count
+         && self->halted == RAFT_OK) {
+    if (machine_protected_call (&entries.job, run_entries)
+        == RAFT_EAPPLY_FAILED) {
+      fail_entry (&entries);
+    }
+  }
+  if (self->halted != RAFT_OK) {
+    machine_report_halt (self, request);
+  }
+}

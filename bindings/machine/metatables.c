@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT
+**
+** metatables.c - finds fields that the sandbox refuses in metatables.
+**
+** A machine can add such a field after it has called setmetatable. So its
+** metatables are searched after every command. The search is in C because in
+** Lua it costs more than most commands. If it finds a field, host.late in
+** lua/raft/machine/guard.lua removes the field and words the error. */
+
+#include "bindings/machine/state.h"
+
+#define METATABLES_PER_COMMAND 1024 /* searched on average, at most */
+
+void machine_push_refused (lua_State *L) {
+  lua_pushliteral (L, "__gc");
+  lua_pushliteral (L, "__mode");
+  lua_pushliteral (L, "__close");
+}
+
+/* Pushes table[key] without metamethods, and returns whether it is not nil. */
+static bool push_raw_field (lua_State *L, int table, int key) {
+  lua_pushvalue (L, key);
+#if LUA_VERSION_NUM >= 503
+  return lua_rawget (L, table) != LUA_TNIL;
+#else
+  lua_rawget (L, table);
+  return !lua_isnil (L, -1);
+#endif
+}
+
+void machine_check_metatables (lua_State *L, struct lua_machine *self,
+                               int names) {
+  int metatable = lua_gettop (L) + 1;
+  bool is_found = false;
+  size_t count = 0;
+  if (self->checks_to_skip > 0) {
+    self->checks_to_skip--;
+    return;
+  }
+  lua_pushnil (L);
+  while (lua_next (L, MACHINE_SLOT_METATABLES) != 0) {
+    for (int i = 0; i < MACHINE_REFUSED_COUNT; i++) {
+      is_found |= push_raw_field (L, metatable, names + i);
+    }
+    lua_settop (L, metatable);
+    count++;
+  }
+  self->checks_to_skip = count / METATABLES_PER_COMMAND;
+  if (is_found) {
+    machine_begin_call (self);
+    lua_pushvalue (L, MACHINE_SLOT_CHECK);
+    lua_call (L, 0, 1);
+    if (!lua_isnil (L, -1)) {
+      (void)lua_error (L);
+    }
+    lua_pop (L, 1); /* the metatable was garbage and has been collected */
+  }
+}
+
+void machine_body_check_metatables (lua_State *L, struct machine_job *job) {
+  int names = lua_gettop (L) + 1;
+  luaL_checkstack (L, 2 * MACHINE_REFUSED_COUNT + 2, "metatables");
+  machine_push_refused (L);
+  machine_check_metatables (L, job->self, names);
+}
