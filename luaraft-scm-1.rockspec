@@ -444,6 +444,7 @@ build = {
         "core/raft/change.c",
         "core/raft/commit.c",
         "core/raft/entry_time.c",
+        "core/raft/idle.c",
         "core/raft/inspect.c",
         "core/raft/invariant.c",
         "core/raft/lease.c",

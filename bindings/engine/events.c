@@ -367,6 +367,7 @@ static void read_body (const struct field_table *table,
       event->as.transfer.member
         = field_number (table, "member", 0, NUMBER_MAX);
       break;
+    case RAFT_EVENT_WAKE: /* these engines are never idle */
     case RAFT_EVENT_TIME:
     case RAFT_EVENT_STEP_DOWN: break;
   }

@@ -36,7 +36,7 @@ void binding_node_read_limits (lua_State *L, int index,
   "tls tls_allow_plain "                                                   \
   "dir listen addresses insecure hold_unsynced is_controlled mixed_vm "    \
   "heartbeat election_timeout election_spread check_quorum limits levels " \
-  "format http machine replace_state "
+  "idle_after format http machine replace_state "
 
 static void copy_text (lua_State *L, const char *what, const char *text,
                        char *to, size_t size) {
@@ -121,6 +121,8 @@ void binding_node_read_options (lua_State *L, int index,
     = field_number (&table, "election_spread", 0, RAFT_TIME_MAX / 4);
   options->check_quorum_us
     = field_number (&table, "check_quorum", 0, RAFT_TIME_MAX / 4);
+  options->idle_after_us
+    = field_number (&table, "idle_after", 0, RAFT_TIME_MAX / 4);
   options->trace_levels
     = (unsigned)field_number (&table, "levels", 0, RAFT_TRACE_ALL);
   binding_node_read_limits (L, table.index, &options->limits);

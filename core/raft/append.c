@@ -43,6 +43,7 @@ static void append_answer (struct raft *raft, uint64_t round) {
   m.as.append_result.round = round;
   m.as.append_result.stalled = append_is_unfit (raft);
   m.as.append_result.disk_full = raft->disk_full;
+  m.as.append_result.idle = raft->idle.is_idle;
   raft->answered = m.as.append_result.match_index;
   raft_outbox_send (raft, &m, RAFT_NEED_TERM);
 }
@@ -209,6 +210,7 @@ void raft_on_leader_contact (struct raft *raft, raft_id leader) {
   raft->leader_has_ended = false;
   raft->term_began = 0;
   raft->has_stood_back = false;
+  raft_idle_reset (raft);
   raft_reset_election (raft);
 }
 
@@ -246,6 +248,9 @@ void raft_on_append (struct raft *raft, const struct raft_message *m) {
     raft->verified = last;
   }
   append_commit (raft, append->commit);
+  if (append->idle) {
+    raft_idle_on_announcement (raft);
+  }
   if (starts_round || raft->log.stable >= last) {
     append_answer (raft, append->round);
   }

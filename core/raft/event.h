@@ -33,7 +33,8 @@ enum raft_event_kind {
   RAFT_EVENT_INSTALL,   /* a snapshot from the leader was received completely */
   RAFT_EVENT_INSTALLED, /* the result of an INSTALL effect */
   RAFT_EVENT_SENT,      /* the result of a SNAPSHOT effect */
-  RAFT_EVENT_MEASURED   /* a round trip or a report; has no effects */
+  RAFT_EVENT_MEASURED,  /* a round trip or a report; has no effects */
+  RAFT_EVENT_WAKE       /* a client looks for the leader at this follower */
 };
 
 enum raft_read_kind {
@@ -54,6 +55,7 @@ struct raft_snapshot {
 
 /* The engine expects a round trip to each voter this often. */
 #define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
+#define RAFT_IDLE_PROBE_US (5 * RAFT_SECOND) /* while raft_is_idle */
 
 /* What a member measures about itself and tells the others. */
 struct raft_report {

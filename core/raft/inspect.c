@@ -25,8 +25,9 @@ static void status_members (const struct raft *raft,
     member->snapshotting = progress->mode == RAFT_SNAPSHOT;
     member->stalled = progress->stalled;
     member->disk_full = progress->disk_full;
+    member->silent_since = raft_silent_since (progress);
     member->silent
-      = raft->now >= progress->heard + raft_check_quorum_us (raft);
+      = raft->now >= member->silent_since + raft_check_quorum_us (raft);
   }
 }
 
@@ -180,6 +181,7 @@ static void hash_progress (struct hash *hash,
                     | (uint64_t)progress->disk_full << 2
                     | (uint64_t)progress->waits << 1 | progress->stalled);
   hash_add (hash, progress->heard);
+  hash_add (hash, progress->paused_until);
   hash_add (hash, progress->healthy_since);
   hash_add (hash, progress->round);
   hash_add (hash, progress->lease_us);
@@ -205,7 +207,8 @@ static void hash_message (struct hash *hash, const struct raft_message *m) {
     hash_add (hash, m->as.vote.last_term);
     hash_add (hash, m->as.vote.transfer);
   } else if (m->kind == RAFT_MESSAGE_APPEND_RESULT) {
-    hash_add (hash, (uint64_t)m->as.append_result.disk_full << 2
+    hash_add (hash, (uint64_t)m->as.append_result.idle << 3
+                      | (uint64_t)m->as.append_result.disk_full << 2
                       | (uint64_t)m->as.append_result.rejected << 1
                       | m->as.append_result.stalled);
     hash_add (hash, m->as.append_result.match_index);
@@ -252,6 +255,8 @@ uint64_t raft_hash (const struct raft *raft) {
     raft->time_floor, raft->time_floor_at, raft->term_began,
     raft->has_stood_back, raft->gave_way_in, raft->took_over,
     raft_checksum (&raft->timing, sizeof raft->timing, 0),
+    raft->idle.is_idle, raft->idle.ended, raft->idle.is_pausing,
+    raft->idle.worked, raft->idle.first_round, raft->idle.last_round,
     raft->snapshot_index, raft->awaits_snapshot, raft->is_installing,
     raft->installing.index,
     raft->installing.term, raft->installing.time, raft->disk_full,

@@ -106,6 +106,7 @@ struct raft_message_append {
   uint64_t round;
   uint64_t lease_us;    /* duration of the granted lease; 0: none */
   uint32_t entry_count; /* number of entries, from previous_index + 1 on */
+  bool idle;            /* announces a pause of heartbeats (idle.c) */
   /* Received messages: valid during raft_step. Sent messages: NULL, the member
   ** adds the encoded entries. */
   const struct raft_entry *entries;
@@ -118,6 +119,7 @@ struct raft_message_append_result {
   bool rejected;  /* the logs differ at rejected_index */
   bool stalled;   /* the follower's disk or state machine is too slow */
   bool disk_full; /* the follower cannot write entries */
+  bool idle;      /* the follower expects a pause of heartbeats */
   /* Up to this index the follower's log is durable and matches the leader's. */
   raft_index match_index;
   raft_index rejected_index; /* the previous_index that did not match */

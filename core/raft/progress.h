@@ -41,6 +41,7 @@ struct raft_progress {
   bool stalled;       /* as reported by the follower */
   bool disk_full;     /* as reported by the follower */
   raft_time heard;    /* when the last result arrived, or start of the term */
+  raft_time paused_until; /* end of the last pause that it has confirmed */
   /* Since when the follower has been able to lead; 0: it is not able. */
   raft_time healthy_since;
   raft_time rejects_since; /* all results since then were rejections; 0: no */

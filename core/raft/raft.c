@@ -201,7 +201,7 @@ static void step_time (struct raft *raft) {
     raft_check_quorum (raft);
   }
   if (raft->role == RAFT_LEADER && raft->now >= raft->heartbeat_deadline) {
-    raft_broadcast_heartbeat (raft);
+    raft_idle_send_heartbeat (raft);
     raft_maybe_transfer (raft);
   }
 }
@@ -282,6 +282,7 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
       break;
     case RAFT_EVENT_SENT: raft_on_sent (raft, event); break;
     case RAFT_EVENT_MEASURED: raft_on_measured (raft, event); break;
+    case RAFT_EVENT_WAKE: break; /* raft_idle_after_event handles it */
   }
   return RAFT_OK;
 }
@@ -317,6 +318,9 @@ int raft_step (struct raft *raft, const struct raft_event *event) {
   if (status != RAFT_OK) {
     raft_assert (raft->outbox.effect_count == 0);
     return status;
+  }
+  if (raft->options.idle_after_us != 0) {
+    raft_idle_after_event (raft, event);
   }
   /* The configuration may have been replaced by another one at the same
   ** index. */

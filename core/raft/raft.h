@@ -176,6 +176,9 @@ struct raft_options {
   /* False: the three timeouts above grow with measured round trips and syncs
   ** (timing.c). */
   bool has_fixed_timeouts;
+  /* A leader without work for so long sends fewer heartbeats (idle.c). The
+  ** default is 0: never, and as a follower this member allows no pauses. */
+  raft_time idle_after_us;
   struct raft_limits limits;
   unsigned trace_levels; /* a bit set of enum raft_trace_level */
 };
@@ -272,6 +275,7 @@ struct raft_member_status {
   bool stalled;
   bool disk_full;    /* the member cannot write entries */
   bool silent;       /* no result for check_quorum_us */
+  raft_time silent_since; /* 'heard', or the end of an idle leader's pause */
 };
 
 struct raft_status {
@@ -302,6 +306,9 @@ struct raft_status {
 };
 
 void raft_get_status (const struct raft *raft, struct raft_status *status);
+
+/* Returns whether this member sends or expects one heartbeat per second. */
+bool raft_is_idle (const struct raft *raft);
 
 struct raft_timing_status {
   raft_time election_us;  /* the current election timeout */

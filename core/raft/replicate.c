@@ -61,7 +61,7 @@ void raft_append_noop (struct raft *raft) {
 /* Returns the time of the last result plus 1, or 0 if the member cannot write
 ** entries. */
 static uint64_t progress_can_write (const struct raft_progress *progress) {
-  return progress->disk_full ? 0 : progress->heard + 1;
+  return progress->disk_full ? 0 : raft_silent_since (progress) + 1;
 }
 
 static bool any_is_full (const struct raft *raft) {
@@ -153,6 +153,7 @@ static void replicate_send (struct raft *raft,
   m.as.append.commit = raft->commit;
   m.as.append.round = raft->round;
   m.as.append.lease_us = progress->lease_us;
+  m.as.append.idle = count == 0 && raft->round == raft->idle.last_round;
   raft_outbox_send (raft, &m, RAFT_NEED_NOTHING);
   if (load_ticket != 0) {
     struct raft_outbox *outbox = &raft->outbox;
@@ -318,14 +319,10 @@ void raft_on_link_up (struct raft *raft, raft_id member) {
 
 /* ---- quorum check ------------------------------------------------------- */
 
-static uint64_t progress_last_result (const struct raft_progress *progress) {
-  return progress->heard;
-}
-
 /* Steps down if no majority has responded for check_quorum_us. 'heard' is the
 ** time of the last response from a majority. */
 void raft_check_quorum (struct raft *raft) {
-  uint64_t heard = raft_majority_value (raft, progress_last_result, raft->now);
+  uint64_t heard = raft_majority_value (raft, raft_silent_since, raft->now);
   raft_time limit = raft_check_quorum_us (raft);
   if (raft->now >= heard && raft->now - heard >= limit) {
     raft_become_follower (raft, raft->term, RAFT_ID_NONE,

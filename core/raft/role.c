@@ -62,6 +62,7 @@ static void role_reset (struct raft *raft) {
   raft->campaign_ticket = 0;
   raft_outbox_drop_campaign (raft);
   raft_fail_reads (raft);
+  raft_idle_reset (raft);
   if (raft->role == RAFT_LEADER) {
     raft_end_transfer (raft, RAFT_OK);
     raft->transfer_deadline = 0;

@@ -11,6 +11,7 @@
 #define RAFT_RAFT_STATE_H
 
 #include "base/panic.h"
+#include "raft/idle.h"
 #include "raft/log.h"
 #include "raft/membership.h"
 #include "raft/outbox.h"
@@ -62,7 +63,8 @@ struct raft {
   /* Volatile state: */
   enum raft_role role;
   raft_id leader;
-  raft_time last_leader_contact; /* time of the leader's last AppendEntries */
+  /* Time of the leader's last AppendEntries, or of the end of its pause. */
+  raft_time last_leader_contact;
   raft_time no_vote_until;     /* a lease prevents votes until then */
   /* The leader's process has ended: a connection to it was refused. */
   bool leader_has_ended;
@@ -78,6 +80,7 @@ struct raft {
   /* When this member last campaigned at a leader's request; 0: never. */
   raft_time took_over;
   struct raft_timing timing;
+  struct raft_idle idle;
   raft_index commit;
   raft_index applied;
   raft_index applying;         /* last entry passed to the state machine */

@@ -61,12 +61,22 @@ const struct raft_measured *raft_measured_of (const struct raft *raft,
   return slot < RAFT_MEASURED_MAX ? &raft->timing.others[slot] : NULL;
 }
 
+/* An idle member sends fewer probes. Their answers stay valid after it wakes,
+** until new ones can have arrived. */
+static raft_time responds_us (const struct raft *raft) {
+  bool was_idle
+    = raft->idle.is_idle
+      || (raft->idle.ended != 0 && raft->now - raft->idle.ended < RESPONDS_US);
+  return RESPONDS_US + (was_idle ? 2 * RAFT_IDLE_PROBE_US : 0);
+}
+
 /* Older builds answer no probes. Such a member counts as responding from its
 ** greeting until its link goes down. */
 static bool responds (const struct raft *raft,
                       const struct raft_measured *other) {
   return other != NULL && other->answered != 0
-         && (other->reported == 0 || raft->now - other->answered < RESPONDS_US);
+         && (other->reported == 0
+             || raft->now - other->answered < responds_us (raft));
 }
 
 const struct raft_report *raft_report_of (const struct raft *raft,

@@ -27,7 +27,7 @@ bool raft_can_take_over (const struct raft *raft,
   return raft_configuration_votes (&raft->membership.latest, progress->id)
          && progress->mode == RAFT_REPLICATE && !progress->stalled
          && !progress->disk_full
-         && raft->now - progress->heard < raft_election_us (raft);
+         && raft_silence_us (raft, progress) < raft_election_us (raft);
 }
 
 raft_id raft_best_successor (const struct raft *raft) {

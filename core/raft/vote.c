@@ -26,7 +26,8 @@ static bool vote_leader_is_alive (const struct raft *raft) {
     return true;
   }
   return raft->leader != RAFT_ID_NONE && !raft->leader_has_ended
-         && raft->now < raft->last_leader_contact + raft->options.election_us;
+         && raft->now < raft->last_leader_contact + raft->options.election_us
+                          + raft_idle_grace_us (raft);
 }
 
 static enum raft_vote_outcome vote_in (const struct raft *raft,

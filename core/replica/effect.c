@@ -37,11 +37,18 @@ static void perform_send (struct replica *replica,
   const struct raft_message *message = &effect->as.send.message;
   const struct raft_slice *entries = NULL;
   struct raft_buffer *out;
+  struct raft_message plain;
   bool has_entries = message->kind == RAFT_MESSAGE_APPEND
                      && message->as.append.entry_count > 0;
   int status;
   if (!replica_peer_can_read (replica, message->to, message->kind)) {
     return; /* the member has restarted with an older build */
+  }
+  if (message->kind == RAFT_MESSAGE_APPEND && message->as.append.idle
+      && !replica_peer_has_feature (replica, message->to, WIRE_FEATURE_IDLE)) {
+    plain = *message; /* an older build gets an ordinary heartbeat */
+    plain.as.append.idle = false;
+    message = &plain;
   }
   status = has_entries ? replica_log_entries (
                            replica, &message->as.append,

@@ -5,7 +5,8 @@
 ** Each member sends a probe to each voter every RAFT_PROBE_US, which answers at
 ** once. Both messages carry the report of their sender. Heartbeats would not
 ** do: an election depends on the links between followers, and measurements are
-** needed most while there is no leader.
+** needed most while there is no leader. An idle member sends them only every
+** RAFT_IDLE_PROBE_US.
 **
 ** A probe promises nothing, so it waits for no disk and changes no term. */
 
@@ -148,8 +149,23 @@ static void maybe_warn_of_clock (struct replica *replica) {
   replica_trace_text (replica, RAFT_TRACE_WARNING, 0, 0, why.text);
 }
 
+void replica_wake_soon (struct replica *replica) {
+  replica->probes.has_to_wake
+    = replica->state == REPLICA_OPEN && raft_is_idle (replica->raft);
+}
+
+/* Without memory the event is dropped; the client will ask again. */
+static void maybe_wake (struct replica *replica) {
+  if (replica->probes.has_to_wake) {
+    struct raft_event event = { .kind = RAFT_EVENT_WAKE };
+    replica->probes.has_to_wake = false;
+    (void)replica_step (replica, &event);
+  }
+}
+
 void replica_probes_on_time (struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
+  maybe_wake (replica);
   measure_own (replica);
   if (replica->now < replica_probes_deadline (replica)) {
     return;
@@ -162,7 +178,15 @@ void replica_probes_on_time (struct replica *replica) {
 }
 
 raft_time replica_probes_deadline (const struct replica *replica) {
-  return replica->probes.due != 0 ? replica->probes.due : RAFT_TIME_MAX;
+  raft_time due = replica->probes.due;
+  if (replica->probes.has_to_wake) {
+    return replica->now;
+  }
+  if (due == 0) {
+    return RAFT_TIME_MAX;
+  }
+  return raft_is_idle (replica->raft)
+           ? due - RAFT_PROBE_US + RAFT_IDLE_PROBE_US : due;
 }
 
 void replica_probes_map (const struct replica *replica,
@@ -171,6 +195,7 @@ void replica_probes_map (const struct replica *replica,
   struct raft_clock_status clocks;
   raft_get_timing (replica->raft, &timing);
   raft_get_clocks (replica->raft, &clocks);
+  map_boolean (map, "idle", raft_is_idle (replica->raft));
   map_number (map, "election_timeout_us", timing.election_us);
   map_number (map, "vote_timeout_us", timing.vote_us);
   map_number (map, "round_trip_us", timing.own.round_trip_us);

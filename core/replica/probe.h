@@ -17,6 +17,7 @@ struct replica_probes {
   raft_time synced_us;
   raft_time sync_us;     /* mean of the syncs that had finished by then */
   unsigned wrong_clocks; /* consecutive probes at which a clock was wrong */
+  bool has_to_wake;      /* see replica_wake_soon */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -27,6 +28,9 @@ void replica_probes_on_time (struct replica *replica);
 raft_time replica_probes_deadline (const struct replica *replica);
 void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe);
+/* A client looks for the leader here, perhaps because the leader is dead. An
+** idle follower then checks on it. May be called during a step. */
+void replica_wake_soon (struct replica *replica);
 /* Adds timeouts and clocks to the status page. */
 void replica_probes_map (const struct replica *replica, struct status_map *map);
 

@@ -60,6 +60,7 @@ struct replica_options {
   raft_time election_us;
   raft_time election_spread_us;
   raft_time check_quorum_us;
+  raft_time idle_after_us;      /* 0: never idle */
   struct raft_limits limits;
   uint64_t group;
   uint64_t hash_interval;       /* entries between two comparisons of the

@@ -37,6 +37,8 @@
     "random part of the election timeout; 0: default")                         \
   X(check_quorum_us, 0, "us",                                                  \
     "a leader without a majority steps down after it; 0: default")             \
+  X(idle_after_us, 0, "us",                                                    \
+    "a leader without work for so long sends fewer heartbeats; 0: never")      \
   X(lease_us, 0, "us", "leases of the first configuration; 0: none")           \
   X(lease_drift_ppm, 0, "per million",                                         \
     "clock drift that leases allow for; 0: the default")                       \

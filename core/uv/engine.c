@@ -452,6 +452,7 @@ static void fill_options (struct real_server *server,
   options->election_us = given->election_us;
   options->election_spread_us = given->election_spread_us;
   options->check_quorum_us = given->check_quorum_us;
+  options->idle_after_us = given->idle_after_us;
   options->limits = given->limits;
   options->replaces_state = given->replaces_state;
   options->requires_tls = given->tls != NULL && !given->tls_allow_plain;

@@ -44,6 +44,7 @@ struct real_server_options {
   raft_time election_us;
   raft_time election_spread_us;
   raft_time check_quorum_us;
+  raft_time idle_after_us; /* 0: never idle */
   struct raft_limits limits;
   struct real_http_options http;
   unsigned trace_levels;   /* a bit set of enum raft_trace_level */

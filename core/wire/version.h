@@ -26,7 +26,8 @@
   X(SNAPSHOT_REQUEST, 2, "snapshot requests from followers")     \
   X(POSITION, 3, "positions of logs in greetings and messages")  \
   X(FORMAT_2, 4, "format 2 of log entries and snapshots") \
-  X(PROBE, 6, "probes that measure round trips, syncs and clocks")
+  X(PROBE, 6, "probes that measure round trips, syncs and clocks") \
+  X(IDLE, 7, "the field idle of AppendEntries and their results")
 
 enum wire_feature {
 #define X(symbol, bit, meaning) WIRE_FEATURE_##symbol = 1 << (bit),
@@ -39,7 +40,7 @@ enum wire_feature {
 ** them, without agreement in the cluster. */
 #define WIRE_FEATURES_PAIRWISE \
   (WIRE_FEATURE_AGREE | WIRE_FEATURE_READ | WIRE_FEATURE_SNAPSHOT_REQUEST \
-   | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE)
+   | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE | WIRE_FEATURE_IDLE)
 
 struct wire_version {
   uint32_t protocol; /* highest supported version; 0: unknown */

@@ -65,7 +65,7 @@ local RUN = {
 local OF_MEMBER = { heartbeat_us = "heartbeat",
   election_us = "election_timeout",
   election_spread_us = "election_spread",
-  check_quorum_us = "check_quorum" }
+  check_quorum_us = "check_quorum", idle_after_us = "idle_after" }
 
 local OF_NETWORK = { "loss", "duplicate", "reorder", "reorder_us", "corrupt",
   "delay_min_us", "delay_max_us", "tail", "tail_us" }
@@ -122,6 +122,7 @@ local function member_of(given, machine, asked)
   ---@type table<string, any>
   local member = { limits = limits_of(given), bug = asked.bug,
     insecure = asked.namespaces,
+    idle_after = "0s", -- as in the simulator
     level = asked.level, machine = machine.machine,
     options = machine.options, sandbox = machine.sandbox,
     memory = machine.memory, instructions = machine.instructions }

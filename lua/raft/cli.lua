@@ -138,7 +138,7 @@ function commands.serve(raft, console, given, words)
     limits = given.limits, heartbeat = timings.heartbeat,
     election_timeout = timings.election_timeout,
     election_spread = timings.election_spread,
-    check_quorum = timings.check_quorum,
+    check_quorum = timings.check_quorum, idle_after = timings.idle_after,
     replace_state = given.replace_state or nil,
     on_log = log.writer(given.log, console.err),
   }

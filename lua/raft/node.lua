@@ -74,6 +74,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- election timeout; default "250ms"
 ---@field check_quorum string? a leader without answers of a majority for this
 --- time steps down; default "500ms"
+---@field idle_after string? default "5s", "0s" is never; see docs/timing.md
 ---@field on_log fun(record: raft.node.Record)?
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info" (default), "debug" or "wire"
@@ -91,12 +92,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 local NODE = {
   addresses = { "members" },
   bug = { "string", inner = true },
-  check_quorum = bounds.TIMINGS.check_quorum,
   dir = { "path", required = true },
-  election_spread = bounds.TIMINGS.election_spread,
-  election_timeout = bounds.TIMINGS.election_timeout,
   format = { "whole", min = 1, max = 2 },
-  heartbeat = bounds.TIMINGS.heartbeat,
   hold_unsynced = { "boolean", inner = true },
   http = { "address" },
   http_hosts = { "string" },
@@ -121,6 +118,9 @@ local NODE = {
   sandbox = { "boolean", default = true },
   upgrade = { "boolean" },
 }
+for name, rule in pairs(bounds.TIMINGS) do
+  NODE[name] = rule
+end
 
 ---@class raft.init.Options
 ---@field id integer from 1
@@ -165,7 +165,7 @@ function node.start(given)
   bug.set(o.bug, 1)
   local handle, message, code = core.node_start {
     addresses = o.addresses,
-    check_quorum = o.check_quorum, dir = o.dir,
+    check_quorum = o.check_quorum, idle_after = o.idle_after, dir = o.dir,
     election_spread = o.election_spread, format = o.format,
     election_timeout = o.election_timeout, heartbeat = o.heartbeat,
     hold_unsynced = o.hold_unsynced, insecure = o.insecure,

@@ -38,11 +38,24 @@ describe("raft.node: timings", function ()
 
   it("are between 1ms and 1h", function ()
     for name in pairs(bounds.TIMINGS) do
-      refuses("raft.node: option " .. name .. ": expected a duration of at "
-        .. 'least 1ms, got the string "0s"', node, { [name] = "0s" })
+      if name ~= "idle_after" then
+        refuses("raft.node: option " .. name .. ": expected a duration of at "
+          .. 'least 1ms, got the string "0s"', node, { [name] = "0s" })
+      end
       refuses("option " .. name .. ": expected a duration of at most 1h, got "
         .. 'the string "2h"', node, { [name] = "2h" })
     end
+  end)
+
+  it("turn idling off if one is given, unless it is idle_after", function ()
+    local function idle_after(o)
+      bounds.check_timings(o, 1)
+      return o.idle_after
+    end
+    assert.equal(5000000, idle_after {})
+    assert.equal(0, idle_after { idle_after = 0 })
+    assert.is_nil(idle_after { election_timeout = 100000 })
+    assert.equal(7, idle_after { heartbeat = 1000, idle_after = 7 })
   end)
 
   it("a longer election timeout needs no check_quorum", function ()

@@ -485,6 +485,13 @@ bool replica_peer_can_read (const struct replica *replica, raft_id member,
   return replica_peer_reads (&replica->members->peers, member, kind);
 }
 
+bool replica_peer_has_feature (const struct replica *replica, raft_id member,
+                               enum wire_feature feature) {
+  const struct replica_peer *peer
+    = replica_peer_find (&replica->members->peers, member);
+  return peer != NULL && (peer->version.features & feature) != 0;
+}
+
 uint64_t replica_engine_ticket (const struct replica *replica,
                                 uint64_t wal_ticket) {
   return replica_peer_engine_ticket (&replica->members->peers, wal_ticket);

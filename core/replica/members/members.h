@@ -100,6 +100,8 @@ bool replica_peer_is_accepted (const struct replica *replica, raft_id member);
 ** kind. */
 bool replica_peer_can_read (const struct replica *replica, raft_id member,
                             uint64_t kind);
+bool replica_peer_has_feature (const struct replica *replica, raft_id member,
+                               enum wire_feature feature);
 /* Records new incarnations, and reports links to the engine. */
 bool replica_process_peers (struct replica *replica);
 

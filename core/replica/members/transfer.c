@@ -44,8 +44,8 @@ static int transfer_is_alive (const struct replica *replica, raft_id member,
   raft_get_status (replica->raft, &raft);
   for (uint32_t i = 0; i < raft.member_count; i++) {
     if (raft.members[i].id == member && raft.members[i].heard != 0
-        && replica->now - raft.members[i].heard
-             < replica_election_us (replica)) {
+        && replica->now < raft.members[i].silent_since
+                            + replica_election_us (replica)) {
       return RAFT_OK;
     }
   }

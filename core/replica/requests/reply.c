@@ -143,6 +143,7 @@ static int answer_detail (struct replica *replica, int error,
   int status = RAFT_OK;
   replica->requests->value.size = 0;
   if (error == RAFT_ENOT_LEADER) {
+    replica_wake_soon (replica);
     status = wire_leader_detail (
       &replica->requests->value, replica->leader,
       replica_address_of (replica, replica->leader));

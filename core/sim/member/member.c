@@ -246,6 +246,9 @@ static void fill_options (struct sim_member *member,
   options->limits = sim->limits;
   options->hash_interval = sim->hash_interval;
   options->version = sim_member_build (member);
+  if ((options->version.features & WIRE_FEATURE_IDLE) != 0) {
+    options->idle_after_us = sim->idle_after_us;
+  }
   options->owner = member;
   options->opened = on_opened;
   options->stopped = on_stopped;

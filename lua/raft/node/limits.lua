@@ -21,11 +21,13 @@ bounds.TIMINGS = {
   election_spread = TIMING,
   election_timeout = TIMING,
   heartbeat = TIMING,
+  idle_after = { "duration", max = HOUR },
 }
 
 local HEARTBEAT = quantity.duration "50ms"
 local ELECTION = assert(quantity.duration "250ms")
 local QUORUM = assert(quantity.duration "500ms")
+local IDLE_AFTER = quantity.duration "5s"
 
 -- Raises: the option has a value that contradicts another option.
 local function refuse(name, relation, bound, value, level)
@@ -37,7 +39,8 @@ end
 --- Raises unless heartbeat < election_timeout <= check_quorum. The error names
 -- an option that the caller set, not one that has its default value.
 ---@param o table options in microseconds; a missing check_quorum becomes twice
---- the election timeout, but at least 500 ms
+--- the election timeout, but at least 500 ms; a missing idle_after becomes 5 s
+--- if no other timing is given
 ---@param level integer stack level that the error names, as for error()
 function bounds.check_timings(o, level)
   level = level + 3
@@ -49,6 +52,10 @@ function bounds.check_timings(o, level)
   elseif heartbeat >= election then
     refuse("election_timeout", "more than heartbeat", heartbeat, election,
       level)
+  end
+  if not (o.idle_after or o.heartbeat or o.election_timeout
+          or o.election_spread or o.check_quorum) then
+    o.idle_after = IDLE_AFTER
   end
   o.check_quorum = o.check_quorum or math.max(QUORUM, 2 * election)
   if o.check_quorum < election then

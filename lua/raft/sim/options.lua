@@ -33,6 +33,7 @@ local ALIASES = {
   election_spread = { alias = "election_spread_us" },
   election_timeout = { alias = "election_us" },
   heartbeat = { alias = "heartbeat_us" },
+  idle_after = { alias = "idle_after_us" },
   lease = { alias = "lease_us" },
   nodes = { alias = "members" },
   timeout = { alias = "deadline_us" },

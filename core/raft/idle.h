@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: MIT
+**
+** idle.h - one heartbeat per second while a cluster has no work.
+**
+** Idleness only moves deadlines. Votes, reads and leases follow the same rules
+** as before, so a wrong belief about it costs time, but not safety. */
+
+#ifndef RAFT_RAFT_IDLE_H
+#define RAFT_RAFT_IDLE_H
+
+#include "raft/progress.h"
+
+struct raft_idle {
+  /* A leader has made a pause since its last work. A follower expects one. */
+  bool is_idle;
+  raft_time ended; /* when 'is_idle' last became false; 0: never */
+  /* On a leader: */
+  bool is_pausing;
+  raft_time worked; /* when it last had work */
+  /* The heartbeat rounds that announce the next pause; 0: none. */
+  uint64_t first_round;
+  uint64_t last_round;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Called after each event. Wakes the member if the event requires that. */
+void raft_idle_after_event (struct raft *raft, const struct raft_event *event);
+/* Ends idleness without a message, and without moving a deadline. */
+void raft_idle_reset (struct raft *raft);
+
+/* On a leader: sends the heartbeat that is due. */
+void raft_idle_send_heartbeat (struct raft *raft);
+/* On a follower: the leader has announced a pause. */
+void raft_idle_on_announcement (struct raft *raft);
+/* Returns how much longer than usual a follower waits for its leader. */
+raft_time raft_idle_grace_us (const struct raft *raft);
+
+/* Returns since when a follower counts as silent: its last result, or the end
+** of a pause that it has confirmed. The time may be in the future. */
+uint64_t raft_silent_since (const struct raft_progress *progress);
+raft_time raft_silence_us (const struct raft *raft,
+                           const struct raft_progress *progress);
+
+RAFT_HIDDEN_END
+
+#endif
