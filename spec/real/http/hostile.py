@@ -78,6 +78,14 @@ def abandon():
     return "closed"
 
 
+def near_header_limit(header, sizes):
+    """What becomes of a query with headers of each size."""
+    query = POST.replace(b"/propose", b"/query?timeout=30s")
+    found = [outcome(connect(query + b"Content-Length: 8\r\n" + header(size)
+                             + b'\r\n\r\n["size"]')) for size in sizes]
+    return ", ".join(dict.fromkeys(found))
+
+
 def once(data):
     return lambda: outcome(connect(data))
 
@@ -98,6 +106,16 @@ CASES = {
     "large value": lambda: post(b'"' + b"a" * 1100000 + b'"'),
     "deep value": lambda: post(b"[" * 100000),
     "crowd": crowd,
+    "long header": lambda: near_header_limit(
+        lambda size: b"X: " + b"a" * size, range(14800, 15950, 40)),
+    "long cookie": lambda: near_header_limit(
+        lambda size: b"Cookie: a=" + b"a" * size, (7000, 7700)),
+    "many headers": lambda: near_header_limit(
+        lambda count: b"\r\n".join([b"X: a"] * count), (200, 220)),
+    "space in URL": once(b"GET /a b HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+    "space in name": once(GET + b"Idempotency-Key : a\r\n\r\n"),
+    "folded header": once(GET + b"Idempotency-Key:\r\n a\r\n\r\n"),
+    "HTTP/1.0": once(b"GET /health?live HTTP/1.0\r\n\r\n"),
     "no host": once(b"GET /status HTTP/1.1\r\n\r\n"),
     "two hosts": once(GET + b"Host: localhost\r\n\r\n"),
     "two lengths": once(CHUNKED + b"Content-Length: 1\r\n\r\n"

@@ -50,8 +50,8 @@ static bool is_own_origin (const char *origin, const char *host, bool has_tls) {
 }
 
 bool http_check_site (struct http_connection *connection) {
-  const char *host = http_header (connection, "Host"); /* none in HTTP/1.0 */
-  const char *origin = http_header (connection, "Origin");
+  const char *host = connection->request.headers.host; /* none in HTTP/1.0 */
+  const char *origin = connection->request.headers.origin;
   if (host != NULL && !is_known_host (connection->daemon->context, host)) {
     return http_refuse (connection, MHD_HTTP_MISDIRECTED_REQUEST, RAFT_EDENIED,
                         "Host: expected a name of this member, or one from "
@@ -76,7 +76,8 @@ static bool is_token (const char token[REAL_HTTP_TOKEN_MAX], const char *text) {
 /* Programs send the token as a bearer token, browsers as a password. */
 static bool has_token (const struct http_connection *connection) {
   const char *token = connection->daemon->context->options->http.token;
-  const char *value = http_header (connection, "Authorization");
+  const char *value = MHD_lookup_connection_value (
+    connection->library, MHD_HEADER_KIND, "Authorization");
   char *user, *password = NULL;
   bool is_right;
   if (value != NULL && strncasecmp (value, "Bearer ", 7) == 0) {

@@ -35,7 +35,7 @@ void http_call (struct http_connection *connection, const char *method,
       == RAFT_OK) {
     message = http_message_new (request->bytes.data, request->bytes.size);
   }
-  request->bytes.size = 0;
+  http_buffer_clear (&request->bytes);
   if (message == NULL) {
     fail_memory (connection);
     return;
@@ -47,7 +47,7 @@ void http_call (struct http_connection *connection, const char *method,
   http_connection_become (connection, HTTP_CALLING);
 }
 
-/* 'status' is the result of encoding the params. Frees the params. */
+/* 'status' is the result of encoding the params. Clears the params. */
 static void call_encoded (struct http_connection *connection,
                           const char *method, struct raft_buffer *params,
                           int status) {
@@ -56,15 +56,13 @@ static void call_encoded (struct http_connection *connection,
   } else {
     fail_memory (connection);
   }
-  raft_buffer_free (params);
+  http_buffer_clear (params);
 }
 
 void http_call_query (struct http_connection *connection, const char *method,
                       const struct wire_query *query) {
-  struct raft_buffer params;
-  raft_buffer_init (&params, &raft_memory_plain);
-  call_encoded (connection, method, &params,
-                wire_query_encode (&params, query));
+  struct raft_buffer *params = &connection->daemon->params;
+  call_encoded (connection, method, params, wire_query_encode (params, query));
 }
 
 void http_call_on_answer (struct http_connection *connection,
@@ -90,11 +88,11 @@ static bool read_body (struct http_connection *connection) {
   struct http_request *request = &connection->request;
   size_t most = connection->daemon->context->options->limits.entry_bytes
                 - WIRE_ENTRY_HEAD;
-  struct raft_buffer value;
-  int status;
-  raft_buffer_init (&value, &raft_memory_plain);
-  status = http_json_read (view_of (&request->bytes), &value, &request->why);
-  raft_buffer_free (&request->bytes);
+  struct raft_buffer value = connection->daemon->value;
+  int status
+    = http_json_read (view_of (&request->bytes), &value, &request->why);
+  http_buffer_clear (&request->bytes);
+  connection->daemon->value = request->bytes;
   request->bytes = value;
   if (status != RAFT_OK) {
     return http_refuse (connection, 0, status, "%s", request->why.text);
@@ -105,9 +103,9 @@ static bool read_body (struct http_connection *connection) {
 }
 
 static void start_propose (struct http_connection *connection) {
-  const char *key = http_header (connection, "Idempotency-Key");
+  const char *key = connection->request.headers.key;
   struct wire_propose propose = { .session = 0 };
-  struct raft_buffer params;
+  struct raft_buffer *params = &connection->daemon->params;
   if (key != NULL) {
     propose.key = http_key_of (key);
     if (propose.key.size == 0 || propose.key.size > KEY_BYTES_MOST) {
@@ -121,9 +119,8 @@ static void start_propose (struct http_connection *connection) {
     propose.command = view_of (&connection->request.bytes);
     propose.checksum
       = raft_checksum (propose.command.data, propose.command.size, 0);
-    raft_buffer_init (&params, &raft_memory_plain);
-    call_encoded (connection, "propose", &params,
-                  wire_propose_encode (&params, &propose));
+    call_encoded (connection, "propose", params,
+                  wire_propose_encode (params, &propose));
   }
 }
 

@@ -7,7 +7,7 @@
 **
 ** A socket that is closed with unread bytes sends a reset, and the client loses
 ** the refusal that it has not read yet. So the rest of a refused request is
-** read and dropped for a moment (RFC 9112, 9.6).
+** read and dropped, for as long as a request may take (RFC 9112, 9.6).
 **
 ** Suspending and resuming a connection costs three system calls; the request
 ** itself costs two. So a POST is not suspended at first: the library polls for
@@ -20,7 +20,6 @@
 
 #include "uv/http/server/inside.h"
 
-#define LINGER_US (2 * RAFT_SECOND)
 #define POLLED_MS 20
 #define POLLED_MOST 256 /* connections; each run visits all of them */
 
@@ -35,10 +34,10 @@ static raft_time phase_time (const struct http_connection *connection) {
     case HTTP_IDLE:
       return connection->is_read ? limits->http_idle_us
                                  : limits->http_request_us;
-    case HTTP_HEADERS: return limits->http_request_us;
+    case HTTP_HEADERS:
+    case HTTP_LINGERING: return limits->http_request_us;
     case HTTP_CALLING: return connection->request.parameters.timeout_us;
     case HTTP_SENDING: return limits->http_idle_us;
-    case HTTP_LINGERING: return LINGER_US;
     default: return RAFT_TIME_MAX;
   }
 }
@@ -53,6 +52,14 @@ static void set_wait (struct http_connection *connection, enum http_wait wait) {
   connection->daemon->polled += wait == HTTP_POLLED;
   connection->daemon->polled -= before == HTTP_POLLED;
   connection->wait = wait;
+}
+
+void http_connection_set_advanced (struct http_connection *connection,
+                                   bool has_advanced) {
+  struct http_daemon *daemon = connection->daemon;
+  daemon->advanced += has_advanced;
+  daemon->advanced -= connection->advanced_in == daemon->run;
+  connection->advanced_in = has_advanced ? daemon->run : 0;
 }
 
 bool http_connection_can_poll (const struct http_connection *connection) {
@@ -72,13 +79,13 @@ void http_connection_become (struct http_connection *connection,
   enum http_phase before = connection->phase;
   if (!is_waiting_phase (phase)) {
     set_wait (connection, HTTP_NOT_WAITING);
-    daemon->has_advanced = true;
   } else if (http_connection_can_poll (connection)) {
     set_wait (connection, HTTP_POLLED);
     connection->suspend_ms = uv_now (&daemon->loop) + POLLED_MS;
   } else {
     set_wait (connection, HTTP_SUSPENDED);
   }
+  http_connection_set_advanced (connection, !is_waiting_phase (phase));
   connection->phase = phase;
   connection->is_probed = false;
   /* Headers and body share one deadline, and so do all calls of a request. */
@@ -178,7 +185,8 @@ void http_connection_notify (void *owner, struct MHD_Connection *library,
     *state = daemon->connections;
     return;
   }
-  http_request_free (connection);
+  http_request_reset (connection);
+  raft_buffer_free (&connection->request.bytes);
   if (connection->is_read || daemon->is_stopping
       || !start_lingering (connection)) {
     detach_connection (connection);

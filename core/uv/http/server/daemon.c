@@ -9,12 +9,11 @@
 #include "uv/http/server/inside.h"
 #include "wire/value.h"
 
-/* The library's memory for one connection, which limits the headers. The
-** library clears all of it after each request. */
-#define CONNECTION_MEMORY ((size_t)16 * 1024)
 #define DEADLINES_MS 50 /* how often deadlines are checked */
 #define POLL_MS 5       /* between runs while a connection is polled */
-#define LAST_RUNS 4     /* runs of the library to send the last responses */
+/* Runs of the library that take a response, send it, end its request and read
+** the next request. */
+#define RUNS_IN_A_ROW 4
 #define PAGES_END_US (24 * 3600 * RAFT_SECOND) /* pages limit their own time */
 
 /* ---- the thread of pages ------------------------------------------------ */
@@ -97,21 +96,28 @@ static void on_wait_over (uv_timer_t *timer) {
 static uint64_t time_to_next_run (struct http_daemon *daemon) {
   MHD_UNSIGNED_LONG_LONG wait_ms;
   if (daemon->polled > 0) { /* the library's timeout would always be 0 */
-    return daemon->has_advanced ? 0 : POLL_MS;
+    return daemon->advanced > 0 ? 0 : POLL_MS;
   }
   return MHD_get_timeout (daemon->library, &wait_ms) == MHD_YES
              && wait_ms < DEADLINES_MS ? wait_ms : DEADLINES_MS;
 }
 
+/* Deadlines are checked after the runs, so that a pause of this thread does not
+** end a request that has arrived in time. */
 static void run_library (uv_prepare_t *prepare) {
   struct http_daemon *daemon = prepare->data;
-  daemon->has_advanced = false;
-  (void)MHD_run (daemon->library);
+  unsigned runs = 0;
+  do {
+    daemon->run++;
+    daemon->advanced = 0;
+    (void)MHD_run (daemon->library);
+    http_queue_publish (daemon->context->to_member);
+  } while (++runs < RUNS_IN_A_ROW && time_to_next_run (daemon) == 0);
   if (uv_now (&daemon->loop) - daemon->swept_ms >= DEADLINES_MS) {
     daemon->swept_ms = uv_now (&daemon->loop);
     http_connections_sweep (daemon);
+    http_queue_publish (daemon->context->to_member);
   }
-  http_queue_publish (daemon->context->to_member);
   if (daemon->connections != NULL) {
     (void)uv_timer_start (&daemon->timer, on_wait_over,
                           time_to_next_run (daemon), 0);
@@ -135,7 +141,7 @@ static void run_daemon (void *argument) {
     (void)real_worker_end (&daemon->pages, PAGES_END_US);
   }
   http_connections_stop (daemon);
-  for (int i = 0; i < LAST_RUNS; i++) {
+  for (int i = 0; i < RUNS_IN_A_ROW; i++) {
     (void)MHD_run (daemon->library);
   }
 }
@@ -149,10 +155,10 @@ static void run_daemon (void *argument) {
   void **state
 
 static enum MHD_Result on_http_request (HANDLER_PARAMETERS) {
+  struct http_line line = { method, path, version };
   (void)daemon;
   (void)library;
-  (void)version;
-  return http_request_continue (*state, path, method, data, size);
+  return http_request_continue (*state, &line, data, size);
 }
 
 static bool start_library (struct http_daemon *daemon) {
@@ -162,8 +168,10 @@ static bool start_library (struct http_daemon *daemon) {
     NULL, NULL, on_http_request, daemon,
     /* the member enforces its own limit on connections */
     MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
-    MHD_OPTION_CONNECTION_MEMORY_LIMIT, CONNECTION_MEMORY,
-    MHD_OPTION_STRICT_FOR_CLIENT, 1,
+    MHD_OPTION_CONNECTION_MEMORY_LIMIT, HTTP_CONNECTION_MEMORY,
+    /* Before version 1, this option only adds two checks that we make
+    ** too, with a refusal in JSON. */
+    MHD_OPTION_STRICT_FOR_CLIENT, MHD_VERSION >= 0x01000000,
     MHD_OPTION_NOTIFY_CONNECTION, http_connection_notify, daemon,
     MHD_OPTION_URI_LOG_CALLBACK, http_request_begin, daemon,
     MHD_OPTION_NOTIFY_COMPLETED, http_request_end, daemon, MHD_OPTION_END);
@@ -197,6 +205,8 @@ static void free_daemon (struct http_daemon *daemon) {
   }
   (void)uv_run (&daemon->loop, UV_RUN_DEFAULT);
   (void)uv_loop_close (&daemon->loop);
+  raft_buffer_free (&daemon->value);
+  raft_buffer_free (&daemon->params);
   free (daemon);
 }
 
@@ -207,6 +217,9 @@ struct http_daemon *http_daemon_start (const struct http_context *context) {
     return NULL;
   }
   daemon->context = context;
+  daemon->run = 1;
+  raft_buffer_init (&daemon->value, &raft_memory_plain);
+  raft_buffer_init (&daemon->params, &raft_memory_plain);
   daemon->queue.wakeup.owner = daemon;
   daemon->queue.wakeup.received = on_member_messages;
   if (start_library (daemon)

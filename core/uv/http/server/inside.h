@@ -17,6 +17,9 @@
 #include "wire/rpc.h"
 
 #define HTTP_TARGET_MAX 256 /* bytes of path and query, with the final zero */
+/* The library's memory for one connection. The library clears all of it after
+** each request, so more would slow down every request. */
+#define HTTP_CONNECTION_MEMORY ((size_t)16 * 1024)
 
 enum http_phase {
   HTTP_IDLE,
@@ -49,6 +52,16 @@ struct http_route {
   const char *type; /* Content-Type after a success; NULL: JSON */
 };
 
+/* The first line of a request. */
+struct http_line {
+  const char *method, *path, *version;
+};
+
+/* The values of the headers that every request is checked for; NULL: absent. */
+struct http_headers {
+  const char *host, *origin, *key, *length, *transfer, *type, *encoding;
+};
+
 struct http_parameters {
   raft_time timeout_us;
   struct wire_query query;
@@ -59,6 +72,7 @@ struct http_request {
   const struct http_route *route;
   char target[HTTP_TARGET_MAX]; /* as it was sent; empty: not acceptable */
   enum raft_access access;      /* the role that its calls are made with */
+  struct http_headers headers;
   struct http_parameters parameters;
   unsigned step;                /* number of calls made for this request */
   struct raft_buffer bytes;     /* the request's body, later the response's */
@@ -79,6 +93,7 @@ struct http_connection {
   enum http_wait wait;
   uint64_t suspend_ms;  /* when HTTP_POLLED ends */
   uint64_t deadline_ms; /* end of the phase, in the loop's time */
+  uint64_t advanced_in; /* the run whose daemon->advanced includes it */
   bool is_read;         /* the last request was read to its end */
   /* was probed for an end of file; once is enough when idle */
   bool is_probed;
@@ -100,8 +115,10 @@ struct http_daemon {
   struct http_connection *connections;
   uint64_t swept_ms;
   unsigned polled;   /* connections that are HTTP_POLLED */
-  bool has_advanced; /* a connection may need another run of the library */
+  uint64_t run;      /* counts the runs of the library, from 1 */
+  unsigned advanced; /* connections that may need another run at once */
   size_t body_bytes; /* size of the bodies of all requests under way */
+  struct raft_buffer value, params; /* reused by calls.c to encode each call */
   struct real_worker pages;
   bool has_pages;
   atomic_bool is_stopping;
@@ -120,6 +137,9 @@ void http_connection_notify (void *daemon, struct MHD_Connection *library,
 /* Sets the phase and its deadline; suspends or resumes the connection. */
 void http_connection_become (struct http_connection *connection,
                              enum http_phase phase);
+/* Notes whether the library may have more to do for the connection at once. */
+void http_connection_set_advanced (struct http_connection *connection,
+                                   bool has_advanced);
 /* Returns false if a call would suspend the connection at once. */
 bool http_connection_can_poll (const struct http_connection *connection);
 /* The library asks again for a response that is not ready. */
@@ -134,16 +154,19 @@ void *http_request_begin (void *daemon, const char *target,
                           struct MHD_Connection *library);
 /* Called after the headers, for each part of the body, and at its end. */
 enum MHD_Result http_request_continue (struct http_connection *connection,
-                                       const char *path, const char *method,
+                                       const struct http_line *line,
                                        const char *data, size_t *size);
 void http_request_end (void *daemon, struct MHD_Connection *library,
                        void **state, enum MHD_RequestTerminationCode code);
-void http_request_free (struct http_connection *connection);
-/* Returns the value of a header, or NULL. */
-const char *http_header (const struct http_connection *connection,
-                         const char *name);
+/* Prepares connection->request for the next request. */
+void http_request_reset (struct http_connection *connection);
+/* Empties a buffer. A small one keeps its memory for the next request. */
+void http_buffer_clear (struct raft_buffer *buffer);
 
-/* ---- access.c, parameters.c: false means that they have responded ------- */
+/* ---- headers.c, access.c, parameters.c: false means refused ------------- */
+/* Sets request.headers. */
+bool http_read_headers (struct http_connection *connection,
+                        const char *version);
 bool http_check_site (struct http_connection *connection);
 /* Sets request.access. */
 bool http_check_client (struct http_connection *connection);

@@ -63,17 +63,35 @@ static bool put_escape (struct raft_buffer *out, uint8_t byte) {
 }
 
 static bool needs_escape (uint8_t byte, bool is_utf8) {
-  return byte < ' ' || byte == '"' || byte == '\\' || byte == 127
-         || (byte > 127 && !is_utf8);
+  return (byte < ' ') | (byte == '"') | (byte == '\\') | (byte == 127)
+         | (byte > 127 && !is_utf8);
+}
+
+/* Returns how many bytes need no escape. The compiler turns the loop over a
+** block into a few vector instructions. */
+static size_t plain_size (const uint8_t *text, size_t size, bool is_utf8) {
+  enum { BLOCK = 16 };
+  size_t at = 0;
+  for (; is_utf8 && size - at >= BLOCK; at += BLOCK) {
+    uint8_t found = 0;
+    for (size_t i = 0; i < BLOCK; i++) {
+      found |= needs_escape (text[at + i], true);
+    }
+    if (found != 0) {
+      break;
+    }
+  }
+  while (at < size && !needs_escape (text[at], is_utf8)) {
+    at++;
+  }
+  return at;
 }
 
 static bool put_quoted (struct raft_buffer *out, struct wire_view text,
                         bool is_utf8) {
   bool ok = http_put (out, "\"");
   for (size_t from = 0, to; ok && from < text.size; from = to + 1) {
-    for (to = from; to < text.size && !needs_escape (text.data[to], is_utf8);) {
-      to++;
-    }
+    to = from + plain_size (text.data + from, text.size - from, is_utf8);
     ok = raft_buffer_append (out, text.data + from, to - from) == RAFT_OK
          && (to == text.size || put_escape (out, text.data[to]));
   }

@@ -11,11 +11,13 @@
 #include "uv/http/server/inside.h"
 
 #define BODY_TOO_LARGE "expected a body of at most %zu bytes, got more"
+#define KEPT_BYTES RAFT_KIB /* the largest buffer that outlives its request */
 
-const char *http_header (const struct http_connection *connection,
-                         const char *name) {
-  return MHD_lookup_connection_value (connection->library, MHD_HEADER_KIND,
-                                      name);
+void http_buffer_clear (struct raft_buffer *buffer) {
+  if (buffer->capacity > KEPT_BYTES) {
+    raft_buffer_free (buffer);
+  }
+  buffer->size = 0;
 }
 
 /* The largest command fits also as {"$bytes":"…"}, two digits per byte. */
@@ -26,47 +28,11 @@ static size_t body_limit (const struct http_connection *connection) {
 
 /* ---- the headers -------------------------------------------------------- */
 
-struct header_count {
-  unsigned seen; /* a bit for each row of 'single' */
-  const char *repeated;
-};
-
-/* If a header is repeated, a proxy and the library might use different
-** copies. */
-static enum MHD_Result count_header (void *argument, enum MHD_ValueKind kind,
-                                     const char *name, const char *value) {
-  static const char single[][36] = { "Content-Length,Transfer-Encoding", "Host",
-                                     "Origin", "Idempotency-Key" };
-  struct header_count *count = argument;
-  size_t size = strlen (name);
-  (void)kind;
-  (void)value;
-  for (unsigned i = 0; i < sizeof single / sizeof single[0]; i++) {
-    if (http_list_has (single[i], name, size)) {
-      count->repeated = count->seen & 1u << i ? single[i] : count->repeated;
-      count->seen |= 1u << i;
-    }
-  }
-  return MHD_YES;
-}
-
-static bool check_form (struct http_connection *connection) {
-  const char *coding = http_header (connection, "Transfer-Encoding");
-  struct header_count count = { 0, NULL };
-  (void)MHD_get_connection_values (connection->library, MHD_HEADER_KIND,
-                                   count_header, &count);
-  if (connection->request.target[0] == '\0') {
-    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected a URL of at "
-                        "most %d printable ASCII characters",
-                        HTTP_TARGET_MAX - 1);
-  }
-  if (count.repeated != NULL) {
-    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected at most one "
-                        "header %s, got more", count.repeated);
-  }
-  return coding == NULL || strcasecmp (coding, "chunked") == 0
-         || http_refuse (connection, 0, RAFT_EMALFORMED, "expected "
-                         "Transfer-Encoding: chunked, got %s", coding);
+static bool check_target (struct http_connection *connection) {
+  return connection->request.target[0] != '\0'
+         || http_refuse (connection, 0, RAFT_EMALFORMED, "expected a URL of at "
+                         "most %d printable ASCII characters, without spaces",
+                         HTTP_TARGET_MAX - 1);
 }
 
 static bool check_route (struct http_connection *connection, const char *path,
@@ -91,9 +57,9 @@ static bool check_route (struct http_connection *connection, const char *path,
 }
 
 static bool check_content (struct http_connection *connection) {
-  const char *type = http_header (connection, "Content-Type");
-  const char *coding = http_header (connection, "Content-Encoding");
-  const char *length = http_header (connection, "Content-Length");
+  const char *type = connection->request.headers.type;
+  const char *coding = connection->request.headers.encoding;
+  const char *length = connection->request.headers.length;
   uint64_t size = 0;
   /* A form or script of another site cannot send this Content-Type without a
   ** CORS preflight. */
@@ -160,20 +126,21 @@ void *http_request_begin (void *daemon, const char *target,
 }
 
 enum MHD_Result http_request_continue (struct http_connection *connection,
-                                       const char *path, const char *method,
+                                       const struct http_line *line,
                                        const char *data, size_t *size) {
   struct http_request *request = &connection->request;
   if (connection->wait == HTTP_POLLED) {
     http_connection_on_poll (connection);
     return MHD_YES;
   }
-  connection->daemon->has_advanced = true;
+  http_connection_set_advanced (connection, true);
   if (connection->phase == HTTP_CUT || connection->link->is_gone) {
     return MHD_NO;
   }
   if (connection->phase == HTTP_HEADERS) {
-    if (check_form (connection) && http_check_site (connection)
-        && check_route (connection, path, method)
+    if (http_read_headers (connection, line->version)
+        && check_target (connection) && http_check_site (connection)
+        && check_route (connection, line->path, line->method)
         && http_check_client (connection) && check_content (connection)
         && http_read_parameters (connection)) {
       http_connection_become (connection, HTTP_BODY);
@@ -193,7 +160,7 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     connection->is_read = true;
   }
   if (connection->phase != HTTP_SENDING) {
-    return MHD_YES;
+    return connection->phase == HTTP_CUT ? MHD_NO : MHD_YES;
   }
   return request->response == NULL
            ? MHD_NO
@@ -201,15 +168,16 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
                                  request->response);
 }
 
-void http_request_free (struct http_connection *connection) {
+void http_request_reset (struct http_connection *connection) {
   struct http_request *request = &connection->request;
+  struct raft_buffer bytes = request->bytes;
   if (request->response != NULL) {
     MHD_destroy_response (request->response);
   }
   connection->daemon->body_bytes -= request->counted;
-  raft_buffer_free (&request->bytes);
+  http_buffer_clear (&bytes);
   memset (request, 0, sizeof *request);
-  raft_buffer_init (&request->bytes, &raft_memory_plain);
+  request->bytes = bytes;
 }
 
 void http_request_end (void *daemon, struct MHD_Connection *library,
@@ -219,7 +187,7 @@ void http_request_end (void *daemon, struct MHD_Connection *library,
   (void)library;
   (void)code;
   if (connection != NULL && connection->phase != HTTP_CUT) {
-    http_request_free (connection);
+    http_request_reset (connection);
     http_connection_become (connection, HTTP_IDLE);
   }
 }

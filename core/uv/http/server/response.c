@@ -50,14 +50,14 @@ void http_add_header (struct http_connection *connection, const char *name,
   }
 }
 
-/* Without memory for the response the connection is closed. */
+/* The library reads request.bytes until the request ends. Without memory for
+** the response the connection is closed. */
 static void send_bytes (struct http_connection *connection, unsigned status,
                         const char *type) {
   struct http_request *request = &connection->request;
   request->status = status;
   request->response = MHD_create_response_from_buffer (
-    request->bytes.size, request->bytes.data, MHD_RESPMEM_MUST_COPY);
-  raft_buffer_free (&request->bytes);
+    request->bytes.size, request->bytes.data, MHD_RESPMEM_PERSISTENT);
   http_add_header (connection, "Content-Type", type);
   if (request->route == NULL || !request->route->is_post) {
     http_add_header (connection, "Cache-Control", "no-store");

@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: MIT
+**
+** headers.c - finds the headers of a request, and checks their form and size.
+**
+** Rule: a request is refused if a proxy and the library might read its headers
+**       differently (RFC 9112, 5 and 6.1). */
+
+#include <strings.h>
+
+#include "uv/http/server/field.h"
+#include "uv/http/server/inside.h"
+
+/* The library builds the headers of the response in the memory that the request
+** has left. If they did not fit, an applied command would get no response. */
+#define HEADERS_MOST (HTTP_CONNECTION_MEMORY - 1024)
+#define ITEM_BYTES 64 /* the library's record of a header, cookie, parameter */
+
+#define KNOWN(name, field)                                                    \
+  { name, sizeof (name) - 1, offsetof (struct http_headers, field) }
+
+static const struct {
+  char name[18];
+  size_t size, offset;
+} known_headers[] = {
+  KNOWN ("Host", host), KNOWN ("Origin", origin),
+  KNOWN ("Idempotency-Key", key), KNOWN ("Content-Length", length),
+  KNOWN ("Transfer-Encoding", transfer), KNOWN ("Content-Type", type),
+  KNOWN ("Content-Encoding", encoding)
+};
+
+struct header_survey {
+  struct http_headers *headers;
+  size_t bytes;         /* of the library's memory */
+  const char *repeated; /* the name of a header, or NULL */
+  bool has_bad_name;
+};
+
+static void keep_header (struct header_survey *survey, const char *name,
+                         size_t size, const char *value) {
+  for (size_t i = 0; i < sizeof known_headers / sizeof known_headers[0]; i++) {
+    if (size == known_headers[i].size
+        && strcasecmp (name, known_headers[i].name) == 0) {
+      const char **place
+        = (void *)((char *)survey->headers + known_headers[i].offset);
+      /* Scripts often set Content-Type twice, which does no harm. */
+      if (*place == NULL) {
+        *place = value;
+      } else if (place != &survey->headers->type) {
+        survey->repeated = known_headers[i].name;
+      }
+    }
+  }
+}
+
+static enum MHD_Result survey_item (void *argument, enum MHD_ValueKind kind,
+                                    const char *name, const char *value) {
+  struct header_survey *survey = argument;
+  size_t size = strlen (name);
+  survey->bytes += ITEM_BYTES;
+  if (kind == MHD_HEADER_KIND) {
+    /* Before version 1, the library appends a continuation line to a copy of
+    ** the name. The copy lies behind the value. */
+    survey->has_bad_name |= size == 0 || !http_is_printable (name, size)
+                            || (MHD_VERSION < 0x01000000 && name > value);
+    /* The library copies the cookies to split them. */
+    survey->bytes += strcasecmp (name, "Cookie") == 0 ? strlen (value) : 0;
+    keep_header (survey, name, size, value);
+  }
+  return MHD_YES;
+}
+
+static bool check_size (struct http_connection *connection, size_t bytes) {
+  struct raft_detail *why = &connection->request.why;
+  if (bytes <= HEADERS_MOST) {
+    return true;
+  }
+  (void)raft_fail (why, RAFT_OK, "expected headers of at most %zu bytes, got "
+                   "%zu (each header adds %d, and cookies count twice)",
+                   HEADERS_MOST, bytes, ITEM_BYTES);
+  http_interrupt (connection, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE,
+                  RAFT_ETOO_LARGE, why->text);
+  http_connection_become (connection, HTTP_CUT);
+  return false;
+}
+
+static bool check_framing (struct http_connection *connection) {
+  const struct http_headers *headers = &connection->request.headers;
+  if (headers->transfer != NULL && headers->length != NULL) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected "
+                        "Content-Length or Transfer-Encoding, got both");
+  }
+  return headers->transfer == NULL
+         || strcasecmp (headers->transfer, "chunked") == 0
+         || http_refuse (connection, 0, RAFT_EMALFORMED, "expected "
+                         "Transfer-Encoding: chunked, got %s",
+                         headers->transfer);
+}
+
+bool http_read_headers (struct http_connection *connection,
+                        const char *version) {
+  struct header_survey survey = { .headers = &connection->request.headers };
+  survey.bytes = MHD_get_connection_info (
+    connection->library, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)->header_size;
+  (void)MHD_get_connection_values (
+    connection->library,
+    MHD_HEADER_KIND | MHD_COOKIE_KIND | MHD_GET_ARGUMENT_KIND, survey_item,
+    &survey);
+  if (!check_size (connection, survey.bytes)) {
+    return false;
+  }
+  if (survey.has_bad_name) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected each header "
+                        "on one line, with no space before its colon");
+  }
+  if (survey.repeated != NULL) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected at most one "
+                        "header %s, got more", survey.repeated);
+  }
+  if (survey.headers->host == NULL
+      && strcmp (version, MHD_HTTP_VERSION_1_0) != 0) {
+    return http_refuse (connection, 0, RAFT_EMALFORMED, "expected the header "
+                        "Host, got none");
+  }
+  return check_framing (connection);
+}
