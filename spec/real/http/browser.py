@@ -30,17 +30,28 @@ class Browser:
             "id": 1, "method": method, "params": params, **self.session
         }).encode() + b"\0")
         self.process.stdin.flush()
-        while True:
-            while b"\0" not in self.unread:
-                more = self.process.stdout.read1()
-                assert more, "Chromium has ended"
-                self.unread += more
-            text, self.unread = self.unread.split(b"\0", 1)
-            message = json.loads(text)
-            if "id" in message:
-                assert "result" in message, message
-                return message["result"]
+        while "id" not in (message := self.receive()):
             self.events.append(message)
+        assert "result" in message, message
+        return message["result"]
+
+    def receive(self):
+        while b"\0" not in self.unread:
+            more = self.process.stdout.read1()
+            assert more, "Chromium has ended"
+            self.unread += more
+        text, self.unread = self.unread.split(b"\0", 1)
+        return json.loads(text)
+
+    def open(self, url):
+        """Chromium may refuse to evaluate while the document is replaced."""
+        self.call("Page.enable")
+        self.call("Page.setLifecycleEventsEnabled", enabled=True)
+        loader = self.call("Page.navigate", url=url)["loaderId"]
+        while not any(event["params"].get("name") == "load"
+                      and event["params"].get("loaderId") == loader
+                      for event in self.events):
+            self.events.append(self.receive())
 
     def value(self, expression):
         return self.call("Runtime.evaluate", expression=expression,

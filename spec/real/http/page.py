@@ -26,15 +26,20 @@ CONTRAST = """(() => {
   }));
 })()"""
 
-# Shows the latest answer with troubles, and markup wherever text can be.
+# On a busy computer, any answer may lack a member that was too slow.
+KEEP_COMPLETE = """Boolean(window.complete
+  ??= samples.find(view => view.members.every(m => m.status)))"""
+
+# Shows that answer with troubles, and markup wherever text can be.
 TROUBLES = """{
-  const view = structuredClone(samples.at(-1));
+  const view = structuredClone(complete);
   const markup = "<img src=x onerror=alert(1)></script>" + "W".repeat(40);
   view.cluster_name = view.members[2].address = markup;
   view.events[0] = { ...view.events[0], level: "warn", text: markup };
   view.events[1] = { ...view.events[1], level: "error",
                      text: { $bytes: "3c696d673eff" } };
-  for (const m of view.members) m.status ??= { ...view.members[1].status };
+  view.clock_us = samples.at(-1).clock_us;
+  view.members[0].status.key_bytes = view.members[0].status.key_bytes_limit;
   view.members[1].status.disk_full = true;
   view.members[2].status.certificate_expires = Date.now() / 1000 + 3600;
   view.members[2].status.applied = 123456789012;
@@ -47,8 +52,7 @@ seen = {"overflows": [], "contrast": 21, "backgrounds": {}}
 
 
 def look(state, words):
-    seen[state] = {"summary": browser.wait("#summary", lambda t: words in t),
-                   "text": browser.text("body")}
+    seen[state] = browser.wait("body", lambda text: words in text)
     for width, scheme in ((1200, "light"), (320, "dark")):
         browser.emulate(width, scheme)
         if browser.value("document.documentElement.scrollWidth") > width:
@@ -78,10 +82,11 @@ def kill(member, words):
 
 
 try:
-    browser.call("Page.navigate", url=f"http://{follower}/")
+    browser.open(f"http://{follower}/")
     busy = browser.wait("body", re.compile(r"per second\s+[1-9]").search, write)
-    look("healthy", "")
-    seen["healthy"]["text"] = busy
+    browser.wait("body", lambda _: browser.value(KEEP_COMPLETE), hurry)
+    look("healthy", "Healthy")
+    seen["healthy"] = busy
     seen["roles"] = {}
     for node in browser.call("Accessibility.getFullAXTree")["nodes"]:
         seen["roles"].setdefault(node["role"]["value"], []).append(
@@ -96,9 +101,9 @@ try:
     look("troubles", "disk full")
     seen["images"] = browser.value("document.images.length")
     browser.press("Enter", 13, "\r")
-    for member, state, words in ((3, "unreachable", "3 is unreachable"),
-                                 (1, "leaderless", "No leader"),
-                                 (2, "gone", "does not answer")):
+    for member, state, words in ((3, "unreachable", "3 is unreachable. One"),
+                                 (1, "leaderless", "1 and 3 are unreachable"),
+                                 (2, "gone", "2 does not answer")):
         kill(member, words)
         look(state, words)
 finally:

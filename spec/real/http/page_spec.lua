@@ -26,21 +26,21 @@ describe("the live page #once", function ()
     for _, pattern in ipairs { "Leader%s+Member 1%s+term %d", "%d entr[yi]",
       "Writes per second%s+[1-9]", "Write latency, 99%%%s+%S+%d",
       "of [%d.]+%S+iB", "replica.link_up peer=1" } do
-      assert.matches(pattern, seen.healthy.text)
+      assert.matches(pattern, seen.healthy)
     end
     assert.same({}, seen.exceptions)
   end)
 
   it("shows what is unreachable, and when its figures are old", function ()
-    assert.matches("Member 3%s+%S+%s+unreachable", seen.unreachable.text)
-    assert.matches("Leader%s+None", seen.leaderless.text)
-    assert.matches("figures below are from %d", seen.gone.summary)
-    assert.matches("certificate expires soon", seen.troubles.summary)
-    assert.matches("Member 2: disk full, far behind", seen.troubles.summary)
+    assert.matches("Member 3%s+%S+%s+unreachable", seen.unreachable)
+    assert.matches("Leader%s+None", seen.leaderless)
+    assert.matches("figures below are from %d", seen.gone)
+    assert.matches("certificate expires soon", seen.troubles)
+    assert.matches("Member 2: disk full, far behind", seen.troubles)
   end)
 
   it("keeps text as text", function ()
-    assert.equal(4, select(2, seen.troubles.text:gsub("<img", "")))
+    assert.equal(4, select(2, seen.troubles:gsub("<img", "")))
     assert.equal(0, seen.images)
   end)
 
@@ -57,7 +57,7 @@ describe("the live page #once", function ()
 
   it("works by keyboard, and names its parts for screen readers", function ()
     assert.same({ "Metrics", "JSON", "Pause" }, seen.focus)
-    assert.matches("Resume", seen.paused.text)
+    assert.matches("Resume", seen.paused)
     local roles = seen.roles
     assert.same({ { "Members" }, { "Recent events of member 2" } },
       { roles.table, roles.list })

@@ -8,7 +8,8 @@ from browser import Browser
 
 browser = Browser(sys.argv[1])
 try:
-    browser.call("Page.navigate", url=sys.argv[2])
-    print(json.dumps(browser.wait("#members", lambda text: "follower" in text)))
+    browser.open(sys.argv[2])
+    print(json.dumps(browser.wait(
+        "#members", lambda text: "leader" in text and "follower" in text)))
 finally:
     browser.close()

@@ -45,7 +45,7 @@ return [[
   <thead><tr>
     <th scope="col">Member<th scope="col">State<th scope="col">Term
     <th scope="col">Applied<th scope="col">Lag<th scope="col">Sync, 99%
-    <th scope="col">Log<th scope="col">Disk free
+    <th scope="col">Log files<th scope="col">Disk free
   <tbody id="members">
 </table>
 <h2 id="events-title">Recent events</h2>

@@ -72,19 +72,37 @@ function troubles(status, leader) {
     status.sync_stalled && "disk stalled",
     status.apply_stalled && "machine stalled",
     status.snapshot_awaited > 0 && "waits for a snapshot",
+    status.key_bytes >= 0.8 * status.key_bytes_limit
+      && "idempotency keys near their limit",
     lagOf(status.id, leader) > LAG_MOST && "far behind",
     days < 14 && (days < 0 ? "certificate expired" : "certificate expires soon")
   ].filter(Boolean);
 }
 
+// Names the unreachable members, and warns if the majority has none to spare.
+function absences(members, leader) {
+  const ids = members.filter(m => !m.status).map(m => String(m.id));
+  const voters = members.filter(m => !m.learner);
+  const present = voters.filter(m => m.status).length;
+  return [
+    ids.length === 1 && `Member ${ids[0]} is unreachable.`,
+    ids.length > 1
+      && `Members ${new Intl.ListFormat("en").format(ids)} are unreachable.`,
+    leader && present < voters.length
+      && present === Math.floor(voters.length / 2) + 1
+      && "One more failure may stop the cluster."
+  ].filter(Boolean);
+}
+
 function showSummary(members, leader) {
   const found = members.flatMap(({ id, status }) =>
-    !status ? `Member ${id} is unreachable.`
+    !status ? []
     : troubles(status, leader).length
       ? `Member ${id}: ${troubles(status, leader).join(", ")}.`
     : leader && status.leader !== leader.id
       ? `Member ${id} does not follow the leader.` : []);
   const isDown = !leader || members.some(m => m.status?.diverged);
+  found.unshift(...absences(members, leader));
   if (!leader) found.unshift("No leader is reachable from here.");
   put(byId("summary"), found.join(" ")
     || `Healthy. Member ${leader.id} leads, and every member answers.`,
@@ -99,7 +117,8 @@ function drawLine(key) {
   byId(key + "-line").setAttribute("d", points.map((point, i) =>
     point[key] === undefined ? ""
     : (points[i - 1]?.[key] === undefined ? "M" : "L")
-      + `${i * step} ${20 - 18 * point[key] / (top || 1)}h0`
+      + `${i * step} ${20 - 18 * point[key] / (top || 1)}`
+      + `h${points.length === 1 ? step : 0}`
   ).join(""));
   return top;
 }
@@ -112,13 +131,16 @@ function showTiles(view, leader) {
   const rate = last && leader && sum(growth(view.members, last, "propose_us"))
     * 1e6 / (view.clock_us - last.clock_us);
   const latency = quantile(recent, 0.99);
-  points = [...points, { rate, latency }].slice(-POINTS);
+  if (last) { // the member may repeat its previous answer
+    points = [...points.filter(point => point.us !== view.clock_us),
+      { rate, latency, us: view.clock_us }].slice(-POINTS);
+  }
   put(byId("leader"), leader ? `Member ${leader.id}` : "None");
   put(byId("term"), `term ${count(leader?.term ?? highest("term"))}`);
   put(byId("commit"), count(highest("commit")));
   put(byId("waiting"), `${count(highest("pending_proposals"))} waiting`);
   put(byId("rate"), count(rate));
-  put(byId("rate-note"), `recent peak ${count(drawLine("rate"))}`);
+  put(byId("rate-note"), `peak ${count(drawLine("rate"))}`);
   put(byId("latency"), bound(latency));
   put(byId("latency-note"), latency ? `median ${bound(quantile(recent, 0.5))}`
     : leader ? "no recent writes" : "unknown");
@@ -214,7 +236,8 @@ function showOutdated(why, kind) {
 // ---- asking
 
 async function update() {
-  let view, why = "This member does not answer.";
+  const member = samples.length ? `Member ${samples[0].id}` : "This member";
+  let view, why = `${member} does not answer.`;
   try {
     // fetch refuses a URL that inherits a password from the page's.
     const response = await fetch(
@@ -222,7 +245,7 @@ async function update() {
       { signal: AbortSignal.timeout(TIMEOUT_MS) });
     const body = await response.json();
     if (response.ok) view = body;
-    else why = `This member refuses: ${body.message}.`;
+    else why = `${member} refuses: ${body.message}.`;
   } catch {}
   if (paused) return;
   if (view) show(view);

@@ -48,8 +48,13 @@ small { display: block; }
 .error { color: var(--error); }
 .outdated { filter: grayscale(1); color: var(--note); }
 
-.tiles { display: grid; grid-template-columns: repeat(4, 1fr); gap: 0.75rem; }
-.tiles > div { padding: 0.7rem 0.9rem; }
+.tiles {
+  display: grid; grid-template-columns: repeat(4, 1fr); gap: 0 0.75rem;
+}
+.tiles > div {
+  display: grid; grid-template-rows: subgrid; grid-row: span 4; gap: 0;
+  padding: 0.7rem 0.9rem;
+}
 .tiles h2 { margin: 0; }
 .figure { font-size: clamp(1.1rem, 4.5vw, 1.6rem); font-weight: 600; }
 svg {
@@ -78,6 +83,7 @@ li {
 
 @media (max-width: 56rem) {
   .tiles { grid-template-columns: 1fr 1fr; }
+  .tiles > :nth-child(n+3) { margin-top: 0.75rem; }
   /* Screen readers still need these, to count the columns. */
   thead, .empty {
     position: absolute; width: 1px; overflow: hidden; opacity: 0;
