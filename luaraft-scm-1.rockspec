@@ -606,6 +606,7 @@ build = {
         "core/uv/http/server/connection.c",
         "core/uv/http/server/daemon.c",
         "core/uv/http/server/field.c",
+        "core/uv/http/server/headers.c",
         "core/uv/http/server/health.c",
         "core/uv/http/server/json.c",
         "core/uv/http/server/parameters.c",

@@ -35,6 +35,18 @@ describe("HTTP", function ()
       post(leader .. "/query", '["get","v"]').body)
   end)
 
+  it("escapes a character at any place of a long text", function ()
+    local parts = {}
+    for size = 0, 33 do
+      for _, escape in ipairs { '\\"', "\\\\", "\\u001f", "\\u007f" } do
+        parts[#parts + 1] = ("a"):rep(size) .. escape
+      end
+    end
+    local text = '"' .. table.concat(parts) .. '"'
+    post(propose, '["set","v",' .. text .. "]")
+    assert.equal('{"result":' .. text .. "}", post(propose, '["get","v"]').body)
+  end)
+
   it("writes keys that JSON lacks as strings", function ()
     assert(cluster.watcher:propose({ "set", "v", { [7] = 1, ["\255"] = 2 } },
       { timeout = "60s" }))
@@ -48,10 +60,10 @@ describe("HTTP", function ()
     assert.equal("http://" .. leader .. "/propose?timeout=9s",
       response.headers.location)
     assert.same({ leader = 1, address = leader }, response.json.detail)
-    assert.equal(1,
-      post(cluster.host .. ":8082/propose", '["add","r",1]', "-L").json.result)
-    assert.equal(1,
-      post(follower .. "/query?read=follower", '["get","r"]').json.result)
+    assert.equal(1, post(cluster.host .. ":8082/propose?timeout=1min",
+      '["add","r",1]', "-L").json.result)
+    assert.equal(1, post(follower .. "/query?read=follower&timeout=1min",
+      '["get","r"]').json.result)
     assert.equal("503 too_stale",
       outcome(post(follower .. "/query?read=stale&index=99999", '["size"]')))
   end)
@@ -146,13 +158,15 @@ describe("HTTP", function ()
       grown "raft_apply_duration_seconds_count",
       grown "raft_query_duration_seconds_count" })
     assert.is_true(grown "raft_propose_duration_seconds_sum" > 0)
-    assert.is_true(exposition.value(after, "raft_disk_free_bytes") > 0)
+    cluster:wait("the disk to be measured", function ()
+      return exposition.value(metrics(), "raft_disk_free_bytes") > 0
+    end)
   end)
 
   it("reports health by what the member can do", function ()
-    assert.equal("200", outcome(get(follower .. "/health?max_lag=1.5s", "-I")))
+    web.wait_for(cluster, follower .. "/health?max_lag=1.5s")
     assert.equal("503 not_leader", outcome(get(follower .. "/health?leader")))
-    cluster:kill(1, "STOP")
+    web.pause(cluster, 1)
     finally(function ()
       cluster:kill(1, "CONT")
     end)
@@ -165,7 +179,7 @@ describe("HTTP", function ()
   end)
 
   it("never takes a late answer for that of the next request", function ()
-    cluster:kill(2, "STOP")
+    web.pause(cluster, 2)
     local curl = assert(io.popen(("env -u LD_PRELOAD curl -qs --noproxy '*'"
       .. [[ --json '["add","late",1]' '%s/propose?timeout={10ms,1min}']])
       :format(leader)))
@@ -185,7 +199,10 @@ describe("HTTP", function ()
     cluster:wait("the command", function ()
       return (cluster:status(1) or {}).pending_proposals == 1
     end)
-    assert.is_string(get(leader .. "/cluster").json.members[2].error)
+    cluster:wait("/cluster to miss member 2", function () -- it has a cache
+      local members = get(leader .. "/cluster").json.members
+      return members and members[2].error
+    end)
     cluster:kill(1, "TERM")
     assert.matches('^HTTP/1.1 504.*"error":"unknown"', curl:read "*a")
     curl:close()

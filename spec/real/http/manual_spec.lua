@@ -5,17 +5,16 @@
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
 
--- curl would wait a second and more between its attempts.
+-- Every call is repeated until it succeeds: on a busy computer the leader may
+-- change, and keys are refused until the last member has started. curl itself
+-- would wait a second and more between its attempts.
 local PRELUDE = [[
 set -e
 trap 'kill -KILL $(jobs -p); wait' EXIT
 export PATH=$PWD:$PATH no_proxy='*'
 chmod +x luaraft
 curl() {
-  case "$*" in *--retry-connrefused*)
-    until command curl "$@" --retry 0 2> /dev/null; do sleep 0.05; done ;;
-  *) command curl -sS "$@" ;;
-  esac
+  until command curl -fs "$@" --retry 0; do sleep 0.05; done
 }
 kubectl() {
   if [ $1 = exec ]; then shift 5; "$@"; fi

@@ -37,6 +37,7 @@ def check_path(path, method, operation):
     statuses = []
 
     def check(address, query, body, headers={}):
+        query += "&timeout=1min" if query else "?timeout=1min"
         response = send(address, method, path + query, body, headers)
         status, listed = str(response.status), operation["responses"]
         described = resolve(listed.get(status) or listed[status[0] + "XX"])

@@ -51,7 +51,7 @@ describe("HTTPS", function ()
       "%{http_code} ", options }
     return select(2, web.run { "curl", "-q", each,
       base .. "/{health?live,metrics,cluster,,status,members}", "--next", each,
-      "--json", '["get","x"]', base .. "/{query,propose}" })
+      "--json", '["get","x"]', base .. "/{query,propose}?timeout=1min" })
   end
 
   it("gives each role its calls", function ()

@@ -80,6 +80,17 @@ function web.cluster(count, options_of)
   return cluster
 end
 
+--- Stops a member with SIGSTOP. Its threads run on until one of them has got a
+-- processor and has handled the signal, so this waits for all of them.
+function web.pause(cluster, id)
+  cluster:kill(id, "STOP")
+  cluster:wait("member " .. id .. " to pause", function ()
+    local _, states = Cluster.sh(("grep -hs ^State /proc/%s/task/*/status")
+      :format(cluster.pids[id]))
+    return not states:find "State:%s+[RSD]"
+  end)
+end
+
 --- Waits until a URL answers with status 200.
 function web.wait_for(cluster, url)
   cluster:wait(url, function ()
