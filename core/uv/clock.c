@@ -25,16 +25,35 @@ static raft_time wall (struct port_clock *clock) {
 
 /* Random bits are essential for election timeouts and cluster ids. The kernel
 ** always provides them once the system has started. */
+static void fill_randomly (void *bytes, size_t size) {
+  int status = uv_random (NULL, NULL, bytes, size, 0, NULL);
+  raft_assert (status == 0);
+}
+
 static uint64_t random_bits (struct port_clock *clock) {
   uint64_t bits = 0;
-  int status = uv_random (NULL, NULL, &bits, sizeof bits, 0, NULL);
   (void)clock;
-  raft_assert (status == 0);
+  fill_randomly (&bits, sizeof bits);
   return bits;
+}
+
+static uint64_t buffered_random_bits (struct port_clock *port) {
+  struct real_buffered_clock *clock = (struct real_buffered_clock *)port;
+  if (clock->left == 0) {
+    fill_randomly (clock->numbers, sizeof clock->numbers);
+    clock->left = sizeof clock->numbers / sizeof clock->numbers[0];
+  }
+  return clock->numbers[--clock->left];
 }
 
 void real_clock_init (struct port_clock *clock) {
   clock->now = now;
   clock->wall = wall;
   clock->random = random_bits;
+}
+
+void real_buffered_clock_init (struct real_buffered_clock *clock) {
+  real_clock_init (&clock->port);
+  clock->port.random = buffered_random_bits;
+  clock->left = 0;
 }

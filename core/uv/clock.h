@@ -10,9 +10,18 @@
 
 #include "port/clock.h"
 
+/* A clock that fetches many random numbers with one system call. Only one
+** thread at a time may draw from it, and no forked process. */
+struct real_buffered_clock {
+  struct port_clock port; /* must be first */
+  uint64_t numbers[32];
+  size_t left;
+};
+
 RAFT_HIDDEN_BEGIN
 
 void real_clock_init (struct port_clock *clock);
+void real_buffered_clock_init (struct real_buffered_clock *clock);
 
 RAFT_HIDDEN_END
 

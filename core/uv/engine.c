@@ -113,7 +113,7 @@ static void on_trace (struct raft_tracer *tracer,
     = (struct real_server *)(void *)((char *)tracer
                                      - offsetof (struct real_server,
                                                  tracer));
-  raft_time wall = server->clock.wall (&server->clock);
+  raft_time wall = server->clock.port.wall (&server->clock.port);
   real_http_record (server, wall, trace);
   if ((raft_trace_level_of (trace->kind) & server->options.trace_levels) != 0) {
     real_mailbox_put (&server->mailbox, wall, trace);
@@ -568,8 +568,8 @@ int real_engine_init (struct real_server *server) {
     (void)uv_loop_close (&server->loop);
     return RAFT_ENOMEM;
   }
-  real_clock_init (&server->clock);
-  fault_clock_init (&server->faults.clock, &server->clock);
+  real_buffered_clock_init (&server->clock);
+  fault_clock_init (&server->faults.clock, &server->clock.port);
   real_link_init_port (&server->net);
   real_connection_init_port (&server->net);
   server->tracer.levels = server->options.trace_levels | REAL_HTTP_LEVELS;

@@ -194,7 +194,7 @@ static void on_late (uv_timer_t *timer) {
 
 void real_faults_set_timer (struct real_server *server) {
   struct real_faults *faults = &server->faults;
-  raft_time now = server->clock.now (&server->clock);
+  raft_time now = server->clock.port.now (&server->clock.port);
   raft_time deadline;
   if (!faults->is_open) {
     return;
@@ -224,8 +224,8 @@ static void on_lost_sync (void *owner, const struct fs_request *sync) {
 static int start_commands (struct real_server *server) {
   struct real_faults *faults = &server->faults;
   faults->disk = fault_disk_new (fault_fs_port (faults->held),
-                                 &server->clock);
-  faults->net = fault_net_new (&server->net, &server->clock,
+                                 &server->clock.port);
+  faults->net = fault_net_new (&server->net, &server->clock.port,
                                real_connection_is_exempt);
   if (faults->disk == NULL || faults->net == NULL) {
     return RAFT_ENOMEM;

@@ -17,6 +17,7 @@
 #include "port/net.h"
 #include "replica/replica.h"
 #include "uv/admin_socket.h"
+#include "uv/clock.h"
 #include "uv/disk.h"
 #include "uv/faults.h"
 #include "uv/incoming/admission.h"
@@ -90,7 +91,7 @@ struct real_server {
   uv_timer_t bound;               /* limits the time for closing */
   struct real_loop_time loop_time;
   struct real_runner runner;
-  struct port_clock clock;
+  struct real_buffered_clock clock;
   struct raft_tracer tracer;
   struct port_net net;
   struct raft_arena arena;

@@ -7,6 +7,10 @@
 #include <string.h>
 #include <time.h>
 
+/* Reading the processor time is a system call, so the loop does it only after
+** this much work. 'longest_cpu' can be wrong by about as much. */
+#define SAMPLE_NS 500000u
+
 int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop) {
   memset (loop_time, 0, sizeof *loop_time);
   return uv_loop_configure (loop, UV_METRICS_IDLE_TIME);
@@ -18,12 +22,21 @@ static uint64_t cpu_time (void) {
   return (uint64_t)used.tv_sec * 1000000000u + (uint64_t)used.tv_nsec;
 }
 
-void real_loop_time_pause (struct real_loop_time *loop_time) {
-  loop_time->cpu_before_pause = cpu_time () - loop_time->cpu;
+void real_loop_time_change_thread (struct real_loop_time *loop_time) {
+  loop_time->cpu = cpu_time ();
+  loop_time->unsampled = 0;
 }
 
-void real_loop_time_resume (struct real_loop_time *loop_time) {
-  loop_time->cpu = cpu_time () - loop_time->cpu_before_pause;
+/* 'worked' is the duration of this iteration without waiting. */
+static void sample_cpu (struct real_loop_time *loop_time, uint64_t worked) {
+  uint64_t cpu = cpu_time ();
+  uint64_t used = cpu - loop_time->cpu;
+  used = used < worked ? used : worked;
+  if (used / 1000 > loop_time->longest_cpu) {
+    loop_time->longest_cpu = used / 1000;
+  }
+  loop_time->cpu = cpu;
+  loop_time->unsampled = 0;
 }
 
 void real_loop_time_end (struct real_loop_time *loop_time, uv_loop_t *loop) {
@@ -32,17 +45,13 @@ void real_loop_time_end (struct real_loop_time *loop_time, uv_loop_t *loop) {
   uint64_t passed = now - loop_time->ended;
   uint64_t waited = idle - loop_time->idle;
   uint64_t worked = passed > waited ? passed - waited : 0;
-  uint64_t cpu = cpu_time ();
   if (loop_time->ended != 0) {
-    uint64_t used = cpu - loop_time->cpu;
     raft_durations_add (&loop_time->work, worked / 1000);
-    /* Exclude processor time spent while waiting. */
-    used = used < worked ? used : worked;
-    if (used / 1000 > loop_time->longest_cpu) {
-      loop_time->longest_cpu = used / 1000;
+    loop_time->unsampled += worked;
+    if (loop_time->unsampled >= SAMPLE_NS) {
+      sample_cpu (loop_time, worked);
     }
   }
   loop_time->ended = now;
-  loop_time->cpu = cpu;
   loop_time->idle = idle;
 }

@@ -16,10 +16,8 @@
 struct real_loop_time {
   struct raft_durations work;
   uint64_t longest_cpu; /* in microseconds */
-  /* The thread's processor time at the end of the last iteration,
-  ** nanoseconds. */
-  uint64_t cpu;
-  uint64_t cpu_before_pause; /* used by this iteration so far, nanoseconds */
+  uint64_t cpu;       /* the thread's processor time when last read, in ns */
+  uint64_t unsampled; /* how long the loop has worked since then, in ns */
   uint64_t ended; /* end of the last iteration, nanoseconds; 0: none */
   uint64_t idle;  /* total time waited until then, nanoseconds */
 };
@@ -28,10 +26,8 @@ RAFT_HIDDEN_BEGIN
 
 /* Starts measuring. Returns 0 or a libuv error. */
 int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop);
-/* Call these when a thread leaves the loop, and when a thread continues it. The
-** pause counts as time of the iteration, but not as its processor time. */
-void real_loop_time_pause (struct real_loop_time *loop_time);
-void real_loop_time_resume (struct real_loop_time *loop_time);
+/* Call this on a thread that starts the loop or takes it from another one. */
+void real_loop_time_change_thread (struct real_loop_time *loop_time);
 /* Call at the end of each iteration. */
 void real_loop_time_end (struct real_loop_time *loop_time, uv_loop_t *loop);
 

@@ -35,18 +35,17 @@ void real_runner_on_iteration_end (struct real_runner *runner) {
 
 /* Runs the loop until it is stopped. Returns false if it has ended. */
 static bool run_loop (struct real_runner *runner, bool allows_inline) {
-  bool is_alive;
-  real_loop_time_resume (runner->loop_time);
-  for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
-    real_worker_allow_inline (runner->workers[i], allows_inline);
+  if (allows_inline != runner->allows_inline) {
+    runner->allows_inline = allows_inline;
+    real_loop_time_change_thread (runner->loop_time);
+    for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
+      real_worker_allow_inline (runner->workers[i], allows_inline);
+    }
   }
-  /* Only now, since a completion may submit a job to any worker. */
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
     real_worker_complete (runner->workers[i]);
   }
-  is_alive = uv_run (runner->loop, UV_RUN_DEFAULT) != 0;
-  real_loop_time_pause (runner->loop_time);
-  return is_alive;
+  return uv_run (runner->loop, UV_RUN_DEFAULT) != 0;
 }
 
 /* ---- the runner thread -------------------------------------------------- */

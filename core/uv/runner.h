@@ -41,6 +41,7 @@ struct real_runner {
   struct real_loop_time *loop_time;
   struct real_worker *workers[REAL_RUNNER_WORKERS];
 
+  bool allows_inline; /* the runner thread was the last to run the loop */
   const struct real_worker *last_served;
   uint64_t inline_runs; /* how often the runner thread has performed jobs */
   uint64_t takeovers;   /* how often the standby thread continued the loop */

@@ -61,7 +61,7 @@ static void on_redial (uv_timer_t *timer) {
 }
 
 static void wait (struct real_link *link) {
-  struct port_clock *clock = &link->server->clock;
+  struct port_clock *clock = &link->server->clock.port;
   raft_time pause = link->backoff_us / 2
                     + clock->random (clock) % link->backoff_us;
   link->state = LINK_WAITING;
