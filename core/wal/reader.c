@@ -10,9 +10,14 @@
 #include <string.h>
 
 #include "base/panic.h"
+#include "raft/message.h"
 #include "wal/inside.h"
 #include "wal/walk.h"
 #include "wire/entry.h"
+
+/* The arrays 'entries' and 'described' of a load are one allocation. */
+#define LOAD_BYTES_PER_ENTRY \
+  (sizeof (struct raft_slice) + sizeof (struct raft_entry))
 
 static void serve (struct wal *wal);
 
@@ -28,7 +33,7 @@ void wal_load_free (struct wal_load *load) {
     raft_slice_release (&load->entries[i]);
   }
   raft_release (load->wal->memory, load->entries,
-                load->count * sizeof *load->entries);
+                load->count * LOAD_BYTES_PER_ENTRY);
   load->entries = NULL;
   load->loaded = 0;
 }
@@ -87,10 +92,29 @@ void wal_reader_stop (struct wal *wal) {
 
 /* ---- handling a batch --------------------------------------------------- */
 
+/* Stores the current entry of the walk at position 'at' of the load. Returns
+** false if it does not match its record. */
+static bool store_entry (struct wal_load *load, uint32_t at,
+                         struct wal_walk *walk) {
+  const struct wire_entry *entry = wal_walk_entry (walk);
+  if (entry == NULL || entry->index != walk->record.a) {
+    return false;
+  }
+  load->entries[at] = raft_slice_borrowed (walk->body, walk->record.size);
+  load->described[at] = (struct raft_entry){
+    .term = entry->term,
+    .checksum = entry->payload_checksum,
+    .time = entry->time,
+    .size = (uint32_t)wire_entry_weight (entry),
+    .kind = entry->kind,
+  };
+  return true;
+}
+
 /* Finds the requested entries in the batch and stores slices of them. If an
 ** index occurs twice, the later record is valid, since the first entry was
 ** truncated within this batch. Returns the number of consecutive entries found
-** from reader->next on. */
+** from reader->next on, or 0 if one of them is invalid. */
 static uint32_t find_entries (struct wal *wal,
                               const struct wal_batch_head *head) {
   struct wal_reader *reader = &wal->reader;
@@ -101,15 +125,14 @@ static uint32_t find_entries (struct wal *wal,
   end = end < reader->reading_end ? end : reader->reading_end;
   wal_walk_begin (&walk, head, reader->bytes.data);
   while (wal_walk_next (&walk)) {
-    struct wal_record record = walk.record;
-    if (record.kind == WAL_ENTRY && record.a >= reader->next
-        && record.a < end) {
-      uint32_t at = (uint32_t)(record.a - reader->next);
-      if (at <= count) {
-        load->entries[load->loaded + at]
-          = raft_slice_borrowed (walk.body, record.size);
-        count = at + 1 > count ? at + 1 : count;
+    raft_index index = walk.record.a;
+    if (walk.record.kind == WAL_ENTRY && index >= reader->next && index < end
+        && index - reader->next <= count) {
+      uint32_t at = (uint32_t)(index - reader->next);
+      if (!store_entry (load, load->loaded + at, &walk)) {
+        return 0;
       }
+      count += at == count;
     }
   }
   return count;
@@ -125,10 +148,7 @@ static uint32_t count_fitting (struct wal *wal, uint32_t count, size_t *bytes) {
   while (taken < count) {
     struct raft_slice next = load->entries[load->loaded + taken];
     bool is_first = load->loaded + taken == 0;
-    struct wire_entry entry;
-    int status = wire_entry_decode (next.data, next.size, &entry);
-    raft_assert (status == RAFT_OK);
-    reader->bytes_loaded += wire_entry_weight (&entry);
+    reader->bytes_loaded += load->described[load->loaded + taken].size;
     if (!is_first && reader->bytes_loaded > load->max_bytes) {
       break;
     }
@@ -159,19 +179,6 @@ static int copy_entries (struct wal *wal, uint32_t taken, size_t bytes) {
   return RAFT_OK;
 }
 
-static bool entries_are_sound (const struct wal *wal, uint32_t count) {
-  const struct wal_load *load = wal->reader.first;
-  for (uint32_t i = 0; i < count; i++) {
-    const struct raft_slice *bytes = &load->entries[load->loaded + i];
-    struct wire_entry entry;
-    if (wire_entry_decode (bytes->data, bytes->size, &entry) != RAFT_OK
-        || entry.index != wal->reader.next + i) {
-      return false;
-    }
-  }
-  return true;
-}
-
 static void on_batch (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
@@ -195,7 +202,7 @@ static void on_batch (struct wal *wal) {
     return;
   }
   count = find_entries (wal, &head);
-  if (count == 0 || !entries_are_sound (wal, count)) {
+  if (count == 0) {
     finish_read (wal, RAFT_ECORRUPT, "unexpected entries");
     return;
   }
@@ -356,10 +363,14 @@ static bool make_room (struct wal *wal) {
   if (load->count > most) {
     load->count = (uint32_t)most;
   }
-  load->entries = raft_allocate (wal->memory, (size_t)load->count
-                                                * sizeof *load->entries);
+  load->entries = raft_allocate (wal->memory,
+                                 load->count * LOAD_BYTES_PER_ENTRY);
+  if (load->entries == NULL) {
+    return false;
+  }
+  load->described = (struct raft_entry *)(load->entries + load->count);
   wal->reader.bytes_loaded = 0;
-  return load->entries != NULL;
+  return true;
 }
 
 static void serve (struct wal *wal) {

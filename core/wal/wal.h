@@ -144,6 +144,7 @@ struct wal_load {
   /* 'loaded' entries. The caller owns the array and its references and frees
   ** them with wal_load_free. */
   struct raft_slice *entries;
+  struct raft_entry *described; /* the same entries, as the engine sees them */
   uint32_t loaded;
   void (*done) (struct wal_load *load);
   void *owner;

@@ -6,8 +6,6 @@
 
 #include <string.h>
 
-#include "wire/entry.h"
-
 void wal_walk_begin (struct wal_walk *walk, const struct wal_batch_head *head,
                      const uint8_t *data) {
   memset (walk, 0, sizeof *walk);
@@ -18,17 +16,18 @@ void wal_walk_begin (struct wal_walk *walk, const struct wal_batch_head *head,
 
 static void next_of_run (struct wal_walk *walk) {
   struct wal_record *run = &walk->run;
-  struct wire_entry entry;
+  struct wire_entry *entry = &walk->entry;
   walk->record = *run;
   if (run->b == 0
-      || wire_entry_decode (walk->body, run->size, &entry) != RAFT_OK
-      || (run->b == 1) != (entry.size == run->size)) {
+      || wire_entry_decode (walk->body, run->size, entry) != RAFT_OK
+      || (run->b == 1) != (entry->size == run->size)) {
     run->b = 0;
     return;
   }
+  walk->is_decoded = true;
   walk->record.kind = WAL_ENTRY;
-  walk->record.size = (uint32_t)entry.size;
-  walk->record.b = entry.term;
+  walk->record.size = (uint32_t)entry->size;
+  walk->record.b = entry->term;
   run->size -= walk->record.size;
   run->a++;
   run->b--;
@@ -38,6 +37,7 @@ bool wal_walk_next (struct wal_walk *walk) {
   if (walk->run.b == 0 && walk->heads_read == walk->head_count) {
     return false;
   }
+  walk->is_decoded = false;
   walk->body += walk->record.size;
   if (walk->run.b == 0) {
     walk->position = walk->heads_read++;
@@ -50,4 +50,12 @@ bool wal_walk_next (struct wal_walk *walk) {
   }
   next_of_run (walk);
   return true;
+}
+
+const struct wire_entry *wal_walk_entry (struct wal_walk *walk) {
+  if (!walk->is_decoded) {
+    walk->is_decoded = wire_entry_decode (walk->body, walk->record.size,
+                                          &walk->entry) == RAFT_OK;
+  }
+  return walk->is_decoded ? &walk->entry : NULL;
 }

@@ -10,6 +10,7 @@
 #define RAFT_WAL_WALK_H
 
 #include "wal/record.h"
+#include "wire/entry.h"
 
 struct wal_walk {
   struct wal_record record; /* the current record */
@@ -20,6 +21,8 @@ struct wal_walk {
   uint32_t head_count;
   uint32_t heads_read;
   struct wal_record run;    /* the unread part of a record ENTRIES */
+  struct wire_entry entry;
+  bool is_decoded;          /* 'entry' is that of the current record */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -29,6 +32,9 @@ void wal_walk_begin (struct wal_walk *walk, const struct wal_batch_head *head,
                      const uint8_t *data);
 /* Moves to the first or next record. Returns false after the last. */
 bool wal_walk_next (struct wal_walk *walk);
+/* Returns the entry of the current record, which must be of kind ENTRY, or NULL
+** if it cannot be decoded. It is valid until the walk moves. */
+const struct wire_entry *wal_walk_entry (struct wal_walk *walk);
 
 RAFT_HIDDEN_END
 

@@ -19,7 +19,8 @@ enum entry_field {
   FIELD_CLIENT = 2,
   FIELD_GROUP = 4,
   FIELD_KEY = 8,
-  FIELD_OWNER = 16
+  FIELD_OWNER = 16,
+  FIELDS_KNOWN = 31
 };
 
 static uint8_t fields_of (const struct wire_entry *entry) {
@@ -30,23 +31,37 @@ static uint8_t fields_of (const struct wire_entry *entry) {
                    | (entry->is_from_owner ? FIELD_OWNER : 0));
 }
 
-/* A number from 128 on is the byte 0xcc + order, and 2^order bytes. */
-static unsigned order_of (uint64_t number) {
-  return number <= UINT8_MAX ? 0
-         : number <= UINT16_MAX ? 1 : number <= UINT32_MAX ? 2 : 3;
-}
-
 /* ---- encoding ---------------------------------------------------------- */
 
-static uint8_t *put_number (uint8_t *at, uint64_t number) {
-  unsigned order = order_of (number);
-  if (number >= 0x80) {
-    *at++ = (uint8_t)(0xcc + order);
+static void store_big_u32 (uint8_t *at, uint32_t number) {
+  raft_store_u32 (at, __builtin_bswap32 (number));
+}
+
+static inline uint8_t *put_number (uint8_t *at, uint64_t number) {
+  if (number < 0x80) {
+    at[0] = (uint8_t)number;
+    return at + 1;
   }
-  for (unsigned left = 1u << order; left > 0; left--) {
-    *at++ = (uint8_t)(number >> (8 * (left - 1)));
+  if (number <= UINT8_MAX) {
+    at[0] = 0xcc;
+    at[1] = (uint8_t)number;
+    return at + 2;
   }
-  return at;
+  if (number <= UINT16_MAX) {
+    at[0] = 0xcd;
+    at[1] = (uint8_t)(number >> 8);
+    at[2] = (uint8_t)number;
+    return at + 3;
+  }
+  if (number <= UINT32_MAX) {
+    at[0] = 0xce;
+    store_big_u32 (at + 1, (uint32_t)number);
+    return at + 5;
+  }
+  at[0] = 0xcf;
+  store_big_u32 (at + 1, (uint32_t)(number >> 32));
+  store_big_u32 (at + 5, (uint32_t)number);
+  return at + 9;
 }
 
 static uint8_t *put_text (uint8_t *at, struct wire_view text) {
@@ -123,35 +138,48 @@ static bool get_bytes (struct wire_view *rest, size_t size,
   return true;
 }
 
-static bool get_number (struct wire_view *rest, uint64_t *number) {
-  const uint8_t *bytes;
-  uint64_t value = 0;
-  unsigned order;
-  if (!get_bytes (rest, 1, &bytes)) {
-    return false;
-  }
-  if (bytes[0] < 0x80) {
-    *number = bytes[0];
-    return true;
-  }
-  order = bytes[0] & 3u;
-  if (bytes[0] != 0xcc + order || !get_bytes (rest, 1u << order, &bytes)) {
-    return false;
-  }
-  for (unsigned i = 0; i < 1u << order; i++) {
-    value = value << 8 | bytes[i];
-  }
-  *number = value;
-  return value >= 0x80 && order_of (value) == order;
+static uint32_t load_big_u32 (const uint8_t *at) {
+  return __builtin_bswap32 (raft_load_u32 (at));
 }
 
-static bool get_text (struct wire_view *rest, struct wire_view *text) {
+/* Accepts only the shortest form. An entry has seven numbers or more, and
+** calls would cost more than reading them. */
+__attribute__ ((always_inline))
+static inline bool get_number (struct wire_view *rest, uint64_t *number) {
+  const uint8_t *at;
+  if (!get_bytes (rest, 1, &at)) {
+    return false;
+  }
+  if (*at < 0x80) {
+    *number = *at;
+    return true;
+  }
+  if (*at == 0xce && get_bytes (rest, 4, &at)) {
+    *number = load_big_u32 (at);
+    return *number > UINT16_MAX;
+  }
+  if (*at == 0xcd && get_bytes (rest, 2, &at)) {
+    *number = (uint16_t)(at[0] << 8 | at[1]);
+    return *number > UINT8_MAX;
+  }
+  if (*at == 0xcf && get_bytes (rest, 8, &at)) {
+    *number = (uint64_t)load_big_u32 (at) << 32 | load_big_u32 (at + 4);
+    return *number > UINT32_MAX;
+  }
+  if (*at == 0xcc && get_bytes (rest, 1, &at)) {
+    *number = *at;
+    return *number >= 0x80;
+  }
+  return false;
+}
+
+static inline bool get_text (struct wire_view *rest, struct wire_view *text) {
   const uint8_t *size;
   if (!get_bytes (rest, 1, &size)) {
     return false;
   }
   text->size = *size;
-  return get_bytes (rest, text->size, &text->data);
+  return text->size > 0 && get_bytes (rest, text->size, &text->data);
 }
 
 static bool get_session (struct wire_view *rest, struct wire_entry *read) {
@@ -161,7 +189,7 @@ static bool get_session (struct wire_view *rest, struct wire_entry *read) {
     return false;
   }
   read->first_unacknowledged = read->sequence - distance;
-  return true;
+  return read->session != 0;
 }
 
 static bool get_optional (struct wire_view *rest, uint8_t fields,
@@ -169,11 +197,12 @@ static bool get_optional (struct wire_view *rest, uint8_t fields,
   read->is_from_owner = (fields & FIELD_OWNER) != 0;
   return ((fields & FIELD_SESSION) == 0 || get_session (rest, read))
          && ((fields & FIELD_CLIENT) == 0 || get_text (rest, &read->client))
-         && ((fields & FIELD_GROUP) == 0 || get_number (rest, &read->group))
+         && ((fields & FIELD_GROUP) == 0
+             || (get_number (rest, &read->group) && read->group != 0))
          && ((fields & FIELD_KEY) == 0
              || (get_text (rest, &read->key)
                  && get_number (rest, &read->keep_us)))
-         && fields == fields_of (read);
+         && (fields & ~FIELDS_KNOWN) == 0;
 }
 
 static bool get_compact (struct wire_view *rest, struct wire_entry *read) {
@@ -222,18 +251,32 @@ static bool entry_numbers_fit (const struct wire_entry *entry) {
          && entry->time <= RAFT_TIME_MAX && entry->keep_us <= RAFT_TIME_MAX;
 }
 
+static bool is_compact (const uint8_t *bytes) {
+  return (bytes[0] & COMPACT_MASK) == COMPACT_MARK;
+}
+
+/* Clears the fields that an entry may lack. Decoding sets all others. */
+static void clear_optional (struct wire_entry *entry) {
+  entry->flags = 0;
+  entry->group = entry->keep_us = 0;
+  entry->session = entry->sequence = entry->first_unacknowledged = 0;
+  entry->is_from_owner = false;
+  entry->client.data = entry->key.data = NULL;
+  entry->client.size = entry->key.size = 0;
+}
+
 int wire_entry_decode (const uint8_t *bytes, size_t size,
                        struct wire_entry *entry) {
   struct wire_view rest = { bytes, size };
-  struct wire_entry read = { 0 };
-  read.is_compact = size > 0 && (bytes[0] & COMPACT_MASK) == COMPACT_MARK;
-  if (!(read.is_compact ? get_compact (&rest, &read) : get_fixed (&rest, &read))
-      || read.term == 0 || read.index == 0 || !entry_numbers_fit (&read)
-      || !get_bytes (&rest, read.payload_size, &read.payload)) {
+  clear_optional (entry);
+  entry->is_compact = size > 0 && is_compact (bytes);
+  if (!(entry->is_compact ? get_compact (&rest, entry)
+                          : get_fixed (&rest, entry))
+      || entry->term == 0 || entry->index == 0 || !entry_numbers_fit (entry)
+      || !get_bytes (&rest, entry->payload_size, &entry->payload)) {
     return RAFT_EMALFORMED;
   }
-  read.size = size - rest.size;
-  *entry = read;
+  entry->size = size - rest.size;
   return RAFT_OK;
 }
 
@@ -243,6 +286,14 @@ bool wire_entry_is_intact (const struct wire_entry *entry) {
 }
 
 uint8_t wire_entry_kind (const uint8_t *bytes) {
-  return (bytes[0] & COMPACT_MASK) == COMPACT_MARK
-           ? (uint8_t)(bytes[0] - COMPACT_MARK) : bytes[0];
+  return is_compact (bytes) ? (uint8_t)(bytes[0] - COMPACT_MARK) : bytes[0];
+}
+
+bool wire_entry_has_session (const uint8_t *bytes) {
+  return is_compact (bytes) ? (bytes[1] & FIELD_SESSION) != 0
+                            : raft_load_u64 (bytes + 32) != 0;
+}
+
+bool wire_entry_has_key (const uint8_t *bytes) {
+  return is_compact (bytes) && (bytes[1] & FIELD_KEY) != 0;
 }

@@ -75,21 +75,13 @@ static void load_start (struct replica *replica, struct replica_load *load) {
 static int load_describe (struct replica *replica,
                           const struct replica_load *load) {
   struct raft_entry *entries = replica_entries (replica, load->wal.loaded);
-  uint32_t i;
-  int status = entries != NULL ? RAFT_OK : RAFT_ENOMEM;
-  for (i = 0; i < load->wal.loaded && status == RAFT_OK; i++) {
-    struct wire_entry entry;
-    status = wire_entry_decode (load->wal.entries[i].data,
-                                load->wal.entries[i].size, &entry);
-    if (status == RAFT_OK) {
-      entries[i].term = entry.term;
-      entries[i].checksum = entry.payload_checksum;
-      entries[i].time = entry.time;
-      entries[i].size = (uint32_t)wire_entry_weight (&entry);
-      entries[i].kind = entry.kind;
-    }
+  if (entries == NULL) {
+    return RAFT_ENOMEM;
   }
-  return status;
+  for (uint32_t i = 0; i < load->wal.loaded; i++) {
+    entries[i] = load->wal.described[i];
+  }
+  return RAFT_OK;
 }
 
 /* Prefers the log's own error message, which names the file, to the standard

@@ -79,14 +79,15 @@ static int plan_reserve (struct replica *replica, raft_index end) {
   replica_keys_sweep (table, table->time);
   for (i = replica->machine->apply.next; i < end; i++) {
     struct raft_slice bytes = replica_committed (replica, i);
+    uint8_t kind = wire_entry_kind (bytes.data);
     struct wire_entry entry;
-    if (wire_entry_decode (bytes.data, bytes.size, &entry) == RAFT_OK) {
-      sessions += entry.kind == RAFT_ENTRY_SESSION_OPEN;
-      commands += entry.kind == RAFT_ENTRY_COMMAND && entry.session != 0;
-      if (entry.key.size > 0
-          && replica_keys_reserve (table, &entry) != RAFT_OK) {
-        return RAFT_ENOMEM;
-      }
+    sessions += kind == RAFT_ENTRY_SESSION_OPEN;
+    if (kind == RAFT_ENTRY_COMMAND && wire_entry_has_session (bytes.data)) {
+      commands++;
+    } else if (wire_entry_has_key (bytes.data)
+               && wire_entry_decode (bytes.data, bytes.size, &entry) == RAFT_OK
+               && replica_keys_reserve (table, &entry) != RAFT_OK) {
+      return RAFT_ENOMEM;
     }
   }
   return replica_session_table_reserve (table, sessions, commands);

@@ -19,6 +19,8 @@ struct replaying {
   bool begins_segment;
   const uint8_t *body;   /* body of the current record */
   struct wal_record record;
+  struct wal_walk *walk;
+  struct wire_version own;
 };
 
 static int corrupt (struct replaying *now, const char *what) {
@@ -238,28 +240,26 @@ static int append (struct replaying *now, const struct wire_entry *envelope) {
 }
 
 static int replay_entry (struct replaying *now) {
-  struct wire_version own = wire_version_own ();
-  struct wire_entry envelope;
+  const struct wire_entry *envelope = wal_walk_entry (now->walk);
   int status = reserve_one (now->replay);
   if (status != RAFT_OK) {
     return status;
   }
-  if (wire_entry_decode (now->body, now->record.size, &envelope) != RAFT_OK
-      || envelope.size != now->record.size) {
+  if (envelope == NULL || envelope->size != now->record.size) {
     return corrupt (now, "an entry with an invalid envelope");
   }
-  if (envelope.index != now->record.a || envelope.term != now->record.b
-      || envelope.index != now->replay->contents->last_index + 1) {
+  if (envelope->index != now->record.a || envelope->term != now->record.b
+      || envelope->index != now->replay->contents->last_index + 1) {
     return corrupt (now, "an entry out of order");
   }
-  if (!wire_version_supports_entry (&own, envelope.kind)) {
+  if (!wire_version_supports_entry (&now->own, envelope->kind)) {
     return raft_fail (now->replay->detail, RAFT_EUNSUPPORTED,
                       "%s: expected entries of kinds 1 to %d at offset %llu, "
                       "got kind %d", now->replay->name,
                       RAFT_ENTRY_SWITCH,
-                      (unsigned long long)now->place.offset, envelope.kind);
+                      (unsigned long long)now->place.offset, envelope->kind);
   }
-  return append (now, &envelope);
+  return append (now, envelope);
 }
 
 static int replay_record (struct replaying *now, uint32_t position) {
@@ -302,6 +302,8 @@ static int replay_batch (struct wal_replay *replay,
   struct replaying now;
   struct wal_walk walk;
   now.replay = replay;
+  now.walk = &walk;
+  now.own = wire_version_own ();
   now.place.first = 0;
   now.place.segment = replay->head.number;
   now.place.offset = offset;
