@@ -121,6 +121,7 @@ set (replica_sources
   core/replica/effect.c
   core/replica/log/append.c
   core/replica/log/cache.c
+  core/replica/log/export.c
   core/replica/log/log.c
   core/replica/log/reads.c
   core/replica/log/write.c
@@ -179,6 +180,7 @@ set (replica_sources
   core/replica/upgrade/convert.c
   core/replica/upgrade/decide.c
   core/replica/upgrade/first.c
+  core/replica/upgrade/forward.c
   core/replica/upgrade/reports.c
   core/replica/upgrade/request.c
   core/replica/upgrade/status.c

@@ -151,6 +151,7 @@ build = {
     -- begin modules
     ["raft.admin"] = "lua/raft/admin.lua",
     ["raft.admin.dry_run"] = "lua/raft/admin/dry_run.lua",
+    ["raft.admin.remote_log"] = "lua/raft/admin/remote_log.lua",
     ["raft.admin.request"] = "lua/raft/admin/request.lua",
     ["raft.backup"] = "lua/raft/backup.lua",
     ["raft.cert"] = "lua/raft/cert.lua",
@@ -471,6 +472,7 @@ build = {
         "core/replica/effect.c",
         "core/replica/log/append.c",
         "core/replica/log/cache.c",
+        "core/replica/log/export.c",
         "core/replica/log/log.c",
         "core/replica/log/reads.c",
         "core/replica/log/write.c",
@@ -529,6 +531,7 @@ build = {
         "core/replica/upgrade/convert.c",
         "core/replica/upgrade/decide.c",
         "core/replica/upgrade/first.c",
+        "core/replica/upgrade/forward.c",
         "core/replica/upgrade/reports.c",
         "core/replica/upgrade/request.c",
         "core/replica/upgrade/status.c",

@@ -369,6 +369,15 @@ static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   set_text (L, "encoded", (struct wire_view){ body, size });
 }
 
+/* survey_entry (bytes) -> an entry's fields; none if the bytes are malformed */
+static int inspect_entry (lua_State *L) {
+  size_t size;
+  const char *bytes = luaL_checklstring (L, 1, &size);
+  lua_newtable (L);
+  set_entry (L, (const uint8_t *)bytes, (uint32_t)size);
+  return 1;
+}
+
 /* Whether a later record of the same batch removes the entry at 'index'. */
 static bool is_removed_within (const struct wal_batch_head *head,
                                const uint8_t *data, uint32_t position,
@@ -520,4 +529,6 @@ void binding_inspect_open (lua_State *L) {
   lua_pop (L, 1);
   lua_pushcfunction (L, inspect_new);
   lua_setfield (L, -2, "survey");
+  lua_pushcfunction (L, inspect_entry);
+  lua_setfield (L, -2, "survey_entry");
 }

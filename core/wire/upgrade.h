@@ -9,7 +9,8 @@
 
 #include "wire/value.h"
 
-#define WIRE_UPGRADE_TEXT_MAX 255 /* bytes */
+/* The most bytes of a text. A request is limited only as a whole message. */
+#define WIRE_UPGRADE_TEXT_MAX 511
 
 enum wire_upgrade_subject {
   WIRE_UPGRADE_RUNS,       /* to the leader: 'hash' and 'parts' of the code */
@@ -18,7 +19,12 @@ enum wire_upgrade_subject {
   WIRE_UPGRADE_FAILED,     /* the state cannot be converted */
   /* Conversion failed after the version was activated. */
   WIRE_UPGRADE_STOPPED,
-  WIRE_UPGRADE_WANTS_LEAD  /* the sender has an upgrade to propose */
+  /* To the leader: 'text' has the params of an operator's upgrade, and 'hash'
+  ** is a number that the answer repeats. */
+  WIRE_UPGRADE_REQUEST,
+  /* 'text' is the encoded result of that request, or explains 'error'. The
+  ** version in force begins at 'index'. */
+  WIRE_UPGRADE_ANSWER
 };
 
 /* Hashes that let the leader say what differs between two members. */
@@ -33,7 +39,10 @@ struct wire_upgrade_report {
   enum wire_upgrade_subject subject;
   raft_index index;      /* index of the VERSION entry; 0 before version 1 */
   uint64_t hash;
-  struct wire_code_parts parts;
+  union {
+    struct wire_code_parts parts;
+    uint64_t error;      /* ANSWER: 0, or the number of an error code */
+  };
   struct wire_view text; /* the reason, for operators */
 };
 

@@ -263,8 +263,8 @@ local UPGRADE = {
 }
 
 --- Changes the machine's code on all members (docs/upgrade.md). If the admin
---- object was opened with a follower's directory, that follower becomes the
---- leader first.
+--- object was opened with a follower's directory, that follower forwards the
+--- request to the leader.
 ---@param given raft.admin.Upgrade
 ---@return true?
 ---@return any result { number = 2, hash = "…", index = 9, changed = true }; or
@@ -280,7 +280,7 @@ function Admin:upgrade(given)
   if o.dry_run then
     return require("raft.admin.dry_run").run(self, o)
   end
-  o.lead = self.dir ~= nil
+  o.forward = self.dir ~= nil
   return require("raft.upgrade.version").upgrade(request, o)
 end
 

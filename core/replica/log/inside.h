@@ -12,9 +12,17 @@
 
 #include "replica/log/cache.h"
 #include "replica/log/log.h"
+#include "replica/requests/requests.h"
 
 #define REPLICA_LOADS (RAFT_MEMBERS_MAX * 3 + 1) /* one per follower, and one
                                                     for the machine */
+
+/* export.c: entries that are read for an operator. */
+struct replica_export {
+  bool is_busy; /* 'load' is pending in the log */
+  struct wal_load load;
+  struct replica_caller caller;
+};
 
 /* All state of this directory. */
 struct replica_log {
@@ -46,6 +54,7 @@ struct replica_log {
   size_t slice_capacity;
   struct replica_load loads[REPLICA_LOADS];
   uint32_t load_count;     /* number of loads in use */
+  struct replica_export export;
 };
 
 RAFT_HIDDEN_BEGIN

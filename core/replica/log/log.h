@@ -14,6 +14,7 @@
 #include "wire/message.h"
 
 struct replica;
+struct replica_caller;
 struct replica_log;
 struct status_map;
 
@@ -118,6 +119,12 @@ int replica_log_entries (struct replica *replica,
 bool replica_log_is_cache_full (const struct replica *replica);
 /* Drops cached entries before 'below'. */
 void replica_log_evict (struct replica *replica, raft_index below);
+
+/* ---- export.c --------------------------------------------------------- */
+/* Serves the request 'read_log'. */
+void replica_admin_read_log (struct replica *replica,
+                             const struct replica_caller *caller,
+                             struct wire_view params);
 
 RAFT_HIDDEN_END
 

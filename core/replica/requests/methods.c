@@ -23,6 +23,7 @@
 **   snapshot       []
 **   upgrade        [{ code, … }]
 **   version        []
+**   open_snapshot, read_log  [index]
 **
 ** Rule: all limits are checked before a request is stored. A request above a
 **       limit is refused at once, and the answer says when to try again. */
@@ -395,6 +396,8 @@ static const struct service_method methods[] = {
   { "snapshot", RAFT_RIGHT_ADMIN, NULL, replica_admin_snapshot },
   { "upgrade", RAFT_RIGHT_ADMIN, NULL, replica_admin_upgrade },
   { "version", RAFT_RIGHT_ADMIN, NULL, replica_admin_version },
+  { "open_snapshot", RAFT_RIGHT_ADMIN, NULL, replica_admin_open_snapshot },
+  { "read_log", RAFT_RIGHT_ADMIN, NULL, replica_admin_read_log },
 };
 
 static const struct service_method *find_method (struct wire_view name) {

@@ -4,6 +4,8 @@
 **
 **   backup       [] or ["stale"]   -> { index = n }: a snapshot that covers all
 **                                     that was applied at the request
+**   open_snapshot [index]          -> { index = n }: the newest existing
+**                                     snapshot at or before that index
 **   backup_read  [index, offset]   -> the next bytes of its file; "": the end
 **
 ** A file stays open between the reads, so newer snapshots may replace it
@@ -72,14 +74,15 @@ static struct replica_backup *find (struct replica *replica,
   return NULL;
 }
 
-void replica_backup_begin (struct replica *replica,
-                           const struct replica_caller *caller) {
+/* Returns NULL after it has refused the request. */
+static struct replica_backup *begin (struct replica *replica,
+                                     const struct replica_caller *caller) {
   struct replica_backup *backup = find (replica, BACKUP_FREE, 0);
   if (backup == NULL || replica_applied (replica) == 0) {
     replica_answer_error (replica, caller, RAFT_EOVERLOADED,
                           backup == NULL ? "too many backups are under way"
                                          : "this member has applied nothing");
-    return;
+    return NULL;
   }
   memset (backup, 0, sizeof *backup);
   raft_buffer_init (&backup->bytes, &raft_memory_plain);
@@ -87,6 +90,41 @@ void replica_backup_begin (struct replica *replica,
   backup->state = BACKUP_WAITING;
   backup->caller = *caller;
   backup->index = replica_applied (replica);
+  return backup;
+}
+
+static void open_file (struct replica_backup *backup, raft_index index) {
+  backup->index = index;
+  wal_snapshot_name (index, backup->name);
+  submit (backup, FS_OPEN, BACKUP_OPENING);
+}
+
+void replica_backup_begin (struct replica *replica,
+                           const struct replica_caller *caller) {
+  (void)begin (replica, caller);
+}
+
+void replica_admin_open_snapshot (struct replica *replica,
+                                  const struct replica_caller *caller,
+                                  struct wire_view params) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  struct wire_cursor cursor = { params.data, params.size, 0 };
+  struct replica_backup *backup;
+  raft_index highest, index;
+  uint32_t count;
+  if (wire_cursor_array (&cursor, &count) != RAFT_OK || count != 1
+      || wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &highest) != RAFT_OK) {
+    replica_answer_error (replica, caller, RAFT_EMALFORMED,
+                          "open_snapshot: expected [index]");
+    return;
+  }
+  index = snapshots->index <= highest ? snapshots->index : snapshots->previous;
+  if (index == 0 || index > highest) {
+    replica_answer_error (replica, caller, RAFT_ENOT_FOUND,
+                          "no snapshot is at or before this index");
+  } else if ((backup = begin (replica, caller)) != NULL) {
+    open_file (backup, index);
+  }
 }
 
 void replica_backup_read (struct replica *replica,
@@ -137,9 +175,7 @@ static bool process_waiting (struct replica *replica,
   if (!replica_is_connected (replica, &backup->caller)) {
     end (backup);
   } else if (snapshots->index >= backup->index && !snapshots->is_damaged) {
-    backup->index = snapshots->index;
-    wal_snapshot_name (backup->index, backup->name);
-    submit (backup, FS_OPEN, BACKUP_OPENING);
+    open_file (backup, snapshots->index);
   } else if (!snapshots->take.is_asked) {
     snapshots->take.is_asked = true;
   } else {

@@ -83,6 +83,10 @@ void replica_restore_machine (struct replica *replica,
 /* Serves the request 'backup', once the applied state is recent enough. */
 void replica_backup_begin (struct replica *replica,
                            const struct replica_caller *caller);
+/* Serves the request 'open_snapshot'. */
+void replica_admin_open_snapshot (struct replica *replica,
+                                  const struct replica_caller *caller,
+                                  struct wire_view params);
 /* Serves the request 'backup_read'. */
 void replica_backup_read (struct replica *replica,
                           const struct replica_caller *caller,

@@ -14,8 +14,6 @@
 #include "replica/upgrade/inside.h"
 
 #define OTHERS_US (5 * RAFT_SECOND)
-/* Election timeouts that a follower waits for the leadership it asked for. */
-#define TAKEOVER_ELECTIONS 4
 
 bool replica_is_upgrading (const struct replica *replica) {
   return replica->upgrade->decide.stage != DECIDE_IDLE;
@@ -38,13 +36,6 @@ void replica_decide_start (struct replica *replica,
   decide->is_disk_full = false;
   decide->ready.count = 0;
   decide->failure[0] = '\0';
-  if (replica->role != RAFT_LEADER) {
-    struct wire_upgrade_report report = { .subject = WIRE_UPGRADE_WANTS_LEAD };
-    decide->stage = DECIDE_FOLLOWER;
-    decide->deadline
-      = replica->now + TAKEOVER_ELECTIONS * replica_election_us (replica);
-    replica_upgrade_send (replica, replica->leader, &report);
-  }
 }
 
 /* ---- the answer -------------------------------------------------------- */
@@ -55,7 +46,7 @@ static void finish (struct replica *replica, int status, const char *why) {
     replica_upgrade_answer (replica, &decide->request.caller,
                             decide->stage == DECIDE_APPENDED);
   } else {
-    replica_answer_error (replica, &decide->request.caller, status, why);
+    replica_upgrade_refuse (replica, &decide->request.caller, status, why);
   }
   raft_slice_release (&decide->request.code);
   decide->stage = DECIDE_IDLE;
@@ -63,7 +54,7 @@ static void finish (struct replica *replica, int status, const char *why) {
 
 void replica_decide_abandon (struct replica *replica, int refusal) {
   enum upgrade_stage stage = replica->upgrade->decide.stage;
-  if (stage == DECIDE_FOLLOWER || stage == DECIDE_ACCEPTED) {
+  if (stage == DECIDE_ACCEPTED) {
     finish (replica, refusal, NULL);
   } else if (stage != DECIDE_IDLE) {
     finish (replica, RAFT_EUNKNOWN, "leadership was lost during the upgrade: "
@@ -89,29 +80,6 @@ static bool process_appended (struct replica *replica) {
                       why);
   finish (replica, RAFT_EMACHINE, why);
   return true;
-}
-
-/* ---- a request at a follower ------------------------------------------- */
-
-void replica_decide_hand_over (struct replica *replica, raft_id to) {
-  struct raft_event event = { .kind = RAFT_EVENT_TRANSFER };
-  event.as.transfer.member = to;
-  if (replica->role == RAFT_LEADER && !replica_is_upgrading (replica)
-      && !replica_is_changing (replica)) {
-    /* On failure the follower times out. */
-    (void)replica_step (replica, &event);
-  }
-}
-
-static bool process_follower (struct replica *replica) {
-  const struct upgrade_decide *decide = &replica->upgrade->decide;
-  struct upgrade_request request = decide->request;
-  if (replica->role == RAFT_LEADER) {
-    replica_decide_start (replica, &request);
-  } else if (replica->now >= decide->deadline) {
-    finish (replica, RAFT_ENOT_LEADER, NULL);
-  }
-  return decide->stage != DECIDE_FOLLOWER;
 }
 
 /* ---- VERSION ----------------------------------------------------------- */
@@ -303,13 +271,11 @@ static bool process_decided (struct replica *replica) {
 
 bool replica_process_decide (struct replica *replica) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
-  if (decide->stage != DECIDE_FOLLOWER
-      && (replica->role != RAFT_LEADER || replica->term != decide->term)) {
+  if (replica->role != RAFT_LEADER || replica->term != decide->term) {
     replica_decide_abandon (replica, RAFT_ENOT_LEADER);
     return true;
   }
   switch (decide->stage) {
-    case DECIDE_FOLLOWER: return process_follower (replica);
     case DECIDE_ACCEPTED: return process_accepted (replica);
     case DECIDE_POLLING: return process_polling (replica);
     case DECIDE_DECIDED: return process_decided (replica);

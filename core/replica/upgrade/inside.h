@@ -88,21 +88,27 @@ struct upgrade_first {
   struct raft_detail obstacle;    /* follower: what the leader has answered */
 };
 
+/* Where the answer to an upgrade goes. */
+struct upgrade_caller {
+  raft_id member;              /* the member that has forwarded it, or 0 */
+  uint64_t number;             /* identifies a forwarded request */
+  struct replica_caller local; /* used if 'member' is 0 */
+};
+
 /* What an operator asks for. */
 struct upgrade_request {
-  struct replica_caller caller;
+  struct upgrade_caller caller;
   struct raft_slice code;
   uint64_t hash;
   uint64_t replaces;                 /* 0: the version in force */
   bool closes_first;
-  bool takes_lead;                   /* a follower asks for leadership */
+  bool may_forward;                  /* a follower sends it to the leader */
   raft_time timeout_us;
   struct wire_session_limits limits; /* 0: the limit is unchanged */
 };
 
 enum upgrade_stage {
   DECIDE_IDLE,
-  DECIDE_FOLLOWER, /* this member has asked for leadership */
   DECIDE_ACCEPTED, /* VERSION has to be appended */
   DECIDE_POLLING,  /* members convert their states */
   DECIDE_DECIDED,  /* SWITCH has to be appended */
@@ -125,12 +131,26 @@ struct upgrade_decide {
   struct raft_detail stopped_why;
 };
 
+/* forward.c: an upgrade that this member has sent to the leader. */
+struct upgrade_forward {
+  bool is_pending;
+  struct upgrade_caller caller;
+  raft_term term;
+  raft_time deadline;
+  bool is_answered; /* the fields below hold the leader's answer */
+  int status;
+  raft_index index; /* the operator gets the answer when this is applied */
+  size_t size;
+  uint8_t answer[WIRE_UPGRADE_TEXT_MAX + 1];
+};
+
 struct replica_upgrade {
   struct upgrade_versions versions;
   struct upgrade_code code;
   struct upgrade_convert convert;
   struct upgrade_first first;
   struct upgrade_decide decide;
+  struct upgrade_forward forward;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -206,9 +226,6 @@ int replica_first_obstacle (const struct replica *replica,
 /* Takes over the request with its reference to the code. */
 void replica_decide_start (struct replica *replica,
                            const struct upgrade_request *request);
-/* Transfers leadership to a member that wants to propose an upgrade, unless
-** this leader is busy. */
-void replica_decide_hand_over (struct replica *replica, raft_id to);
 bool replica_process_decide (struct replica *replica);
 raft_time replica_decide_deadline (const struct replica *replica);
 void replica_decide_on_report (struct replica *replica, raft_id from,
@@ -216,12 +233,37 @@ void replica_decide_on_report (struct replica *replica, raft_id from,
 /* Answers 'refusal' if nothing was appended yet, else RAFT_EUNKNOWN. */
 void replica_decide_abandon (struct replica *replica, int refusal);
 
+/* ---- request.c -------------------------------------------------------- */
+/* Checks an upgrade, and starts, forwards or refuses it. */
+void replica_upgrade_request (struct replica *replica,
+                              struct upgrade_caller caller,
+                              struct wire_view params);
+
+/* ---- forward.c -------------------------------------------------------- */
+/* 'answer' is an encoded result, or for an error a zero-terminated text. */
+void replica_upgrade_reply (struct replica *replica,
+                            const struct upgrade_caller *caller, int status,
+                            struct wire_view answer);
+/* If 'why' is NULL or empty, the caller gets the standard text of 'status'. */
+void replica_upgrade_refuse (struct replica *replica,
+                             const struct upgrade_caller *caller, int status,
+                             const char *why);
+/* Errors: RAFT_EBUSY, RAFT_ENOT_LEADER, RAFT_EUNSUPPORTED. */
+int replica_forward_start (struct replica *replica,
+                           const struct upgrade_request *request,
+                           struct wire_view params, struct raft_detail *why);
+void replica_forward_on_answer (struct replica *replica,
+                                const struct wire_upgrade_report *report);
+/* Answers the operator now, with RAFT_EUNKNOWN if the leader has not. */
+void replica_forward_end (struct replica *replica);
+void replica_process_forward (struct replica *replica);
+
 /* ---- status.c --------------------------------------------------------- */
 /* The highest semantics that all members have announced. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers an upgrade with the version in force. */
 void replica_upgrade_answer (struct replica *replica,
-                             const struct replica_caller *caller,
+                             const struct upgrade_caller *caller,
                              bool is_changed);
 
 RAFT_HIDDEN_END

@@ -3,11 +3,12 @@
 ** request.c - reads and checks the admin request 'upgrade'.
 **
 **   upgrade  [{ code = bytes, replaces = n, close_first = false,
-**               lead = false, timeout_us = n, limits = { sessions = n, … } }]
+**               forward = false, timeout_us = n,
+**               limits = { sessions = n, … } }]
 **            -> { number, hash, index, changed }
 **
 ** Only 'code' is required. Limits that are not named stay as they are. With
-** 'lead', a voter that follows takes over leadership first. */
+** 'forward', a follower or learner sends the request to the leader. */
 
 #include <string.h>
 
@@ -67,8 +68,8 @@ static const char *read_field (struct wire_cursor *cursor, struct wire_view key,
     return wire_cursor_boolean (cursor, &request->closes_first) == RAFT_OK
              ? NULL : "a boolean";
   }
-  if (is_key (key, "lead")) {
-    return wire_cursor_boolean (cursor, &request->takes_lead) == RAFT_OK
+  if (is_key (key, "forward")) {
+    return wire_cursor_boolean (cursor, &request->may_forward) == RAFT_OK
              ? NULL : "a boolean";
   }
   if (is_key (key, "timeout_us")) {
@@ -81,7 +82,7 @@ static const char *read_field (struct wire_cursor *cursor, struct wire_view key,
              ? NULL : "numbers from 1 for any of:" WIRE_SESSION_LIMITS (X);
 #undef X
   }
-  return "one of the keys code, replaces, close_first, lead, timeout_us, "
+  return "one of the keys code, replaces, close_first, forward, timeout_us, "
          "limits";
 }
 
@@ -133,22 +134,9 @@ static int check_code (const struct replica *replica, struct wire_view bytes,
   return RAFT_OK;
 }
 
-/* A leader with a higher priority would take leadership back during the
-** upgrade. */
-static bool can_take_lead (const struct replica *replica) {
-  const struct wire_configuration *all = replica_configuration (replica);
-  const struct wire_member *own
-    = wire_configuration_find (all, replica->identity.member);
-  const struct wire_member *leader
-    = wire_configuration_find (all, replica->leader);
-  return own != NULL && leader != NULL && (own->roles & WIRE_VOTER) != 0
-         && own->priority >= leader->priority;
-}
-
-static int check_leader (const struct replica *replica, bool takes_lead,
+static int check_leader (const struct replica *replica,
                          struct raft_detail *why) {
-  if (replica->role != RAFT_LEADER
-      && !(takes_lead && can_take_lead (replica))) {
+  if (replica->role != RAFT_LEADER) {
     return RAFT_ENOT_LEADER;
   }
   if (replica_is_upgrading (replica)) {
@@ -159,10 +147,23 @@ static int check_leader (const struct replica *replica, bool takes_lead,
            : RAFT_OK;
 }
 
-void replica_admin_upgrade (struct replica *replica,
-                            const struct replica_caller *caller,
-                            struct wire_view params) {
-  struct upgrade_request request = { .caller = *caller,
+static int start (struct replica *replica, struct upgrade_request *request,
+                  struct wire_view code, struct raft_detail *why) {
+  int status = check_leader (replica, why);
+  if (status == RAFT_OK) {
+    status = raft_slice_copy (replica->memory, code.data, code.size,
+                              &request->code);
+  }
+  if (status == RAFT_OK) {
+    replica_decide_start (replica, request);
+  }
+  return status;
+}
+
+void replica_upgrade_request (struct replica *replica,
+                              struct upgrade_caller caller,
+                              struct wire_view params) {
+  struct upgrade_request request = { .caller = caller,
                                      .timeout_us = TIMEOUT_US };
   struct wire_view code = { NULL, 0 };
   struct raft_detail why = { "" };
@@ -171,16 +172,19 @@ void replica_admin_upgrade (struct replica *replica,
     status = check_code (replica, code, &request.hash, &why);
   }
   if (status == RAFT_OK) {
-    status = check_leader (replica, request.takes_lead, &why);
+    status = replica->role != RAFT_LEADER && request.may_forward
+                 && caller.member == RAFT_ID_NONE
+               ? replica_forward_start (replica, &request, params, &why)
+               : start (replica, &request, code, &why);
   }
-  if (status == RAFT_OK) {
-    status = raft_slice_copy (replica->memory, code.data, code.size,
-                              &request.code);
+  if (status != RAFT_OK) {
+    replica_upgrade_refuse (replica, &caller, status, why.text);
   }
-  if (status == RAFT_OK) {
-    replica_decide_start (replica, &request);
-  } else {
-    replica_answer_error (replica, caller, status,
-                          why.text[0] != '\0' ? why.text : NULL);
-  }
+}
+
+void replica_admin_upgrade (struct replica *replica,
+                            const struct replica_caller *caller,
+                            struct wire_view params) {
+  replica_upgrade_request (replica, (struct upgrade_caller){ .local = *caller },
+                           params);
 }

@@ -47,13 +47,16 @@ static struct wire_earlier_version in_force (const struct replica *replica) {
 }
 
 void replica_upgrade_answer (struct replica *replica,
-                             const struct replica_caller *caller,
+                             const struct upgrade_caller *caller,
                              bool is_changed) {
+  struct raft_buffer *out = replica_answer_begin (replica);
   struct status_map map;
+  int status;
   begin_version (replica, &map, in_force (replica));
   map_boolean (&map, "changed", is_changed);
-  replica_answer_end (replica, caller,
-                      map_end (&map, replica_answer_begin (replica)));
+  status = map_end (&map, out);
+  replica_upgrade_reply (replica, caller, status,
+                         (struct wire_view){ out->data, out->size });
 }
 
 static int put_earlier (const struct replica *replica,

@@ -27,6 +27,7 @@ void replica_upgrade_free (struct replica *replica) {
 void replica_upgrade_fail (struct replica *replica) {
   replica_convert_cancel (replica);
   replica_decide_abandon (replica, RAFT_ECLOSED);
+  replica_forward_end (replica);
 }
 
 /* ---- pending work ------------------------------------------------------ */
@@ -34,6 +35,9 @@ void replica_upgrade_fail (struct replica *replica) {
 bool replica_process_upgrade (struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;
   bool moved = false;
+  if (upgrade->forward.is_pending) {
+    replica_process_forward (replica);
+  }
   if (upgrade->versions.current.number == 0) {
     moved = replica_process_first (replica);
   } else if (upgrade->versions.proposed.number != 0) {
@@ -45,10 +49,14 @@ bool replica_process_upgrade (struct replica *replica) {
 }
 
 raft_time replica_upgrade_deadline (const struct replica *replica) {
+  const struct upgrade_forward *forward = &replica->upgrade->forward;
   raft_time leader = replica_decide_deadline (replica);
   raft_time member = replica->upgrade->versions.current.number == 0
                        ? replica_first_deadline (replica)
                        : replica_convert_deadline (replica);
+  if (forward->is_pending && forward->deadline < member) {
+    member = forward->deadline;
+  }
   return leader < member ? leader : member;
 }
 
@@ -60,8 +68,15 @@ void replica_on_upgrade_report (struct replica *replica, raft_id from,
   if (report->subject == WIRE_UPGRADE_RUNS
       || report->subject == WIRE_UPGRADE_NO_VERSION) {
     replica_first_on_report (replica, from, report);
-  } else if (report->subject == WIRE_UPGRADE_WANTS_LEAD) {
-    replica_decide_hand_over (replica, from);
+  } else if (report->subject == WIRE_UPGRADE_ANSWER) {
+    replica_forward_on_answer (replica, report);
+  } else if (report->subject == WIRE_UPGRADE_REQUEST) {
+    struct upgrade_caller caller = { .member = from, .number = report->hash };
+    if (replica_is_member (replica, from)) {
+      replica_upgrade_request (replica, caller, report->text);
+    } else {
+      replica_upgrade_refuse (replica, &caller, RAFT_ENOT_LEADER, NULL);
+    }
   } else if (replica_is_member (replica, from)) {
     replica_decide_on_report (replica, from, report);
   }

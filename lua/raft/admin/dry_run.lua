@@ -3,10 +3,10 @@
 -- dry_run.lua - tries an upgrade on the state of a running member.
 --
 -- A member on this computer has its log in its directory. A remote member sends
--- a backup, which has the state but no commands.
+-- a snapshot and entries, which are kept in a temporary directory.
 
-local backup = require "raft.backup"
 local rehearsal = require "raft.upgrade.rehearsal"
+local remote_log = require "raft.admin.remote_log"
 local request = require "raft.admin.request"
 local shell = require "raft.support.shell"
 local version = require "raft.upgrade.version"
@@ -14,26 +14,6 @@ local version = require "raft.upgrade.version"
 local dry_run = {}
 
 local ANSWER_US = 10 * 1000 * 1000
-
----@param member raft.Admin
----@param folder string
----@param given table
----@return true?
----@return any report on failure: the error message
----@return string? code
-local function on_backup(member, folder, given)
-  local file, dir = folder .. "/backup", folder .. "/member"
-  local ok, message, code = backup.save { to = member.to, tls = member.tls,
-    file = file }
-  if ok then -- the restored member never starts, so any address will do
-    ok, message, code = backup.restore { file = file, dir = dir, id = 1,
-      members = "1=127.0.0.1:1", name = folder:match "[^/]*$" }
-  end
-  if not ok then
-    return nil, message, code
-  end
-  return rehearsal.run(dir, given)
-end
 
 ---@param member raft.Admin
 ---@param given table the options of admin:upgrade, checked
@@ -56,9 +36,14 @@ function dry_run.run(member, given)
   if not is_made then
     return nil, folder, "io"
   end
-  local has_run, result, report, why = pcall(on_backup, member, folder, given)
+  local has_run, result, report, why = pcall(function()
+    return rehearsal.run_on(remote_log.copy(member, folder,
+      given.commands or rehearsal.COMMANDS), given)
+  end)
   shell.run("rm -r -- %s", folder)
-  if not has_run then
+  if not has_run and type(result) == "table" then
+    return nil, result.message, result.code
+  elseif not has_run then
     error(result, 0)
   end
   return result, report, why

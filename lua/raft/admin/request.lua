@@ -104,6 +104,20 @@ local function not_found(target, result)
   return nil, "no leader answers, nothing was changed" .. problems, "not_leader"
 end
 
+--- Finds the leader or the named member, for several requests that must all go
+--- to one member.
+---@param target raft.admin.Target
+---@return string? address
+---@return string? message
+---@return string? code
+function request.find(target)
+  local result = search(target)
+  if result.found then
+    return result.found
+  end
+  return not_found(target, result)
+end
+
 --- Sends a request to the target. Without a leader, any member answers
 -- 'members' and 'status'.
 ---@param target raft.admin.Target

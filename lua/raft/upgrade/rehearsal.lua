@@ -20,7 +20,7 @@ local rehearsal = {}
 
 local need = player.need
 
-local COMMANDS = 500
+rehearsal.COMMANDS = 500 -- how many commands are compared by default
 local SHOWN = 10 -- the most differences that a report lists
 
 ---@class raft.upgrade.Report
@@ -56,7 +56,7 @@ end
 -- snapshots that the log continues.
 ---@param run raft.upgrade.Run
 local function survey(run)
-  local log, most = run.directory.log, run.given.commands or COMMANDS
+  local log, most = run.directory.log, run.given.commands or rehearsal.COMMANDS
   local latest, count, trusted = {}, 0, 0
   each_entry(run, 0, log.last, function(entry)
     if entry.kind == "command" then
@@ -204,7 +204,16 @@ function rehearsal.run(dir, given)
   elseif directory.problems[1] then
     return nil, directory.problems[1].message, directory.problems[1].code
   end
-  ---@cast directory raft.inspect.Directory
+  return rehearsal.run_on(directory --[[@as raft.inspect.Directory]], given)
+end
+
+--- Like rehearsal.run, for a directory that is open. Closes the directory.
+---@param directory raft.inspect.Directory
+---@param given table
+---@return true?
+---@return raft.upgrade.Report|string report on failure: the error message
+---@return string? code
+function rehearsal.run_on(directory, given)
   local run = { directory = directory, given = given, starts = {},
     players = {}, fork = 0 }
   local is_done, result = pcall(function()

@@ -107,7 +107,8 @@ end
 ---@param ask raft.upgrade.Ask
 ---@param code string
 ---@param replaces integer? default: the version in force
----@param given table close_first, timeout, limits; lead: a follower takes over
+---@param given table close_first, timeout, limits; forward: a follower sends
+--- the request to the leader
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? error_code
@@ -116,7 +117,7 @@ function version.propose(ask, code, replaces, given)
   local timeout = given.timeout or TIMEOUT_US
   local ok, result, why, detail = ask("upgrade", { {
     code = code, replaces = replaces, close_first = given.close_first,
-    lead = given.lead, timeout_us = timeout, limits = given.limits } },
+    forward = given.forward, timeout_us = timeout, limits = given.limits } },
     timeout + ANSWER_US)
   if ok then
     return true, result

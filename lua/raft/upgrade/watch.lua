@@ -168,7 +168,7 @@ function Watch:step(handle)
     return true
   end
   local ok, message, code = version.propose(ask, self.code, self.replaces,
-    { lead = true })
+    { forward = true })
   if ok or IS_TEMPORARY[code] then
     self.due = core.now() + LONGEST_PAUSE_US
     return ok == true

@@ -126,7 +126,7 @@ describe("a real member", function ()
     assert.same({ 1, false }, { result.number, result.changed })
   end)
 
-  it("is upgraded remotely, after a dry run on a backup #once", function ()
+  it("is upgraded remotely, after a dry run on its log #once", function ()
     local tls = cluster.dir .. "/tls"
     for _, words in ipairs { "authority --name spec",
       "member 1 --host " .. cluster.host,
@@ -137,8 +137,31 @@ describe("a real member", function ()
     await_line "replica.version"
     local admin = raft.admin { to = cluster.addresses, tls = tls }
     local path = ledger.write(cluster, 2)
-    local _, report = assert(admin:upgrade { machine = path, dry_run = true })
-    assert.same({ 1, 0 }, { report.version, report.commands })
+    client:close()
+    client = cluster:client { timeout = "60s", tls = tls }
+    local function assert_compared(count, commands)
+      local _, report = assert(admin:upgrade { machine = path, dry_run = true,
+        commands = commands })
+      local last = report.differences[count]
+      assert.same({ 1, count, 1, 2 }, { report.version, report.commands,
+        last.old.value[2], last.new.value[2] })
+      return last.new.value[4]
+    end
+    propose "a"
+    assert.equal(1, assert_compared(1))
+    assert(admin:snapshot())
+    assert.equal(1, assert_compared(1))
+    propose(("b"):rep(3e5)) -- so the entries need more than one request
+    assert(admin:snapshot())
+    propose "c"
+    assert.equal(3, assert_compared(2))
+    assert.equal(3, assert_compared(1, 1))
+    for _, method in ipairs { "read_log", "open_snapshot" } do
+      for code, index in pairs { not_found = 0, malformed = "x" } do
+        assert.equal(code, (select(3, raft.core.ask(dir, method,
+          select(2, raft.core.encode { index }), 60e6))))
+      end
+    end
     assert.equal(2, select(2, assert(admin:upgrade { machine = path })).number)
   end)
 

@@ -41,12 +41,12 @@ function ledger.write(cluster, number, more)
     cluster.dir .. "/ledger.lua")
 end
 
---- Upgrades at the leader, again while the outcome is open.
+--- Upgrades at member 'id' or the leader, again while the outcome is open.
 -- @return what admin:upgrade returns
-function ledger.upgrade(cluster, given)
+function ledger.upgrade(cluster, given, id)
   local ok, result, code
   cluster:wait("the outcome of an upgrade", function ()
-    ok, result, code = raft.admin(cluster:dir_of((cluster:leader())))
+    ok, result, code = raft.admin(cluster:dir_of(id or cluster:leader()))
       :upgrade(given)
     return ok or not ({ busy = 1, not_leader = 1, no_leader = 1, unknown = 1,
       unreachable = 1 })[code]

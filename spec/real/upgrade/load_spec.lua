@@ -77,7 +77,7 @@ describe("upgrades under load with SIGKILL", function ()
 end)
 
 describe("a follower", function ()
-  it("accepts an upgrade, and proposes its own file", function ()
+  it("without a vote forwards an upgrade, and proposes its file", function ()
     local cluster = Cluster.new {}
     finally(function () cluster:close() end)
     local path = ledger.write(cluster, 1)
@@ -86,14 +86,18 @@ describe("a follower", function ()
     end
     ledger.await(cluster, 1)
     local load = ledger.load(cluster)
-    ledger.write(cluster, 2)
-    local ok, second
-    cluster:wait("an upgrade at a follower", function ()
-      ok, second = raft.admin(cluster:dir_of(cluster:leader() % 3 + 1))
-        :upgrade { machine = path }
-      return ok
+    local learner = cluster:leader() % 3 + 1
+    cluster:wait("a learner", function ()
+      return raft.admin(cluster:dir_of((cluster:leader()))):set {
+        voters = { learner % 3 + 1, (learner + 1) % 3 + 1 },
+        learners = { learner } }
     end)
-    restart(cluster, cluster:leader() % 3 + 1,
+    assert.matches("^nothing changed, version 1 stays: ledger.lua:17: no ",
+      (select(2, ledger.upgrade(cluster,
+        { machine = ledger.write(cluster, 2, "error 'no'") }, learner))))
+    local _, second = assert(ledger.upgrade(cluster,
+      { machine = ledger.write(cluster, 2, (" "):rep(1e6)) }, learner))
+    restart(cluster, learner,
       { machine = ledger.write(cluster, 3), upgrade = true })
     ledger.await(cluster, 3)
     local _, third = assert(ledger.upgrade(cluster, { machine = path }))
@@ -119,7 +123,29 @@ describe("a follower", function ()
       :upgrade { machine = ledger.write(cluster, 3) }
     cluster:kill(leader)
     command:close()
-    assert.equal("not_leader", code)
+    assert.equal("busy", code)
+  end)
+end)
+
+describe("a forwarded upgrade #full", function ()
+  it("has an unknown outcome if the leader is lost", function ()
+    local cluster = Cluster.new {}
+    finally(function () cluster:close() end)
+    local path = ledger.write(cluster, 1)
+    for id = 1, 3 do
+      cluster:start(id, nil, { machine = path })
+    end
+    ledger.await(cluster, 1)
+    local leader = cluster:leader()
+    local command = assert(io.popen(("%s upgrade %s --dir %s 2>&1"):format(
+      Cluster.COMMAND, ledger.write(cluster, 2, "while true do end"),
+      cluster:dir_of(leader % 3 + 1))))
+    cluster:wait("the upgrade", function ()
+      return (cluster:status(leader) or {}).upgrade
+    end)
+    cluster:kill(leader)
+    assert.matches("can be repeated %(unknown%)", command:read "*a")
+    command:close()
   end)
 end)
 

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: MIT
+**
+** forward.c - passes an operator's upgrade from a follower or learner to the
+** leader, and the leader's answer back.
+**
+**   follower ── request: a number, the operator's params ──► leader
+**            ◄─ answer: that number, a status, a text ────
+**
+** Rule: neither message is repeated. If the leader changes or is unreachable,
+**       the operator gets 'unknown', and may repeat the upgrade.
+** Rule: a success is answered when this member has applied it too. Otherwise
+**       the operator's next upgrade would name the wrong version to replace. */
+
+#include <string.h>
+
+#include "replica/upgrade/inside.h"
+
+/* The longest wait for this member to apply an upgrade that has succeeded. */
+#define APPLY_US (5 * RAFT_SECOND)
+
+/* ---- the leader -------------------------------------------------------- */
+
+void replica_upgrade_reply (struct replica *replica,
+                            const struct upgrade_caller *caller, int status,
+                            struct wire_view answer) {
+  struct wire_upgrade_report report = { .subject = WIRE_UPGRADE_ANSWER };
+  report.index = replica->upgrade->versions.value.index;
+  report.hash = caller->number;
+  report.error = (uint64_t)-status;
+  report.text = answer;
+  if (caller->member != RAFT_ID_NONE) {
+    replica_upgrade_send (replica, caller->member, &report);
+  } else if (status == RAFT_OK) {
+    replica_answer_value (replica, &caller->local, answer.data, answer.size);
+  } else {
+    replica_answer_error (replica, &caller->local, status,
+                          answer.size > 0 ? (const char *)answer.data : NULL);
+  }
+}
+
+void replica_upgrade_refuse (struct replica *replica,
+                             const struct upgrade_caller *caller, int status,
+                             const char *why) {
+  why = why != NULL ? why : "";
+  replica_upgrade_reply (
+    replica, caller, status,
+    (struct wire_view){ (const uint8_t *)why, strlen (why) });
+}
+
+/* ---- the follower ------------------------------------------------------ */
+
+static bool is_leader_reachable (const struct replica *replica) {
+  const struct replica_peer *peer = replica_peer_of (replica, replica->leader);
+  return replica->leader != RAFT_ID_NONE && peer != NULL
+         && peer->link == LINK_UP;
+}
+
+int replica_forward_start (struct replica *replica,
+                           const struct upgrade_request *request,
+                           struct wire_view params, struct raft_detail *why) {
+  struct upgrade_forward *forward = &replica->upgrade->forward;
+  struct port_clock *clock = replica->options.clock;
+  struct wire_upgrade_report report = { .subject = WIRE_UPGRADE_REQUEST };
+  if (forward->is_pending
+      && replica_is_connected (replica, &forward->caller.local)) {
+    return raft_fail (why, RAFT_EBUSY, "another upgrade is under way");
+  }
+  if (!is_leader_reachable (replica)) {
+    return RAFT_ENOT_LEADER;
+  }
+  if (!replica_peer_can_read (replica, replica->leader, WIRE_MESSAGE_UPGRADE)) {
+    (void)replica_first_obstacle (replica, why);
+    return RAFT_EUNSUPPORTED;
+  }
+  /* The leader may use the timeout twice: before and after it appends the
+  ** version. */
+  *forward = (struct upgrade_forward){
+    .is_pending = true, .caller = request->caller, .term = replica->term,
+    .deadline = replica->now + 2 * request->timeout_us + APPLY_US
+  };
+  report.hash = forward->caller.number = clock->random (clock);
+  report.text = params;
+  replica_upgrade_send (replica, replica->leader, &report);
+  return RAFT_OK;
+}
+
+void replica_forward_on_answer (struct replica *replica,
+                                const struct wire_upgrade_report *report) {
+  struct upgrade_forward *forward = &replica->upgrade->forward;
+  if (!forward->is_pending || report->hash != forward->caller.number) {
+    return;
+  }
+  forward->is_answered = true;
+  forward->status = -(int)report->error;
+  forward->index = forward->status == RAFT_OK ? report->index : 0;
+  forward->deadline = replica->now + APPLY_US;
+  forward->size = report->text.size;
+  memcpy (forward->answer, report->text.data, forward->size);
+  forward->answer[forward->size] = '\0';
+}
+
+void replica_forward_end (struct replica *replica) {
+  struct upgrade_forward *forward = &replica->upgrade->forward;
+  struct wire_view answer = { forward->answer, forward->size };
+  if (!forward->is_pending) {
+    return;
+  }
+  forward->is_pending = false;
+  if (forward->is_answered) {
+    replica_upgrade_reply (replica, &forward->caller, forward->status, answer);
+  } else {
+    replica_upgrade_refuse (replica, &forward->caller, RAFT_EUNKNOWN,
+                            "the leader has not answered");
+  }
+}
+
+void replica_process_forward (struct replica *replica) {
+  const struct upgrade_forward *forward = &replica->upgrade->forward;
+  bool is_over = forward->is_answered
+                   ? replica_applied (replica) >= forward->index
+                   : replica->term != forward->term
+                       || !is_leader_reachable (replica);
+  if (is_over || replica->now >= forward->deadline) {
+    replica_forward_end (replica);
+  }
+}

@@ -1,0 +1,151 @@
+-- SPDX-License-Identifier: MIT
+--
+-- remote_log.lua - copies what a dry run needs from a member on another
+-- computer: its newest snapshot and the entries after it. If these contain too
+-- few commands, the copy begins at the snapshot before.
+--
+-- The result has those fields of a raft.inspect.Directory that a replay uses. A
+-- failure raises a raft.upgrade.Failure.
+
+local core = require "raft.core"
+local output = require "raft.support.output"
+local player = require "raft.upgrade.player"
+local request = require "raft.admin.request"
+local version = require "raft.upgrade.version"
+
+local remote_log = {}
+
+local need = player.need
+
+local ANSWER_US = 60 * 1000 * 1000
+local PAUSE_US = 20 * 1000
+local PAST_THE_END = math.floor(2 ^ 50) -- a read there closes a snapshot
+
+---@class raft.admin.RemoteLog: raft.inspect.Directory
+---@field address string the member's address
+---@field tls string?
+---@field parts { first: integer, last: integer, path: string }[] files with
+--- entries, in the order of the log
+local Log = {}
+Log.__index = Log
+
+-- Sends a request, and repeats it while the member serves other readers.
+---@param self raft.admin.RemoteLog
+---@param method string
+---@param params table
+---@return any answer nil: the member does not have the snapshot or entry
+local function ask(self, method, params)
+  local ends = core.now() + ANSWER_US
+  while true do
+    local ok, answer, code = request.at(self.address, self.tls, method, params,
+      ANSWER_US)
+    if ok or code == "not_found" then
+      return ok and answer
+    end
+    need(code == "overloaded" and core.now() < ends, answer, code)
+    core.poll({}, {}, PAUSE_US)
+  end
+end
+
+---@param answer any the result of ask
+---@return any answer
+local function still_there(answer)
+  return need(answer, "the member has removed a part of its log during the"
+    .. " copy: try again", "busy")
+end
+
+---@param path string
+---@param chunks string[]|fun(): string?
+local function write(path, chunks)
+  local ok, message = output.write(path, "own", chunks)
+  need(ok, message, "io")
+end
+
+-- Copies the newest snapshot at or before an index, if the log continues it.
+---@param self raft.admin.RemoteLog
+---@param highest integer
+---@return integer? index 0: there is none, but the log begins at entry 1
+local function copy_snapshot(self, highest)
+  local opened, offset = ask(self, "open_snapshot", { highest }), 0
+  if not opened then
+    return ask(self, "read_log", { 1 }) and 0
+  elseif opened.index < self.log.base
+     and not ask(self, "read_log", { opened.index + 1 }) then
+    ask(self, "backup_read", { opened.index, PAST_THE_END })
+    return nil
+  end
+  write(("%s/snapshot-%016.0f"):format(self.dir, opened.index), function()
+    local part = still_there(ask(self, "backup_read", { opened.index, offset }))
+    offset = offset + #part
+    return part ~= "" and part or nil
+  end)
+  table.insert(self.snapshots, 1, opened)
+  return opened.index
+end
+
+-- Extends the copy backwards, so that it begins after the entry 'base'.
+---@param self raft.admin.RemoteLog
+---@param base integer
+---@return integer commands how many commands were added
+local function copy_entries(self, base)
+  local first, position, commands = base + 1, 1, 0
+  while first <= self.log.base do
+    local entries = still_there(ask(self, "read_log", { first }))
+    local part = { first = first,
+      last = math.min(first + #entries - 1, self.log.base),
+      path = ("%s/entries-%.0f"):format(self.dir, first) }
+    for i = 1, part.last - first + 1 do
+      local entry = core.survey_entry(entries[i])
+      need(entry.intact, ("entry %.0f does not match its checksum"):format(
+        first + i - 1), "corrupt")
+      commands = commands + (entry.kind == "command" and 1 or 0)
+    end
+    write(part.path, { version.encode(entries) })
+    table.insert(self.parts, position, part)
+    first, position = part.last + 1, position + 1
+  end
+  self.log.base = base
+  return commands
+end
+
+--- Calls fn(record) for the copied entries in a range of indexes.
+---@param range { from: integer, to: integer }
+---@param fn fun(record: table)
+---@return true
+function Log:each(range, fn)
+  for _, part in ipairs(self.parts) do
+    local from = math.max(part.first, range.from)
+    local to = math.min(part.last, range.to)
+    if from <= to then
+      local file = assert(io.open(part.path, "rb"))
+      local entries = version.decode(file:read "*a")
+      file:close()
+      for index = from, to do
+        fn(core.survey_entry(entries[index - part.first + 1]))
+      end
+    end
+  end
+  return true
+end
+
+--- Makes the copy.
+---@param member raft.admin.Target
+---@param folder string an empty directory for the files
+---@param commands integer how many of the latest commands are wanted
+---@return raft.admin.RemoteLog
+function remote_log.copy(member, folder, commands)
+  local self = setmetatable({ address = need(request.find(member)),
+    tls = member.tls, dir = folder, snapshots = {}, parts = {} }, Log)
+  local status = ask(self, "status", {})
+  local last = math.max(math.min(status.applied, status.stable),
+    status.snapshot_index)
+  self.log = { cluster = status.cluster_id, base = last, last = last }
+  local newest = still_there(copy_snapshot(self, last))
+  if copy_entries(self, newest) < commands and newest > 0 then
+    copy_entries(self, copy_snapshot(self, newest - 1) or newest)
+  end
+  self.survey = need(core.survey(folder))
+  return self
+end
+
+return remote_log
