@@ -71,6 +71,7 @@ set (wire_sources
   core/wire/configuration.c
   core/wire/cursor.c
   core/wire/entry.c
+  core/wire/envelope.c
   core/wire/greeting.c
   core/wire/head.c
   core/wire/machine_version.c

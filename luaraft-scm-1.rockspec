@@ -669,6 +669,7 @@ build = {
         "core/wire/configuration.c",
         "core/wire/cursor.c",
         "core/wire/entry.c",
+        "core/wire/envelope.c",
         "core/wire/greeting.c",
         "core/wire/head.c",
         "core/wire/machine_version.c",

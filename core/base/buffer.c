@@ -22,7 +22,7 @@ void raft_buffer_free (struct raft_buffer *buffer) {
   raft_buffer_init (buffer, buffer->memory);
 }
 
-int raft_buffer_reserve (struct raft_buffer *buffer, size_t size) {
+int raft_buffer_grow (struct raft_buffer *buffer, size_t size) {
   void *data = buffer->data;
   int status;
   if (size > SIZE_MAX / 4 - buffer->size) {

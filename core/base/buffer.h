@@ -26,15 +26,21 @@ RAFT_HIDDEN_BEGIN
 void raft_buffer_init (struct raft_buffer *buffer,
                        struct raft_memory *memory);
 void raft_buffer_free (struct raft_buffer *buffer); /* it stays usable */
+/* The part of raft_buffer_reserve that allocates. */
+int raft_buffer_grow (struct raft_buffer *buffer, size_t size);
 /* Makes sure that 'size' more bytes fit without another allocation.
 ** Errors: RAFT_ENOMEM. */
-int raft_buffer_reserve (struct raft_buffer *buffer, size_t size);
+static inline int raft_buffer_reserve (struct raft_buffer *buffer,
+                                       size_t size) {
+  return size <= buffer->capacity - buffer->size
+           ? RAFT_OK : raft_buffer_grow (buffer, size);
+}
 /* Appends a copy of 'size' bytes. Inline, because most appends are a few bytes
 ** into a buffer that already has enough capacity. Errors: RAFT_ENOMEM. */
 static inline int raft_buffer_append (struct raft_buffer *buffer,
                                       const void *data, size_t size) {
   if (size > buffer->capacity - buffer->size) {
-    int status = raft_buffer_reserve (buffer, size);
+    int status = raft_buffer_grow (buffer, size);
     if (status != RAFT_OK) {
       return status;
     }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** bytes.h - little-endian 32-bit and 64-bit integers at unaligned addresses. */
+** bytes.h - 32-bit and 64-bit integers at unaligned addresses.
+**
+** They are little-endian, unless the name of the function says "big". */
 
 #ifndef RAFT_BASE_BYTES_H
 #define RAFT_BASE_BYTES_H
@@ -27,6 +29,22 @@ static inline uint32_t raft_load_u32 (const uint8_t *at) {
 static inline uint64_t raft_load_u64 (const uint8_t *at) {
   return (uint64_t)raft_load_u32 (at)
          | (uint64_t)raft_load_u32 (at + 4) << 32;
+}
+
+static inline void raft_store_big_u32 (uint8_t *at, uint32_t value) {
+  raft_store_u32 (at, __builtin_bswap32 (value));
+}
+
+static inline void raft_store_big_u64 (uint8_t *at, uint64_t value) {
+  raft_store_u64 (at, __builtin_bswap64 (value));
+}
+
+static inline uint32_t raft_load_big_u32 (const uint8_t *at) {
+  return __builtin_bswap32 (raft_load_u32 (at));
+}
+
+static inline uint64_t raft_load_big_u64 (const uint8_t *at) {
+  return __builtin_bswap64 (raft_load_u64 (at));
 }
 
 #endif

@@ -4,8 +4,6 @@
 
 #include "base/chunk.h"
 
-#include <string.h>
-
 #include "base/error.h"
 #include "base/panic.h"
 
@@ -48,7 +46,7 @@ int raft_chunk_copy (struct raft_chunk *chunk, const void *data, size_t size,
     return RAFT_ENOMEM;
   }
   if (size > 0) {
-    memcpy (chunk->block->bytes + chunk->used, data, size);
+    raft_copy_bytes (chunk->block->bytes + chunk->used, data, size);
   }
   *slice = raft_slice_retain (raft_slice_of (chunk->block, chunk->used,
                                              size));

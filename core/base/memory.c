@@ -25,7 +25,7 @@ static void *plain_resize (struct raft_memory *memory, void *block,
     free (block);
     return NULL;
   }
-  return realloc (block, size);
+  return block == NULL ? malloc (size) : realloc (block, size);
 }
 
 struct raft_memory raft_memory_plain = { plain_resize };
@@ -55,13 +55,18 @@ void raft_release (struct raft_memory *memory, void *block, size_t size) {
   }
 }
 
-int raft_reserve (struct raft_memory *memory, void **array, size_t *capacity,
-                  size_t needed, size_t element_size) {
+void raft_zero (void *block, size_t size) {
+  memset (block, 0, size);
+}
+
+void raft_copy_bytes (void *to, const void *from, size_t size) {
+  memcpy (to, from, size);
+}
+
+int raft_grow (struct raft_memory *memory, void **array, size_t *capacity,
+               size_t needed, size_t element_size) {
   size_t grown = *capacity < 8 ? 8 : *capacity;
   void *moved;
-  if (needed <= *capacity) {
-    return RAFT_OK;
-  }
   while (grown < needed) {
     grown *= 2;
   }

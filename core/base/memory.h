@@ -10,6 +10,7 @@
 #ifndef RAFT_BASE_MEMORY_H
 #define RAFT_BASE_MEMORY_H
 
+#include "base/error.h"
 #include "base/types.h"
 
 struct raft_memory {
@@ -41,11 +42,26 @@ void *raft_resize (struct raft_memory *memory, void *block, size_t old_size,
                    size_t size);
 void raft_release (struct raft_memory *memory, void *block, size_t size);
 
+/* These call memset and memcpy of the C library. Where gcc knows a bound of the
+** size, it uses "rep stos" and "rep movs" instead, which are slower for a few
+** hundred bytes. Only code that runs for every event needs them. */
+void raft_zero (void *block, size_t size);
+void raft_copy_bytes (void *to, const void *from, size_t size);
+
+/* The part of raft_reserve that allocates. */
+int raft_grow (struct raft_memory *memory, void **array, size_t *capacity,
+               size_t needed, size_t element_size);
+
 /* Makes sure that an array has capacity for 'needed' elements, by doubling it.
 ** On success *array and *capacity are updated. On failure both are unchanged.
 ** Errors: RAFT_ENOMEM. */
-int raft_reserve (struct raft_memory *memory, void **array, size_t *capacity,
-                  size_t needed, size_t element_size);
+static inline int raft_reserve (struct raft_memory *memory, void **array,
+                                size_t *capacity, size_t needed,
+                                size_t element_size) {
+  return needed <= *capacity
+           ? RAFT_OK
+           : raft_grow (memory, array, capacity, needed, element_size);
+}
 
 void raft_arena_init (struct raft_arena *arena);
 /* Frees every block. The arena can be used again. */

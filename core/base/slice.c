@@ -23,11 +23,6 @@ struct raft_block *raft_block_new (struct raft_memory *memory, size_t size) {
   return block;
 }
 
-void raft_block_retain (struct raft_block *block) {
-  raft_assert (block->owners > 0);
-  block->owners++;
-}
-
 void raft_block_release (struct raft_block *block) {
   if (block == NULL) {
     return;
@@ -37,24 +32,6 @@ void raft_block_release (struct raft_block *block) {
   if (block->owners == 0) {
     raft_release (block->memory, block, sizeof *block + block->size);
   }
-}
-
-struct raft_slice raft_slice_of (struct raft_block *block, size_t offset,
-                                 size_t size) {
-  struct raft_slice slice;
-  raft_assert (offset <= block->size && size <= block->size - offset);
-  slice.block = block;
-  slice.data = block->bytes + offset;
-  slice.size = size;
-  return slice;
-}
-
-struct raft_slice raft_slice_borrowed (const void *data, size_t size) {
-  struct raft_slice slice;
-  slice.block = NULL;
-  slice.data = data;
-  slice.size = size;
-  return slice;
 }
 
 int raft_slice_copy (struct raft_memory *memory, const void *data,
@@ -68,13 +45,6 @@ int raft_slice_copy (struct raft_memory *memory, const void *data,
   }
   *slice = raft_slice_of (block, 0, size);
   return RAFT_OK;
-}
-
-struct raft_slice raft_slice_retain (struct raft_slice slice) {
-  if (slice.block != NULL) {
-    raft_block_retain (slice.block);
-  }
-  return slice;
 }
 
 void raft_slice_release (struct raft_slice *slice) {

@@ -10,6 +10,7 @@
 #define RAFT_BASE_SLICE_H
 
 #include "base/memory.h"
+#include "base/panic.h"
 #include "base/types.h"
 
 struct raft_block {
@@ -30,19 +31,45 @@ RAFT_HIDDEN_BEGIN
 /* Allocates a block of 'size' uninitialised bytes with one owner. Returns NULL
 ** if out of memory. */
 struct raft_block *raft_block_new (struct raft_memory *memory, size_t size);
-void raft_block_retain (struct raft_block *block);
+static inline void raft_block_retain (struct raft_block *block) {
+  raft_assert (block->owners > 0);
+  block->owners++;
+}
+
 void raft_block_release (struct raft_block *block); /* NULL is allowed */
 
 /* Returns a slice of 'block' without adding a reference. */
-struct raft_slice raft_slice_of (struct raft_block *block, size_t offset,
-                                 size_t size);
+static inline struct raft_slice raft_slice_of (struct raft_block *block,
+                                               size_t offset, size_t size) {
+  struct raft_slice slice;
+  raft_assert (offset <= block->size && size <= block->size - offset);
+  slice.block = block;
+  slice.data = block->bytes + offset;
+  slice.size = size;
+  return slice;
+}
+
 /* Returns a slice of memory that is not reference-counted. The caller keeps
 ** 'data' valid for as long as the slice is used. */
-struct raft_slice raft_slice_borrowed (const void *data, size_t size);
+static inline struct raft_slice raft_slice_borrowed (const void *data,
+                                                     size_t size) {
+  struct raft_slice slice;
+  slice.block = NULL;
+  slice.data = data;
+  slice.size = size;
+  return slice;
+}
+
 /* Copies 'size' bytes into a new block. Errors: RAFT_ENOMEM. */
 int raft_slice_copy (struct raft_memory *memory, const void *data,
                      size_t size, struct raft_slice *slice);
-struct raft_slice raft_slice_retain (struct raft_slice slice);
+static inline struct raft_slice raft_slice_retain (struct raft_slice slice) {
+  if (slice.block != NULL) {
+    raft_block_retain (slice.block);
+  }
+  return slice;
+}
+
 void raft_slice_release (struct raft_slice *slice); /* leaves it empty */
 
 RAFT_HIDDEN_END

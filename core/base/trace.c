@@ -309,13 +309,12 @@ int raft_trace_json (const struct raft_trace *trace,
 }
 
 uint64_t raft_trace_hash (uint64_t hash, const struct raft_trace *trace) {
-  const uint64_t head[5] = { trace->time, trace->member, trace->group,
-                             trace->term, (uint64_t)trace->kind };
-  size_t i;
-  for (i = 0; i < 5; i++) {
-    hash = raft_mix (hash ^ head[i]);
-  }
-  for (i = 0; i < 6; i++) {
+  hash = raft_mix (hash ^ trace->time);
+  hash = raft_mix (hash ^ trace->member);
+  hash = raft_mix (hash ^ trace->group);
+  hash = raft_mix (hash ^ trace->term);
+  hash = raft_mix (hash ^ (uint64_t)trace->kind);
+  for (size_t i = 0; i < 6; i++) {
     hash = raft_mix (hash ^ trace->fields[i]);
   }
   return hash;

@@ -49,7 +49,7 @@ static bool process_time (struct replica *replica) {
   if (replica->now < raft_deadline (replica->raft)) {
     return false;
   }
-  memset (&event, 0, sizeof event);
+  raft_zero (&event, sizeof event);
   event.kind = RAFT_EVENT_TIME;
   (void)replica_step_or_retry (replica, &event);
   return false; /* no second round, even if the next deadline has passed */
@@ -94,7 +94,7 @@ static void step_message (struct replica *replica,
     status = replica_log_receive (replica, message);
   }
   if (status == RAFT_OK) {
-    memset (&event, 0, sizeof event);
+    raft_zero (&event, sizeof event);
     event.kind = RAFT_EVENT_MESSAGE;
     event.as.message = message->message;
     status = replica_step (replica, &event);
@@ -110,15 +110,10 @@ static void step_message (struct replica *replica,
 static int message_decode (struct replica *replica, raft_id from,
                            const uint8_t *data, size_t size,
                            struct wire_message *message) {
-  struct wire_rpc rpc;
-  int status = wire_rpc_decode (data, size, &rpc);
-  if (status == RAFT_OK
-      && (rpc.type != WIRE_NOTIFICATION || rpc.method.size != 4
-          || memcmp (rpc.method.data, "raft", 4) != 0)) {
-    status = RAFT_EMALFORMED;
-  }
+  struct wire_view params;
+  int status = wire_envelope_find (data, size, &params);
   if (status == RAFT_OK) {
-    status = wire_message_decode (rpc.params, &replica->decoder, message, NULL);
+    status = wire_message_decode (params, &replica->decoder, message, NULL);
   }
   if (status == RAFT_OK
       && (message->group != replica->options.group || message->from != from

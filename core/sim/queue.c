@@ -91,9 +91,10 @@ void sim_event_recycle (struct sim_queue *queue, struct sim_event *event) {
   queue->spare = event;
 }
 
+/* Compares (time, number) without a branch, which could not be predicted. */
 static bool comes_before (const struct sim_event *a,
                           const struct sim_event *b) {
-  return a->time < b->time || (a->time == b->time && a->number < b->number);
+  return a->time < b->time + (a->number < b->number);
 }
 
 static void put (struct sim_queue *queue, size_t at,
@@ -102,8 +103,9 @@ static void put (struct sim_queue *queue, size_t at,
   event->position = (uint32_t)at;
 }
 
-static void sift_up (struct sim_queue *queue, struct sim_event *event) {
-  size_t at = event->position;
+/* Puts 'event' into the gap at index 'at', or above it. */
+static inline void sift_up (struct sim_queue *queue, size_t at,
+                            struct sim_event *event) {
   while (at > 0) {
     size_t parent = (at - 1) / 2;
     if (!comes_before (event, queue->heap[parent])) {
@@ -115,24 +117,22 @@ static void sift_up (struct sim_queue *queue, struct sim_event *event) {
   put (queue, at, event);
 }
 
-static void sift_down (struct sim_queue *queue, struct sim_event *event) {
-  size_t at = event->position;
-  for (;;) {
-    size_t child = 2 * at + 1;
-    if (child >= queue->count) {
-      break;
-    }
-    if (child + 1 < queue->count
-        && comes_before (queue->heap[child + 1], queue->heap[child])) {
-      child++;
-    }
-    if (!comes_before (queue->heap[child], event)) {
-      break;
-    }
-    put (queue, at, queue->heap[child]);
+/* Fills the gap at index 'at' with 'event'. The gap first moves down to a leaf,
+** because the event mostly belongs near one: that halves the comparisons. */
+static void fill_gap (struct sim_queue *queue, size_t at,
+                      struct sim_event *event) {
+  struct sim_event **heap = queue->heap;
+  size_t child;
+  while ((child = 2 * at + 1) + 1 < queue->count) {
+    child += comes_before (heap[child + 1], heap[child]);
+    put (queue, at, heap[child]);
     at = child;
   }
-  put (queue, at, event);
+  if (child < queue->count) {
+    put (queue, at, heap[child]);
+    at = child;
+  }
+  sift_up (queue, at, event);
 }
 
 void sim_queue_push (struct sim_queue *queue, struct sim_event *event,
@@ -148,9 +148,7 @@ void sim_queue_push (struct sim_queue *queue, struct sim_event *event,
   }
   event->time = time;
   event->number = queue->started++;
-  put (queue, queue->count, event);
-  queue->count++;
-  sift_up (queue, event);
+  sift_up (queue, queue->count++, event);
 }
 
 void sim_queue_remove (struct sim_queue *queue, struct sim_event *event) {
@@ -164,9 +162,7 @@ void sim_queue_remove (struct sim_queue *queue, struct sim_event *event) {
   queue->count--;
   last = queue->heap[queue->count];
   if (last != event) {
-    put (queue, at, last);
-    sift_up (queue, last);
-    sift_down (queue, last);
+    fill_gap (queue, at, last);
   }
 }
 
@@ -178,18 +174,5 @@ void sim_queue_move (struct sim_queue *queue, struct sim_event *event,
   }
   event->time = time;
   event->number = queue->started++;
-  sift_up (queue, event);
-  sift_down (queue, event);
-}
-
-struct sim_event *sim_queue_first (const struct sim_queue *queue) {
-  return queue->count == 0 ? NULL : queue->heap[0];
-}
-
-struct sim_event *sim_queue_pop (struct sim_queue *queue) {
-  struct sim_event *event = sim_queue_first (queue);
-  if (event != NULL) {
-    sim_queue_remove (queue, event);
-  }
-  return event;
+  fill_gap (queue, event->position, event);
 }

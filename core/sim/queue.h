@@ -50,6 +50,8 @@ struct sim_event {
   uint64_t process;
   uint64_t tag; /* a link's epoch, a connection or an incarnation, by kind */
   uint64_t message;      /* number of the message in the trace; has no effect */
+  uint64_t start;        /* of a message: the position that its sender put in */
+  uint64_t batch;
   uint8_t *bytes;
   size_t size;
   size_t capacity;
@@ -87,8 +89,18 @@ void sim_queue_move (struct sim_queue *queue, struct sim_event *event,
                      raft_time time);
 void sim_queue_remove (struct sim_queue *queue, struct sim_event *event);
 /* The next event; NULL when the queue is empty. */
-struct sim_event *sim_queue_first (const struct sim_queue *queue);
-struct sim_event *sim_queue_pop (struct sim_queue *queue);
+static inline struct sim_event *sim_queue_first (
+  const struct sim_queue *queue) {
+  return queue->count == 0 ? NULL : queue->heap[0];
+}
+
+static inline struct sim_event *sim_queue_pop (struct sim_queue *queue) {
+  struct sim_event *event = sim_queue_first (queue);
+  if (event != NULL) {
+    sim_queue_remove (queue, event);
+  }
+  return event;
+}
 
 RAFT_HIDDEN_END
 

@@ -33,10 +33,6 @@ void sim_violate (struct simulation *sim, const char *name,
   sim->violation.time = sim->now;
 }
 
-bool simulation_has_ended (const struct simulation *sim) {
-  return sim->violation.name[0] != 0;
-}
-
 /* ---- making and freeing ------------------------------------------------ */
 
 static bool options_are_sound (struct simulation *sim) {
@@ -169,8 +165,7 @@ static void hash_event (struct simulation *sim,
   }
 }
 
-static void handle_current (struct simulation *sim, void *argument) {
-  struct sim_event *event = argument;
+static void dispatch (struct simulation *sim, struct sim_event *event) {
   if (event->kind < SIM_EVENT_CLIENT_TIME) {
     sim_member_handle (sim->members[event->target], event);
   } else if (event->kind < SIM_EVENT_NEMESIS) {
@@ -195,20 +190,10 @@ static void count_event (struct simulation *sim,
   }
 }
 
-bool simulation_step (struct simulation *sim) {
-  bool is_action = sim_replay_due (sim) != NULL;
-  struct sim_event *event;
-  if (simulation_has_ended (sim)) {
-    return false;
-  }
-  if (is_action) {
-    sim_replay_step (sim);
-    return !simulation_has_ended (sim);
-  }
-  event = sim_queue_pop (&sim->queue);
-  if (event == NULL) {
-    return false;
-  }
+/* Handles the first event of the queue. It must be called in a guard. */
+static void handle_first (struct simulation *sim, void *argument) {
+  struct sim_event *event = sim_queue_pop (&sim->queue);
+  (void)argument;
   raft_assert (event->time >= sim->now);
   sim->now = event->time;
   sim->counters.events++;
@@ -218,13 +203,26 @@ bool simulation_step (struct simulation *sim) {
   }
   sim->current = event;
   count_event (sim, event);
-  sim_guarded (sim, handle_current, event);
+  dispatch (sim, event);
   /* A handler that keeps the event (the backlog of a paused member) sets
   ** 'current' to NULL. After a failed assertion the owner is unknown, so the
   ** event stays in 'current' until simulation_free. */
   if (sim->current != NULL && !simulation_has_ended (sim)) {
     sim->current = NULL;
     sim_event_recycle (&sim->queue, event);
+  }
+}
+
+bool simulation_step (struct simulation *sim) {
+  if (simulation_has_ended (sim)) {
+    return false;
+  }
+  if (sim_replay_due (sim) != NULL) {
+    sim_replay_step (sim);
+  } else if (sim_queue_first (&sim->queue) != NULL) {
+    sim_guarded (sim, handle_first, NULL);
+  } else {
+    return false;
   }
   return !simulation_has_ended (sim);
 }
@@ -236,9 +234,24 @@ bool simulation_has_next (const struct simulation *sim, raft_time end) {
                         : event != NULL && event->time <= end;
 }
 
+/* Handles the events up to the time in *argument, all in the caller's guard. */
+static void handle_until (struct simulation *sim, void *argument) {
+  raft_time end = *(const raft_time *)argument;
+  const struct sim_event *event;
+  while (!simulation_has_ended (sim)
+         && (event = sim_queue_first (&sim->queue)) != NULL
+         && event->time <= end) {
+    handle_first (sim, NULL);
+  }
+}
+
 bool simulation_run (struct simulation *sim, raft_time duration) {
   raft_time end = sim->now + duration;
-  while (simulation_has_next (sim, end) && simulation_step (sim)) {
+  if (sim->options.replay == NULL) {
+    sim_guarded (sim, handle_until, &end);
+  } else {
+    while (simulation_has_next (sim, end) && simulation_step (sim)) {
+    }
   }
   if (!simulation_has_ended (sim)) {
     sim->now = end > sim->now ? end : sim->now;

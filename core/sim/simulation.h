@@ -101,7 +101,10 @@ bool simulation_step (struct simulation *sim);
 /* Handles all events of the next 'duration' microseconds and moves the clock
 ** to their end. Returns false when the run has ended with a violation. */
 bool simulation_run (struct simulation *sim, raft_time duration);
-bool simulation_has_ended (const struct simulation *sim);
+static inline bool simulation_has_ended (const struct simulation *sim) {
+  return sim->violation.name[0] != 0;
+}
+
 /* Whether an event or a replayed action is due at 'end' or earlier. */
 bool simulation_has_next (const struct simulation *sim, raft_time end);
 /* Number of events that were handled at 'time' so far. Events of the nemesis

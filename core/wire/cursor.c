@@ -9,19 +9,16 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "wire/head.h"
 
 static uint64_t load_two (const uint8_t *at) {
   return (uint64_t)at[0] << 8 | at[1];
 }
 
-static uint64_t load_four (const uint8_t *at) {
-  return load_two (at) << 16 | load_two (at + 2);
-}
-
 /* Reads a big-endian number of 'width' bytes: 1, 2, 4 or 8. */
-static int cursor_number (struct wire_cursor *cursor, size_t width,
-                          uint64_t *number) {
+static inline int cursor_number (struct wire_cursor *cursor, size_t width,
+                                 uint64_t *number) {
   const uint8_t *at = cursor->data + cursor->at;
   if (cursor->size - cursor->at < width) {
     return RAFT_EMALFORMED;
@@ -30,8 +27,8 @@ static int cursor_number (struct wire_cursor *cursor, size_t width,
   switch (width) {
     case 1: *number = at[0]; break;
     case 2: *number = load_two (at); break;
-    case 4: *number = load_four (at); break;
-    default: *number = load_four (at) << 32 | load_four (at + 4); break;
+    case 4: *number = raft_load_big_u32 (at); break;
+    default: *number = raft_load_big_u64 (at); break;
   }
   return RAFT_OK;
 }
@@ -193,13 +190,16 @@ int wire_cursor_next (struct wire_cursor *cursor, struct wire_value *value) {
   return status;
 }
 
-/* Skips the header of one value, and its bytes if it is not a container. Sets
-** *inside to the number of values that a container has. */
+/* Skips the header of one value, and its bytes if it is not a container. For a
+** container, sets *inside to the number of its values. */
 static int cursor_pass (struct wire_cursor *cursor, uint64_t *inside) {
   uint8_t byte = cursor->data[cursor->at];
   const struct wire_head *head = &wire_heads[byte];
   uint64_t length = byte & head->mask;
   cursor->at++;
+  if (head->kind == WIRE_HEAD_PLAIN) {
+    return RAFT_OK;
+  }
   if (head->kind == WIRE_HEAD_BAD || head->kind == WIRE_HEAD_EXT) {
     return RAFT_EMALFORMED;
   }
@@ -219,107 +219,114 @@ static int cursor_pass (struct wire_cursor *cursor, uint64_t *inside) {
 }
 
 int wire_cursor_skip (struct wire_cursor *cursor) {
-  size_t start = cursor->at;
+  struct wire_cursor ahead = *cursor;
   uint64_t missing = 1; /* never exceeds the number of remaining bytes */
   while (missing > 0) {
     uint64_t inside = 0;
-    if (missing > cursor->size - cursor->at
-        || cursor_pass (cursor, &inside) != RAFT_OK) {
-      cursor->at = start;
+    if (missing > ahead.size - ahead.at
+        || cursor_pass (&ahead, &inside) != RAFT_OK) {
       return RAFT_EMALFORMED;
     }
     missing += inside;
     missing--;
   }
+  cursor->at = ahead.at;
   return RAFT_OK;
 }
 
-/* Reads the next value, which must have the given type. */
-static int cursor_expect (struct wire_cursor *cursor,
-                          enum wire_value_type type,
-                          struct wire_value *value) {
-  size_t start = cursor->at;
-  int status = wire_cursor_next (cursor, value);
-  if (status == RAFT_OK && value->type != type) {
-    cursor->at = start;
-    status = RAFT_EMALFORMED;
+/* ---- values of an expected type ----------------------------------------- */
+
+#define NO_HEAD 0xc1 /* no value begins with this byte */
+
+/* Reads the first byte of a value. Returns NO_HEAD if no byte is left. */
+static inline unsigned cursor_head (struct wire_cursor *cursor) {
+  return cursor->at < cursor->size ? cursor->data[cursor->at++] : NO_HEAD;
+}
+
+/* Reads the header of an array or a map. 'fixed' and 'wide' are the first bytes
+** of its forms with 4 and 16 bits. Each element has 'values' values. */
+static inline int cursor_container (struct wire_cursor *cursor, unsigned fixed,
+                                    unsigned wide, unsigned values,
+                                    uint32_t *count) {
+  struct wire_cursor ahead = *cursor;
+  unsigned head = cursor_head (&ahead);
+  uint64_t read = head - fixed;
+  int status = read <= 0x0f       ? RAFT_OK
+               : head == wide     ? cursor_number (&ahead, 2, &read)
+               : head == wide + 1 ? cursor_number (&ahead, 4, &read)
+                                  : RAFT_EMALFORMED;
+  if (status != RAFT_OK || read * values > ahead.size - ahead.at) {
+    return RAFT_EMALFORMED;
   }
-  return status;
+  cursor->at = ahead.at;
+  *count = (uint32_t)read;
+  return RAFT_OK;
 }
 
 int wire_cursor_array (struct wire_cursor *cursor, uint32_t *count) {
-  struct wire_value value;
-  int status = cursor_expect (cursor, WIRE_ARRAY, &value);
-  if (status == RAFT_OK) {
-    *count = value.count;
-  }
-  return status;
+  return cursor_container (cursor, 0x90, 0xdc, 1, count);
 }
 
 int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count) {
-  struct wire_value value;
-  int status = cursor_expect (cursor, WIRE_MAP, &value);
-  if (status == RAFT_OK) {
-    *count = value.count;
-  }
-  return status;
+  return cursor_container (cursor, 0x80, 0xde, 2, count);
 }
 
-/* Reads an unsigned number of any width: the sender need not have chosen the
-** shortest encoding. */
-static int cursor_read_natural (struct wire_cursor *cursor,
-                                uint64_t *number) {
-  struct wire_value value;
-  int status = cursor_read (cursor, &value);
-  if (status != RAFT_OK) {
-    return status;
-  }
-  if (value.type == WIRE_UNSIGNED) {
-    *number = value.number;
-  } else if (value.type == WIRE_INTEGER && value.integer >= 0) {
-    *number = (uint64_t)value.integer;
-  } else {
-    return RAFT_EMALFORMED;
-  }
-  return RAFT_OK;
-}
-
+/* The sender need not have chosen the shortest encoding, or an unsigned one. */
 int wire_cursor_unsigned (struct wire_cursor *cursor, uint64_t max,
                           uint64_t *number) {
-  size_t start = cursor->at;
+  struct wire_cursor ahead = *cursor;
+  unsigned head = cursor_head (&ahead);
   uint64_t read = 0;
-  int status = RAFT_OK;
-  if (start < cursor->size && cursor->data[start] <= 0x7f) {
-    read = cursor->data[start]; /* fast path: most numbers are a single byte */
-    cursor->at++;
-  } else {
-    status = cursor_read_natural (cursor, &read);
+  int status;
+  if (head <= 0x7f && head <= max) { /* most numbers are a single byte */
+    cursor->at = ahead.at;
+    *number = head;
+    return RAFT_OK;
   }
+  if (head >= 0xd0 && head <= 0xd3 && ahead.at < ahead.size
+      && ahead.data[ahead.at] <= 0x7f) {
+    head -= 4; /* an int that is not negative has the bytes of a uint */
+  }
+  status = head == 0xcf   ? cursor_number (&ahead, 8, &read)
+           : head == 0xcd ? cursor_number (&ahead, 2, &read)
+           : head == 0xcc ? cursor_number (&ahead, 1, &read)
+           : head == 0xce ? cursor_number (&ahead, 4, &read)
+                          : RAFT_EMALFORMED;
   if (status != RAFT_OK || read > max) {
-    cursor->at = start;
     return RAFT_EMALFORMED;
   }
+  cursor->at = ahead.at;
   *number = read;
   return RAFT_OK;
 }
 
 int wire_cursor_boolean (struct wire_cursor *cursor, bool *boolean) {
-  struct wire_value value;
-  int status = cursor_expect (cursor, WIRE_BOOLEAN, &value);
-  if (status == RAFT_OK) {
-    *boolean = value.boolean;
+  struct wire_cursor ahead = *cursor;
+  unsigned head = cursor_head (&ahead);
+  if (head != 0xc2 && head != 0xc3) {
+    return RAFT_EMALFORMED;
   }
-  return status;
+  cursor->at = ahead.at;
+  *boolean = head == 0xc3;
+  return RAFT_OK;
 }
 
 int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *view) {
-  struct wire_value value;
-  int status = cursor_expect (cursor, WIRE_STRING, &value);
-  if (status == RAFT_OK) {
-    view->data = value.data;
-    view->size = value.count;
+  struct wire_cursor ahead = *cursor;
+  unsigned head = cursor_head (&ahead);
+  uint64_t size = head - 0xa0; /* a fixstr; the others are bin and str */
+  int status = size <= 0x1f                   ? RAFT_OK
+               : head == 0xc6 || head == 0xdb ? cursor_number (&ahead, 4, &size)
+               : head == 0xc4 || head == 0xd9 ? cursor_number (&ahead, 1, &size)
+               : head == 0xc5 || head == 0xda ? cursor_number (&ahead, 2, &size)
+                                              : RAFT_EMALFORMED;
+  if (status != RAFT_OK || size > ahead.size - ahead.at) {
+    return RAFT_EMALFORMED;
   }
-  return status;
+  cursor->at = ahead.at + (size_t)size;
+  view->data = ahead.data + ahead.at;
+  view->size = (size_t)size;
+  return RAFT_OK;
 }
 
 int wire_cursor_value (struct wire_cursor *cursor, struct wire_view *view) {

@@ -38,6 +38,7 @@
 #include "base/error.h"
 #include "base/slice.h"
 #include "raft/raft.h"
+#include "wire/envelope.h"
 #include "wire/rpc.h"
 #include "wire/state_hash.h"
 #include "wire/upgrade.h"
@@ -218,11 +219,16 @@ uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
 ** as long as the received bytes are, and until 'scratch' is used again.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail, RAFT_ECORRUPT (wrong
 ** checksum), RAFT_EUNSUPPORTED (unknown kind of message, or of an entry that
-** must not be skipped), RAFT_ENOMEM. */
+** must not be skipped), RAFT_ENOMEM. *message is undefined then. */
 int wire_message_decode (struct wire_view params,
                          struct wire_message_scratch *scratch,
                          struct wire_message *message,
                          struct raft_detail *detail);
+/* Like wire_message_decode, for params whose envelope is already decoded. */
+int wire_message_open (const struct wire_envelope *envelope,
+                       struct wire_message_scratch *scratch,
+                       struct wire_message *message,
+                       struct raft_detail *detail);
 
 RAFT_HIDDEN_END
 

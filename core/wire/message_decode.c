@@ -12,6 +12,7 @@
 #include "base/checksum.h"
 #include "wire/configuration.h"
 #include "wire/entry.h"
+#include "wire/envelope.h"
 #include "wire/message.h"
 #include "wire/value.h"
 
@@ -72,8 +73,8 @@ static int scratch_reserve_configurations (struct wire_message_scratch *scratch,
 
 /* ---- fields ------------------------------------------------------------- */
 
-static int read_number (struct message_reader *reader, const char *name,
-                        uint64_t *number) {
+static inline int read_number (struct message_reader *reader, const char *name,
+                               uint64_t *number) {
   if (wire_cursor_unsigned (&reader->cursor, RAFT_INDEX_MAX, number)
       != RAFT_OK) {
     return raft_fail (reader->detail, RAFT_EMALFORMED,
@@ -521,76 +522,45 @@ static int read_body (struct message_reader *reader) {
   return status;
 }
 
-/* Reads the optional position after the body. */
-static bool read_position (struct wire_cursor *cursor, uint32_t count,
-                           struct wire_message *message) {
-  return count == 5
-         || (count == 7
-             && wire_cursor_unsigned (cursor, UINT64_MAX, &message->start)
-                  == RAFT_OK
-             && wire_cursor_unsigned (cursor, RAFT_INDEX_MAX, &message->batch)
-                  == RAFT_OK
-             && message->start != 0);
+static bool is_intact (const struct wire_envelope *envelope) {
+  uint64_t expected = wire_message_checksum (envelope->group, envelope->from,
+                                             envelope->to, envelope->body);
+  if (envelope->start != 0) {
+    expected = wire_position_checksum (expected, envelope->start,
+                                       envelope->batch);
+  }
+  return expected == envelope->checksum;
 }
 
-/* Reads [checksum, group, from, to, body, start, batch] and verifies the
-** checksum. */
-static int read_envelope (struct wire_view params,
-                          struct message_reader *reader) {
-  struct wire_cursor cursor = { params.data, params.size, 0 };
-  struct wire_message *message = reader->message;
-  struct wire_view body = { NULL, 0 };
-  uint64_t checksum = 0;
-  uint64_t expected;
-  uint32_t count = 0;
-  bool is_valid = wire_cursor_array (&cursor, &count) == RAFT_OK
-    && wire_cursor_unsigned (&cursor, UINT64_MAX, &checksum) == RAFT_OK
-    && wire_cursor_unsigned (&cursor, UINT64_MAX, &message->group) == RAFT_OK
-    && wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &message->from)
-         == RAFT_OK
-    && wire_cursor_unsigned (&cursor, RAFT_INDEX_MAX, &message->to) == RAFT_OK
-    && wire_cursor_string (&cursor, &body) == RAFT_OK
-    && read_position (&cursor, count, message)
-    && cursor.at == params.size && message->from != RAFT_ID_NONE
-    && message->to != RAFT_ID_NONE;
-  if (!is_valid) {
-    return raft_fail (reader->detail, RAFT_EMALFORMED,
-                      "message: expected [checksum, group, from, to, body], "
-                      "ids from 1");
-  }
-  expected = wire_message_checksum (message->group, message->from,
-                                    message->to, body);
-  if (count == 7) {
-    expected = wire_position_checksum (expected, message->start,
-                                       message->batch);
-  }
-  if (expected != checksum) {
-    return raft_fail (reader->detail, RAFT_ECORRUPT,
+int wire_message_open (const struct wire_envelope *envelope,
+                       struct wire_message_scratch *scratch,
+                       struct wire_message *message,
+                       struct raft_detail *detail) {
+  struct message_reader reader = {
+    { envelope->body.data, envelope->body.size, 0 }, scratch, message, detail
+  };
+  if (!is_intact (envelope)) {
+    return raft_fail (detail, RAFT_ECORRUPT,
                       "message: does not match its checksum");
   }
-  reader->cursor.data = body.data;
-  reader->cursor.size = body.size;
-  reader->cursor.at = 0;
-  return RAFT_OK;
+  raft_zero (message, sizeof *message);
+  message->group = envelope->group;
+  message->from = message->message.from = envelope->from;
+  message->to = message->message.to = envelope->to;
+  message->start = envelope->start;
+  message->batch = envelope->batch;
+  return read_body (&reader);
 }
 
 int wire_message_decode (struct wire_view params,
                          struct wire_message_scratch *scratch,
                          struct wire_message *message,
                          struct raft_detail *detail) {
-  struct wire_message read;
-  struct message_reader reader = { .scratch = scratch, .message = &read,
-                                   .detail = detail };
-  int status;
-  memset (&read, 0, sizeof read);
-  status = read_envelope (params, &reader);
-  if (status == RAFT_OK) {
-    status = read_body (&reader);
+  struct wire_envelope envelope;
+  if (wire_envelope_decode (params, &envelope) != RAFT_OK) {
+    return raft_fail (detail, RAFT_EMALFORMED,
+                      "message: expected [checksum, group, from, to, body], "
+                      "ids from 1");
   }
-  if (status == RAFT_OK) {
-    read.message.from = read.from;
-    read.message.to = read.to;
-    *message = read;
-  }
-  return status;
+  return wire_message_open (&envelope, scratch, message, detail);
 }

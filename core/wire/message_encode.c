@@ -8,8 +8,10 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/checksum.h"
 #include "base/panic.h"
+#include "wire/envelope.h"
 #include "wire/message.h"
 #include "wire/value.h"
 
@@ -37,31 +39,27 @@ uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
   return raft_mix (raft_mix (checksum + start) + batch);
 }
 
-static void store_big (uint8_t *at, uint64_t value, unsigned width) {
-  while (width > 0) {
-    width--;
-    at[width] = (uint8_t)value;
-    value >>= 8;
-  }
-}
-
 static void put (int status) {
   raft_assert (status == RAFT_OK); /* memory was reserved before */
 }
 
-static void put_number (struct message_frame *frame, uint64_t number) {
-  put (wire_value_unsigned (frame->out, number));
+/* Most numbers are a positive fixint, which is the number as one byte. */
+static inline void put_number (struct message_frame *frame, uint64_t number) {
+  struct raft_buffer *out = frame->out;
+  if (number <= 0x7f && out->size < out->capacity) {
+    out->data[out->size++] = (uint8_t)number;
+  } else {
+    put (wire_value_unsigned (out, number));
+  }
 }
 
-/* Appends the first byte of a number and 'width' bytes that are filled in
-** later. Returns the position of these bytes. */
-static size_t put_hole (struct message_frame *frame, uint8_t head,
-                        size_t width) {
-  uint8_t bytes[9] = { head };
-  size_t at = frame->out->size + 1;
-  put (raft_buffer_append (frame->out, bytes, width + 1));
-  return at;
-}
+/* The prefix is followed by the header of an array of 5, and by a uint 64 for
+** the checksum. The body is a bin 32. */
+#define PARAMS_AT WIRE_ENVELOPE_PREFIX_BYTES
+#define CHECKSUM_AT (PARAMS_AT + 2)
+static const char message_head[CHECKSUM_AT + 8]
+  = WIRE_ENVELOPE_PREFIX "\x95\xcf";
+static const char body_head[1 + 4] = "\xc6";
 
 static int frame_begin (struct message_frame *frame, size_t body_max) {
   struct raft_buffer *out = frame->out;
@@ -69,16 +67,13 @@ static int frame_begin (struct message_frame *frame, size_t body_max) {
   if (status != RAFT_OK) {
     return status;
   }
-  put (wire_value_array (out, 3));
-  put_number (frame, WIRE_NOTIFICATION);
-  put (wire_value_string (out, WIRE_MESSAGE_METHOD,
-                          sizeof WIRE_MESSAGE_METHOD - 1));
-  put (wire_value_array (out, 5));
-  frame->checksum_at = put_hole (frame, 0xcf, 8);
+  frame->checksum_at = out->size + CHECKSUM_AT;
+  put (raft_buffer_append (out, message_head, sizeof message_head));
   put_number (frame, frame->group);
   put_number (frame, frame->from);
   put_number (frame, frame->to);
-  frame->body_at = put_hole (frame, 0xc6, 4) + 4;
+  put (raft_buffer_append (out, body_head, sizeof body_head));
+  frame->body_at = out->size;
   return RAFT_OK;
 }
 
@@ -88,32 +83,24 @@ static void frame_end (struct message_frame *frame) {
   body.data = data + frame->body_at;
   body.size = frame->out->size - frame->body_at;
   raft_assert (body.size <= UINT32_MAX);
-  store_big (data + frame->body_at - 4, body.size, 4);
-  store_big (data + frame->checksum_at,
-             wire_message_checksum (frame->group, frame->from, frame->to,
-                                    body),
-             8);
+  raft_store_big_u32 (data + frame->body_at - 4, (uint32_t)body.size);
+  raft_store_big_u64 (
+    data + frame->checksum_at,
+    wire_message_checksum (frame->group, frame->from, frame->to, body));
 }
-
-/* A message begins with [2, "raft", [checksum: a first byte each for the
-** arrays and the checksum, which is a uint 64. */
-#define PARAMS_AT 7
-#define CHECKSUM_AT (PARAMS_AT + 2)
 
 int wire_message_add_position (struct raft_buffer *out, uint64_t start,
                                uint64_t batch) {
-  uint64_t checksum = 0;
+  uint64_t checksum;
   uint8_t *at;
   if (raft_buffer_reserve (out, 2 * 9) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
   raft_assert (out->data[PARAMS_AT] == 0x95);
   at = out->data + CHECKSUM_AT;
-  for (unsigned i = 0; i < 8; i++) {
-    checksum = checksum << 8 | at[i];
-  }
+  checksum = raft_load_big_u64 (at);
   out->data[PARAMS_AT] = 0x97;
-  store_big (at, wire_position_checksum (checksum, start, batch), 8);
+  raft_store_big_u64 (at, wire_position_checksum (checksum, start, batch));
   put (wire_value_unsigned (out, start));
   put (wire_value_unsigned (out, batch));
   return RAFT_OK;

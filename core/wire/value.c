@@ -17,7 +17,7 @@
 
 #define VALUE_HEAD_MAX 5 /* maximum size of a string's header */
 
-static int value_write (void *out, const char *bytes, size_t size) {
+static inline int value_write (void *out, const char *bytes, size_t size) {
   return raft_buffer_append (out, bytes, size);
 }
 
@@ -113,15 +113,12 @@ int wire_key_compare (const void *a, size_t a_size, const void *b,
   return (a_size > b_size) - (a_size < b_size);
 }
 
-/* Returns the length of the UTF-8 sequence at 'at', or 0 if it is invalid
+/* Returns the length of the multibyte sequence at 'at', or 0 if it is invalid
 ** (Unicode 15, table 3-7). */
 static size_t utf8_sequence (const uint8_t *at, size_t size) {
   uint8_t first = at[0];
   uint8_t low = 0x80, high = 0xbf; /* limits for the second byte */
   size_t count, i;
-  if (first < 0x80) {
-    return 1;
-  }
   if (first < 0xc2 || first > 0xf4) {
     return 0;
   }
@@ -152,6 +149,10 @@ bool wire_is_utf8 (const void *data, size_t size) {
         at += sizeof word;
         continue;
       }
+    }
+    if (bytes[at] < 0x80) {
+      at++;
+      continue;
     }
     step = utf8_sequence (bytes + at, size - at);
     if (step == 0) {

@@ -16,6 +16,7 @@ struct sim_checks *sim_checks_new (struct simulation *sim) {
   struct sim_checks *checks = calloc (1, sizeof *checks);
   (void)sim;
   if (checks != NULL) {
+    wire_message_scratch_init (&checks->decoder, &raft_memory_plain);
     for (unsigned id = 0; id <= SIM_MEMBERS_MAX; id++) {
       checks->members[id].dirty = RAFT_INDEX_MAX;
     }
@@ -31,6 +32,7 @@ void sim_checks_free (struct sim_checks *checks) {
     free (checks->members[id].log);
     free (checks->members[id].votes);
   }
+  wire_message_scratch_free (&checks->decoder);
   free (checks->leaders);
   free (checks->configurations);
   free (checks->heads);

@@ -74,6 +74,7 @@
 #include "sim/member/machine.h"
 #include "sim/member/member.h"
 #include "sim/simulation.h"
+#include "wire/message.h"
 
 #define SIM_CHECKS_HARM 2 /* value of option checks */
 /* acknowledgements to inspect after a restart or truncation */
@@ -190,6 +191,7 @@ struct check_known_version {
 
 struct sim_checks {
   struct check_member members[SIM_MEMBERS_MAX + 1];
+  struct wire_message_scratch decoder; /* for the messages that members send */
   raft_term led;                    /* highest term that had a leader */
   struct check_leadership *leaders; /* indexed by term */
   size_t leader_capacity;
@@ -256,7 +258,7 @@ void sim_check_trace (struct simulation *sim, struct sim_member *member,
 /* Checks a message before it is sent, and returns its kind. */
 enum sim_subject_kind sim_check_sent (struct simulation *sim,
                                       struct sim_member *member, raft_id to,
-                                      const uint8_t *data, size_t size);
+                                      const struct wire_envelope *envelope);
 /* To be called after each event of a member. */
 void sim_check_member (struct simulation *sim, struct sim_member *member);
 void sim_check_applied (struct simulation *sim, struct sim_member *member,

@@ -7,8 +7,6 @@
 ** what the member reports as durable. For some of them the disk is read back
 ** too (check/disk.c). */
 
-#include <string.h>
-
 #include "sim/check/internal.h"
 #include "sim/member/version.h"
 #include "wire/message.h"
@@ -84,42 +82,14 @@ void sim_check_elected (struct simulation *sim, struct sim_member *member,
 
 /* ---- promises ---------------------------------------------------------- */
 
-/* The kind of a message of core/raft, or 0 for other messages. It is read
-** without decoding the entries. */
-static uint64_t kind_of (const uint8_t *data, size_t size,
-                         struct wire_view *params) {
-  struct wire_cursor cursor = { data, size, 0 };
-  struct wire_value value;
-  struct wire_cursor body;
-  size_t skipped;
-  if (wire_cursor_next (&cursor, &value) != RAFT_OK || value.count != 3
-      || wire_cursor_skip (&cursor) != RAFT_OK
-      || wire_cursor_next (&cursor, &value) != RAFT_OK || value.count != 4
-      || memcmp (value.data, "raft", 4) != 0) {
-    return 0;
-  }
-  params->data = data + cursor.at;
-  params->size = size - cursor.at;
-  if (wire_cursor_next (&cursor, &value) != RAFT_OK
-      || (value.count != 5 && value.count != 7)) { /* 7: with a log position */
-    return 0;
-  }
-  for (skipped = 0; skipped < 4; skipped++) {
-    if (wire_cursor_skip (&cursor) != RAFT_OK) {
-      return 0;
-    }
-  }
-  if (wire_cursor_next (&cursor, &value) != RAFT_OK
-      || value.type != WIRE_STRING) {
-    return 0;
-  }
-  body = (struct wire_cursor){ value.data, value.count, 0 };
-  if (wire_cursor_next (&body, &value) != RAFT_OK
-      || wire_cursor_next (&body, &value) != RAFT_OK
-      || value.type != WIRE_INTEGER) {
-    return 0;
-  }
-  return (uint64_t)value.integer;
+/* Returns the kind of a message without decoding its fields; 0: invalid. */
+static uint64_t kind_of (struct wire_view body) {
+  struct wire_cursor cursor = { body.data, body.size, 0 };
+  uint32_t count;
+  uint64_t kind;
+  return wire_cursor_array (&cursor, &count) == RAFT_OK
+             && wire_cursor_unsigned (&cursor, INT64_MAX, &kind) == RAFT_OK
+           ? kind : 0;
 }
 
 static bool makes_claim (const struct raft_message *message) {
@@ -171,13 +141,12 @@ static void check_read_by (struct simulation *sim,
 
 enum sim_subject_kind sim_check_sent (struct simulation *sim,
                                       struct sim_member *member, raft_id to,
-                                      const uint8_t *data, size_t size) {
-  struct wire_view params;
-  uint64_t kind = kind_of (data, size, &params);
-  struct wire_message_scratch scratch;
+                                      const struct wire_envelope *envelope) {
+  uint64_t kind = kind_of (envelope->body);
   struct wire_message message;
-  struct raft_detail detail;
-  check_read_by (sim, member, to, kind);
+  if (kind > RAFT_MESSAGE_TIMEOUT_NOW) { /* every version knows the others */
+    check_read_by (sim, member, to, kind);
+  }
   if (kind == WIRE_MESSAGE_PROBE) {
     return SIM_SUBJECT_PROBE;
   }
@@ -188,8 +157,8 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
              ? SIM_SUBJECT_MESSAGE
              : (enum sim_subject_kind)kind;
   }
-  wire_message_scratch_init (&scratch, &raft_memory_plain);
-  if (wire_message_decode (params, &scratch, &message, &detail) != RAFT_OK
+  if (wire_message_open (envelope, &sim->checks->decoder, &message, NULL)
+        != RAFT_OK
       || message.from != member->id || message.to != to) {
     sim_violate (sim, "sent", "member %llu sends an invalid message",
                  (number)member->id);
@@ -200,7 +169,6 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
     }
     add_claim (sim, member, &message.message);
   }
-  wire_message_scratch_free (&scratch);
   return (enum sim_subject_kind)kind;
 }
 

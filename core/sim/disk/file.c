@@ -83,14 +83,17 @@ static struct sim_chunk *image_chunk (struct sim_image *image,
                                       size_t number) {
   struct sim_chunk *chunk;
   struct sim_chunk *old;
-  image_grow (image, number + 1);
+  if (number >= image->count) {
+    image_grow (image, number + 1);
+  }
   old = image->chunks[number];
   if (old != NULL && old->owners == 1) {
     return old;
   }
   chunk = raft_allocate (&raft_memory_plain, sizeof *chunk);
   raft_assert (chunk != NULL);
-  memcpy (chunk->bytes, old != NULL ? old->bytes : zeros, SIM_CHUNK_BYTES);
+  raft_copy_bytes (chunk->bytes, old != NULL ? old->bytes : zeros,
+                   SIM_CHUNK_BYTES);
   chunk->owners = 1;
   chunk_release (old);
   image->chunks[number] = chunk;
@@ -105,7 +108,7 @@ static void image_write (struct sim_image *image, uint64_t offset,
     struct sim_chunk *chunk
       = image_chunk (image, (size_t)(offset / SIM_CHUNK_BYTES));
     part = part < size ? part : size;
-    memcpy (chunk->bytes + within, data, part);
+    raft_copy_bytes (chunk->bytes + within, data, part);
     data += part;
     offset += part;
     size -= part;
@@ -123,7 +126,7 @@ void sim_file_read (const struct sim_image *image, uint64_t offset,
       bytes = image->chunks[number]->bytes;
     }
     part = part < size ? part : size;
-    memcpy (data, bytes + within, part);
+    raft_copy_bytes (data, bytes + within, part);
     data += part;
     offset += part;
     size -= part;
@@ -141,8 +144,8 @@ static void image_resize (struct sim_image *image, uint64_t size) {
   }
   if (within > 0 && whole <= image->count
       && image->chunks[whole - 1] != NULL) {
-    memset (image_chunk (image, whole - 1)->bytes + within, 0,
-            SIM_CHUNK_BYTES - within);
+    raft_zero (image_chunk (image, whole - 1)->bytes + within,
+               SIM_CHUNK_BYTES - within);
   }
   image->size = size;
 }
@@ -227,7 +230,7 @@ void sim_file_begin (struct sim_file *file) {
 }
 
 /* The unsynced change of a sector. Several writes of one request to a sector
-** are one change. */
+** are one change. A new change starts with the visible bytes. */
 static struct sim_change *change_of (struct sim_file *file,
                                      uint64_t sector) {
   struct sim_change *change;
@@ -240,6 +243,8 @@ static struct sim_change *change_of (struct sim_file *file,
   reserve_changes (file, file->change_count + 1);
   change = &file->changes[file->change_count];
   change->sector = sector;
+  sim_file_read (&file->seen, sector * SIM_SECTOR_BYTES, change->bytes,
+                 SIM_SECTOR_BYTES);
   file->change_count++;
   return change;
 }
@@ -254,9 +259,8 @@ void sim_file_write (struct sim_file *file, uint64_t offset,
     part = part < size ? part : size;
     if (policy == NULL || policy->keep (policy)) {
       extend (file, offset + part);
+      raft_copy_bytes (change_of (file, sector)->bytes + within, data, part);
       image_write (&file->seen, offset, data, part);
-      sim_file_read (&file->seen, sector * SIM_SECTOR_BYTES,
-                     change_of (file, sector)->bytes, SIM_SECTOR_BYTES);
       file->is_same = false;
     }
     data += part;

@@ -9,13 +9,11 @@
 
 #include "sim/faults/set_back.h"
 
-#include "base/panic.h"
 #include "sim/check/check.h"
 #include "sim/faults/loss_limit.h"
 #include "sim/faults/nemesis.h"
 #include "sim/net/net.h"
 #include "sim/schedule/action.h"
-#include "wire/message.h"
 
 #define NOTED_AFTER (2 * RAFT_SECOND)
 /* The longest round trip that members with adaptive timeouts wait for. */
@@ -38,33 +36,22 @@ void sim_set_back_on_message (struct simulation *sim,
                               const struct sim_event *event) {
   const struct sim_member *from = sim->members[event->source];
   struct sim_known *known = &member->known[event->source];
-  struct wire_message_scratch scratch;
-  struct wire_message message;
-  struct wire_rpc rpc;
-  int status;
   if (!sim_storage_keeps_older (sim)) {
     return;
   }
-  wire_message_scratch_init (&scratch, &raft_memory_plain);
-  status = wire_rpc_decode (event->bytes, event->size, &rpc);
-  if (status == RAFT_OK) {
-    status = wire_message_decode (rpc.params, &scratch, &message, NULL);
-  }
-  raft_assert (status == RAFT_OK);
-  wire_message_scratch_free (&scratch);
   if (member->is_set_back) {
     sim_violate (sim, "set_back", "member %llu takes part, although others "
                  "know more of its log than it has",
                  (unsigned long long)member->id);
-  } else if (message.start != 0 && sim_member_is_up (from)
+  } else if (event->start != 0 && sim_member_is_up (from)
              && known->process == from->process
-             && message.start != replica_position (from->replica).start) {
+             && event->start != replica_position (from->replica).start) {
     sim_violate (sim, "set_back", "member %llu accepts a message of an "
                  "earlier process of member %llu",
                  (unsigned long long)member->id,
                  (unsigned long long)from->id);
   }
-  note (known, message.batch, sim->now);
+  note (known, event->batch, sim->now);
 }
 
 void sim_set_back_on_end (struct sim_member *member) {

@@ -25,15 +25,6 @@ void sim_drift_set (struct sim_drift *drift, raft_time now, bool is_slower,
   drift->rate = is_slower ? SIM_DRIFT_ONE - parts : SIM_DRIFT_ONE + parts;
 }
 
-raft_time sim_drift_now (const struct sim_drift *drift, raft_time now) {
-  raft_time passed = now - drift->since;
-  raft_assert (now >= drift->since);
-  return drift->from
-         + (drift->rate == SIM_DRIFT_ONE
-              ? passed
-              : passed * drift->rate / SIM_DRIFT_ONE);
-}
-
 raft_time sim_drift_until (const struct sim_drift *drift, raft_time time) {
   raft_time wait = time > drift->from ? time - drift->from : 0;
   if (drift->rate == SIM_DRIFT_ONE || wait > FAR) {

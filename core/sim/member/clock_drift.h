@@ -9,6 +9,7 @@
 #ifndef RAFT_SIM_MEMBER_CLOCK_DRIFT_H
 #define RAFT_SIM_MEMBER_CLOCK_DRIFT_H
 
+#include "base/panic.h"
 #include "base/types.h"
 
 #define SIM_DRIFT_ONE 1000000   /* rate of a correct clock */
@@ -28,7 +29,16 @@ void sim_drift_init (struct sim_drift *drift, raft_time now);
 void sim_drift_set (struct sim_drift *drift, raft_time now, bool is_slower,
                     uint64_t parts);
 /* What the clock shows at simulated time 'now'. */
-raft_time sim_drift_now (const struct sim_drift *drift, raft_time now);
+static inline raft_time sim_drift_now (const struct sim_drift *drift,
+                                       raft_time now) {
+  raft_time passed = now - drift->since;
+  raft_assert (now >= drift->since);
+  return drift->from
+         + (drift->rate == SIM_DRIFT_ONE
+              ? passed
+              : passed * drift->rate / SIM_DRIFT_ONE);
+}
+
 /* The first simulated time at which the clock shows 'time' or later. */
 raft_time sim_drift_until (const struct sim_drift *drift, raft_time time);
 

@@ -200,8 +200,14 @@ void sim_connection_hang_up (struct sim_net *net, uint64_t number) {
   }
 }
 
+/* Returns the number of slots, from the first, that may have a connection. */
+static size_t used_slots (const struct sim_net *net) {
+  return net->next_connection < SIM_CONNECTIONS_MAX
+           ? (size_t)net->next_connection : SIM_CONNECTIONS_MAX;
+}
+
 void sim_connection_on_process_end (struct sim_net *net, raft_id member) {
-  for (size_t i = 0; i < SIM_CONNECTIONS_MAX; i++) {
+  for (size_t i = 0; i < used_slots (net); i++) {
     if (net->connections[i].number != 0
         && net->connections[i].member == member) {
       sim_connection_hang_up (net, net->connections[i].number);
@@ -214,7 +220,7 @@ void sim_connection_on_process_end (struct sim_net *net, raft_id member) {
 void sim_connection_reset (struct sim_net *net, raft_id member) {
   const uint64_t fields[4] = { RAFT_ID_NONE, member };
   sim_trace_fields (net->sim, RAFT_TRACE_SIM_RESET, RAFT_ID_NONE, fields);
-  for (size_t i = 0; i < SIM_CONNECTIONS_MAX; i++) {
+  for (size_t i = 0; i < used_slots (net); i++) {
     struct sim_connection *connection = &net->connections[i];
     if (connection->number != 0 && connection->member == member) {
       net->sim->counters.client_resets++;
@@ -226,7 +232,7 @@ void sim_connection_reset (struct sim_net *net, raft_id member) {
 }
 
 void sim_connection_end_dead (struct sim_net *net) {
-  for (size_t i = 0; i < SIM_CONNECTIONS_MAX; i++) {
+  for (size_t i = 0; i < used_slots (net); i++) {
     const struct sim_connection *connection = &net->connections[i];
     if (connection->number != 0 && connection->is_dead) {
       sim_connection_end (net, connection->number);

@@ -5,6 +5,7 @@
 #include "sim/net/link.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "sim/check/check.h"
 #include "sim/member/member.h"
@@ -42,21 +43,27 @@ static void push_link_down (struct sim_net *net, struct sim_member *member,
 }
 
 /* 'answered' is the member whose greeting is answered; 0: none. */
-static int encode_greeting (struct sim_member *member, raft_id answered,
-                            struct raft_buffer *out) {
+static const struct raft_buffer *encode_greeting (struct sim_member *member,
+                                                  raft_id answered) {
+  struct sim_greeting *last = &member->sim->net->greetings[member->id];
   struct wire_greeting greeting;
   replica_greeting (member->replica, answered, &greeting);
   member->incarnation = greeting.incarnation;
-  raft_buffer_init (out, &raft_memory_plain);
-  return wire_greeting_encode (out, &greeting);
+  if (memcmp (&greeting, &last->fields, sizeof greeting) != 0) {
+    int status;
+    memcpy (&last->fields, &greeting, sizeof greeting);
+    last->bytes.size = 0;
+    status = wire_greeting_encode (&last->bytes, &greeting);
+    raft_assert (status == RAFT_OK);
+  }
+  return &last->bytes;
 }
 
-/* Sends a greeting or a refusal, and frees 'bytes'. */
+/* Sends a greeting or a refusal. */
 static void send_bytes (struct sim_net *net, struct sim_event *event,
                         struct sim_member *from, raft_id to,
-                        struct raft_buffer *bytes) {
+                        const struct raft_buffer *bytes) {
   sim_event_fill (event, bytes->data, bytes->size);
-  raft_buffer_free (bytes);
   event->target = (uint32_t)to;
   event->source = (uint32_t)from->id;
   sim_queue_push (&net->sim->queue, event,
@@ -71,13 +78,11 @@ static void send_greeting (struct sim_net *net, struct sim_member *from,
                            raft_id to, enum sim_event_kind kind,
                            uint64_t process, uint64_t epoch) {
   struct sim_event *event = sim_event_new (&net->sim->queue, kind);
-  struct raft_buffer bytes;
-  int status = encode_greeting (
-    from, kind == SIM_EVENT_GREETED ? to : RAFT_ID_NONE, &bytes);
-  raft_assert (status == RAFT_OK);
+  const struct raft_buffer *bytes
+    = encode_greeting (from, kind == SIM_EVENT_GREETED ? to : RAFT_ID_NONE);
   event->process = process;
   event->tag = epoch;
-  send_bytes (net, event, from, to, &bytes);
+  send_bytes (net, event, from, to, bytes);
 }
 
 static void send_refusal (struct sim_net *net, struct sim_member *from,
@@ -93,6 +98,7 @@ static void send_refusal (struct sim_net *net, struct sim_member *from,
   event->process = net->sim->members[dialled->source]->process;
   event->tag = dialled->tag;
   send_bytes (net, event, from, dialled->source, &bytes);
+  raft_buffer_free (&bytes);
 }
 
 static void dial (struct sim_net *net, struct sim_member *from, raft_id to) {

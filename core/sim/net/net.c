@@ -30,11 +30,17 @@ struct sim_net *sim_net_new (struct simulation *sim) {
   if (net != NULL) {
     net->sim = sim;
     net->next_connection = 1;
+    for (unsigned id = 1; id <= SIM_MEMBERS_MAX; id++) {
+      raft_buffer_init (&net->greetings[id].bytes, &raft_memory_plain);
+    }
   }
   return net;
 }
 
 void sim_net_free (struct sim_net *net) {
+  for (unsigned id = 1; net != NULL && id <= SIM_MEMBERS_MAX; id++) {
+    raft_buffer_free (&net->greetings[id].bytes);
+  }
   free (net);
 }
 
@@ -164,6 +170,8 @@ static struct sim_event *message_new (struct sim_net *net,
   event->source = (uint32_t)from->id;
   event->tag = from->incarnation;
   event->message = net->sending;
+  event->start = net->envelope.start;
+  event->batch = net->envelope.batch;
   link->under_way++;
   return event;
 }
@@ -208,9 +216,17 @@ static void net_send (struct port_net *port, raft_id to,
   struct sim_net *net = sim->net;
   struct sim_subject subject;
   enum sim_subject_kind kind;
+  struct wire_view params;
   (void)class_;
   raft_assert (to >= 1 && to <= sim->member_count && to != from->id);
-  kind = sim_check_sent (sim, from, to, message.data, message.size);
+  if (wire_envelope_find (message.data, message.size, &params) != RAFT_OK
+      || wire_envelope_decode (params, &net->envelope) != RAFT_OK) {
+    sim_violate (sim, "sent", "member %llu sends an invalid message",
+                 (unsigned long long)from->id);
+    raft_slice_release (&message);
+    return;
+  }
+  kind = sim_check_sent (sim, from, to, &net->envelope);
   subject = sim_next_subject (sim, kind, sim_scope_pair (from->id, to));
   net->sending = 0;
   if (kind != SIM_SUBJECT_PROBE) { /* probes would only crowd the diagrams */
@@ -269,13 +285,17 @@ void sim_net_port (struct port_net *port) {
 /* ---- arriving ---------------------------------------------------------- */
 
 /* As a real server does, checks that the bytes are exactly one complete
-** MessagePack value within the limits. */
+** MessagePack value within the limits. net_send has already decoded the
+** envelope, so only flipped bits or the size can make a message fail. */
 static int check_format (const struct sim_event *event) {
   struct wire_scan_limits limits = { 16 * RAFT_MIB, 1024 * 1024,
                                      WIRE_DEPTH_MAX };
   struct wire_scan scan;
   uint64_t size = 0;
   int status;
+  if (event->reason == 0 && event->size <= limits.bytes) {
+    return RAFT_OK;
+  }
   wire_scan_init (&scan, &limits);
   status = wire_scan_feed (&scan, event->bytes, event->size, &size);
   if (status == RAFT_OK && size != event->size) {

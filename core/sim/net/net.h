@@ -15,6 +15,8 @@
 
 #include "port/net.h"
 #include "sim/simulation.h"
+#include "wire/envelope.h"
+#include "wire/greeting.h"
 
 #define SIM_CONNECTIONS_MAX 4096
 /* connection number of admin requests */
@@ -47,6 +49,12 @@ struct sim_connection {
   raft_time requested;   /* arrival time of the latest request */
 };
 
+/* The last greeting of a member. Redials mostly send the same one again. */
+struct sim_greeting {
+  struct wire_greeting fields;
+  struct raft_buffer bytes;
+};
+
 struct sim_net {
   struct simulation *sim;
   struct sim_link links[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
@@ -55,11 +63,13 @@ struct sim_net {
   uint8_t blocked[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
   /* Additional delay in microseconds, by row and column in the same way. */
   raft_time slow[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
+  struct sim_greeting greetings[SIM_MEMBERS_MAX + 1];
   struct sim_connection connections[SIM_CONNECTIONS_MAX];
   uint64_t next_connection;
   /* messages sent between members so far; numbers them in the trace */
   uint64_t messages;
   uint64_t sending;      /* number of the current message; 0: not recorded */
+  struct wire_envelope envelope; /* of the current message */
 };
 
 RAFT_HIDDEN_BEGIN

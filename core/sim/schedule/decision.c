@@ -32,16 +32,6 @@ uint32_t sim_scope_client (uint32_t client, raft_id member) {
   return 256 + (client << PAIR_BITS | (uint32_t)member);
 }
 
-uint32_t sim_scope_member (raft_id member) {
-  return (uint32_t)member;
-}
-
-struct sim_subject sim_subject_of (enum sim_subject_kind kind, uint32_t scope,
-                                   uint32_t number) {
-  return (struct sim_subject){ (uint64_t)kind << 48 | (uint64_t)scope << 32
-                              | number };
-}
-
 struct sim_subject sim_subject_next (struct sim_decisions *decisions,
                                      enum sim_subject_kind kind,
                                      uint32_t scope) {
@@ -50,12 +40,6 @@ struct sim_subject sim_subject_next (struct sim_decisions *decisions,
   count = &decisions->counts[(size_t)kind * SIM_SCOPES_MAX + scope];
   (*count)++;
   return sim_subject_of (kind, scope, *count);
-}
-
-uint64_t sim_decisions_bits (const struct sim_decisions *decisions,
-                             enum sim_decision_kind kind,
-                             struct sim_subject subject) {
-  return raft_mix (raft_mix (subject.code ^ decisions->salt) + kind);
 }
 
 /* ---- drawing and recording --------------------------------------------- */

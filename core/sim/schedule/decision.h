@@ -15,6 +15,7 @@
 #ifndef RAFT_SIM_SCHEDULE_DECISION_H
 #define RAFT_SIM_SCHEDULE_DECISION_H
 
+#include "base/checksum.h"
 #include "base/types.h"
 #include "sim/check/map.h"
 
@@ -113,20 +114,28 @@ void sim_decisions_free (struct sim_decisions *decisions);
 ** 'member' may be 0, if the subject concerns no member. */
 uint32_t sim_scope_pair (raft_id from, raft_id to);
 uint32_t sim_scope_client (uint32_t client, raft_id member);
-uint32_t sim_scope_member (raft_id member);
+static inline uint32_t sim_scope_member (raft_id member) {
+  return (uint32_t)member;
+}
 
 /* Counts and returns the next subject of that kind and scope. */
 struct sim_subject sim_subject_next (struct sim_decisions *decisions,
                                      enum sim_subject_kind kind,
                                      uint32_t scope);
 /* The subject with that number, without counting it. */
-struct sim_subject sim_subject_of (enum sim_subject_kind kind, uint32_t scope,
-                                   uint32_t number);
+static inline struct sim_subject sim_subject_of (enum sim_subject_kind kind,
+                                                 uint32_t scope,
+                                                 uint32_t number) {
+  return (struct sim_subject){ (uint64_t)kind << 48 | (uint64_t)scope << 32
+                              | number };
+}
 
 /* 64 random bits: a hash of the seed, the kind and the subject. */
-uint64_t sim_decisions_bits (const struct sim_decisions *decisions,
-                             enum sim_decision_kind kind,
-                             struct sim_subject subject);
+static inline uint64_t sim_decisions_bits (
+  const struct sim_decisions *decisions, enum sim_decision_kind kind,
+  struct sim_subject subject) {
+  return raft_mix (raft_mix (subject.code ^ decisions->salt) + kind);
+}
 
 /* The next subject of that kind and scope. Each kind of decision may be made
 ** about it once. */

@@ -12,10 +12,6 @@
 
 /* ---- records ----------------------------------------------------------- */
 
-void sim_hash (struct simulation *sim, uint64_t value) {
-  sim->trace_hash = raft_mix (sim->trace_hash ^ value);
-}
-
 void sim_trace (struct simulation *sim, const struct raft_trace *trace) {
   struct raft_trace *kept;
   sim->trace_hash = raft_trace_hash (sim->trace_hash, trace);

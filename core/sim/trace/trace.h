@@ -11,6 +11,7 @@
 #ifndef RAFT_SIM_TRACE_TRACE_H
 #define RAFT_SIM_TRACE_TRACE_H
 
+#include "base/checksum.h"
 #include "sim/client/client.h"
 #include "sim/simulation.h"
 
@@ -31,7 +32,10 @@ struct sim_kept_operation {
 RAFT_HIDDEN_BEGIN
 
 /* Adds a number, or a record of a member, to the trace hash. */
-void sim_hash (struct simulation *sim, uint64_t value);
+static inline void sim_hash (struct simulation *sim, uint64_t value) {
+  sim->trace_hash = raft_mix (sim->trace_hash ^ value);
+}
+
 void sim_trace (struct simulation *sim, const struct raft_trace *trace);
 /* Returns the next record to fill in, all zero, which replaces the oldest one;
 ** NULL when no traces are kept. */

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: MIT
+**
+** envelope.h - the fields around the body of a message between members.
+**
+** message.h describes the format. */
+
+#ifndef RAFT_WIRE_ENVELOPE_H
+#define RAFT_WIRE_ENVELOPE_H
+
+#include "wire/rpc.h"
+
+/* The shortest encoding of [2, "raft", which precedes the params. */
+#define WIRE_ENVELOPE_PREFIX "\x93\x02\xa4raft"
+#define WIRE_ENVELOPE_PREFIX_BYTES (sizeof WIRE_ENVELOPE_PREFIX - 1)
+
+struct wire_envelope {
+  uint64_t checksum;
+  uint64_t group;
+  raft_id from;
+  raft_id to;
+  struct wire_view body;
+  uint64_t start; /* the sender's position; 0: not sent */
+  uint64_t batch;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Finds the params of a "raft" notification, which may still be invalid.
+** Errors: RAFT_EMALFORMED. */
+int wire_envelope_find (const uint8_t *data, size_t size,
+                        struct wire_view *params);
+
+/* Decodes the params, and checks that no bytes follow them. It does not look
+** at the body or verify the checksum. Errors: RAFT_EMALFORMED. */
+int wire_envelope_decode (struct wire_view params,
+                          struct wire_envelope *envelope);
+
+RAFT_HIDDEN_END
+
+#endif
