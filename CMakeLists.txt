@@ -203,6 +203,7 @@ set (client_sources
   core/client/client.c
   core/client/denied.c
   core/client/failure.c
+  core/client/message.c
   core/client/send.c
   core/client/target.c
 )

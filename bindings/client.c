@@ -10,6 +10,8 @@
 **   handle:take () -> number, true, result
 **                  -> number, nil, message, code, leader, retry_ms
 **                  -> nothing when no call has completed
+**   handle:take_batch (numbers, results) -> count: takes calls up to the first
+**                  that failed, and stores their numbers and results
 **   handle:fd ()
 **   handle:wait () -> microseconds until the next deadline, or nil: none
 **   handle:close ()   handle:is_closed ()
@@ -28,17 +30,29 @@
 #include "uv/clock.h"
 
 #define CLIENT "raft.client"
+/* A batch ends after this many bytes of results, which limits the memory of
+** decoded results that wait for their callbacks. */
+#define BATCH_BYTES (64 * RAFT_KIB)
 
 struct client_box {
   struct real_client caller;
   struct raft_buffer bytes;  /* the value that is being encoded */
-  /* the call that 'take' has returned; released by the next 'take' */
+  /* The calls that were taken last. The next 'take' or 'take_batch' releases
+  ** them; until then no new call gets one of their numbers. */
   struct real_call *taken;
   bool is_open;
 };
 
+/* Each method has the metatable as its upvalue. Comparing with that is faster
+** than luaL_checkudata, which looks it up by name. */
 static struct client_box *check_box (lua_State *L) {
-  return luaL_checkudata (L, 1, CLIENT);
+  struct client_box *box = lua_touserdata (L, 1);
+  if (box == NULL || !lua_getmetatable (L, 1)
+      || !lua_rawequal (L, -1, lua_upvalueindex (1))) {
+    return luaL_checkudata (L, 1, CLIENT); /* raises the error */
+  }
+  lua_pop (L, 1);
+  return box;
 }
 
 static struct client_box *check_open (lua_State *L) {
@@ -62,6 +76,7 @@ static raft_time check_time (lua_State *L, int index) {
 static int encode (lua_State *L, struct client_box *box, int index,
                    struct raft_detail *detail) {
   box->bytes.size = 0;
+  detail->text[0] = '\0';
   return binding_value_encode (L, index, &box->bytes, detail);
 }
 
@@ -78,7 +93,7 @@ static int started (lua_State *L, const struct client_box *box, int status,
   if (status != RAFT_OK) {
     return binding_push_failure (L, status, detail);
   }
-  lua_pushnumber (L, (lua_Number)number);
+  lua_pushinteger (L, (lua_Integer)number);
   return 1;
 }
 
@@ -89,7 +104,7 @@ static struct wire_view encoded (const struct client_box *box) {
 
 static int client_handle_propose (lua_State *L) {
   struct client_box *box = check_open (L);
-  struct raft_detail detail = { "" };
+  struct raft_detail detail;
   raft_time deadline = check_time (L, 3);
   uint64_t number = 0;
   int status = encode (L, box, 2, &detail);
@@ -104,7 +119,7 @@ static int client_handle_query (lua_State *L) {
   static const char *const reads[]
     = { "linear", "stale", "lease", "follower", NULL };
   struct client_box *box = check_open (L);
-  struct raft_detail detail = { "" };
+  struct raft_detail detail;
   struct wire_query query = { .question = { NULL, 0 } };
   raft_time deadline = check_time (L, 4);
   uint64_t number = 0;
@@ -122,7 +137,7 @@ static int client_handle_query (lua_State *L) {
 
 static int client_handle_ask (lua_State *L) {
   struct client_box *box = check_open (L);
-  struct raft_detail detail = { "" };
+  struct raft_detail detail;
   unsigned endpoint = (unsigned)luaL_checkinteger (L, 2);
   const char *method = luaL_checkstring (L, 3);
   raft_time deadline = check_time (L, 5);
@@ -152,10 +167,20 @@ static int client_handle_turn (lua_State *L) {
 }
 
 static void give_back (struct client_box *box) {
-  if (box->taken != NULL) {
-    real_client_recycle (&box->caller, box->taken);
-    box->taken = NULL;
+  while (box->taken != NULL) {
+    struct real_call *call = box->taken;
+    box->taken = call->next;
+    real_client_recycle (&box->caller, call);
   }
+}
+
+static struct real_call *take (struct client_box *box) {
+  struct real_call *call = real_client_take (&box->caller);
+  if (call != NULL) {
+    call->next = box->taken;
+    box->taken = call;
+  }
+  return call;
 }
 
 static void push_or_nil (lua_State *L, uint64_t number) {
@@ -208,14 +233,39 @@ static int client_handle_take (lua_State *L) {
   struct real_call *call;
   luaL_checkstack (L, 8, "raft.client");
   give_back (box);
-  call = real_client_take (&box->caller);
+  call = take (box);
   if (call == NULL) {
     return 0;
   }
-  box->taken = call;
-  lua_pushnumber (L, (lua_Number)call->number);
+  lua_pushinteger (L, (lua_Integer)call->number);
   return 1 + (call->call.status == RAFT_OK ? push_result (L, call)
                                            : push_failed (L, call));
+}
+
+/* The calls are taken after all results are decoded, so that none is lost if
+** Lua runs out of memory. */
+static int client_handle_take_batch (lua_State *L) {
+  struct client_box *box = check_box (L);
+  const struct real_call *call = box->caller.done;
+  size_t bytes = 0;
+  int count = 0;
+  luaL_checktype (L, 2, LUA_TTABLE);
+  luaL_checktype (L, 3, LUA_TTABLE);
+  give_back (box);
+  while (call != NULL && call->call.status == RAFT_OK && bytes < BATCH_BYTES
+         && binding_value_decode (L, call->result.data, call->result.size, NULL)
+              == RAFT_OK) {
+    lua_rawseti (L, 3, ++count);
+    lua_pushinteger (L, (lua_Integer)call->number);
+    lua_rawseti (L, 2, count);
+    bytes += call->result.size;
+    call = call->next;
+  }
+  for (int i = 0; i < count; i++) {
+    (void)take (box);
+  }
+  lua_pushinteger (L, count);
+  return 1;
 }
 
 static int client_handle_fd (lua_State *L) {
@@ -266,6 +316,7 @@ static const luaL_Reg methods[] = {
   { "cancel", client_handle_cancel },
   { "turn", client_handle_turn },
   { "take", client_handle_take },
+  { "take_batch", client_handle_take_batch },
   { "fd", client_handle_fd },
   { "wait", client_handle_wait },
   { "close", client_handle_close },
@@ -345,9 +396,15 @@ static int clock_wall (lua_State *L) {
 
 void binding_client_open (lua_State *L) {
   if (luaL_newmetatable (L, CLIENT)) {
-    luaL_newlib (L, methods);
+    luaL_newlibtable (L, methods);
+    for (const luaL_Reg *method = methods; method->name != NULL; method++) {
+      lua_pushvalue (L, -2);
+      lua_pushcclosure (L, method->func, 1);
+      lua_setfield (L, -2, method->name);
+    }
     lua_setfield (L, -2, "__index");
-    lua_pushcfunction (L, client_handle_collect);
+    lua_pushvalue (L, -1);
+    lua_pushcclosure (L, client_handle_collect, 1);
     lua_setfield (L, -2, "__gc");
     lua_pushliteral (L, "locked");
     lua_setfield (L, -2, "__metatable");

@@ -8,12 +8,13 @@
 
 --- See client.h.
 ---@class raft.core.Client
----@field propose fun(self, value: any, us: integer): integer?, string?, string?
+---@field propose fun(self, value: any, ...): integer?, string?, string?
 ---@field query fun(self, value: any, ...): integer?, string?, string?
 ---@field ask fun(self, endpoint: integer, ...): integer?, string?, string?
 ---@field cancel fun(self, number: integer): boolean
 ---@field turn fun(self, wait_us: number): boolean
 ---@field take fun(self): integer?, ...
+---@field take_batch fun(self, numbers: integer[], results: any[]): integer
 ---@field fd fun(self): integer
 ---@field wait fun(self): integer?
 ---@field close fun(self)

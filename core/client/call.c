@@ -60,7 +60,6 @@ static struct client_request *state_make (struct client *client) {
   if (request == NULL) {
     return NULL;
   }
-  raft_buffer_init (&request->body, client->options.memory);
   client_list_init (&request->link);
   client_list_init (&request->ordered);
   request->slot = client->slot_count;
@@ -71,16 +70,13 @@ static struct client_request *state_make (struct client *client) {
 
 struct client_request *client_request_new (struct client *client,
                                            enum client_kind kind,
-                                           size_t size) {
+                                           struct wire_view body) {
   struct client_request *request = client_first (client, CLIENT_FREE);
   if (request == NULL) {
     request = state_make (client);
   }
-  if (request == NULL) {
-    return NULL;
-  }
-  request->body.size = 0;
-  if (raft_buffer_reserve (&request->body, size) != RAFT_OK) {
+  if (request == NULL
+      || client_message_store (client, request, body) != RAFT_OK) {
     return NULL;
   }
   request->generation = (request->generation + 1) & CLIENT_GENERATION_MASK;
@@ -123,6 +119,7 @@ struct client_request *client_request_find (const struct client *client,
 void client_finish (struct client *client, struct client_request *request,
                     int status, const char *text) {
   link_remove (&request->ordered);
+  client_message_trim (request);
   if (request->call == NULL) {
     client_request_move (client, request, CLIENT_FREE);
     return;
@@ -157,7 +154,7 @@ uint64_t client_first_unacknowledged (const struct client *client) {
 void client_requests_free (struct client *client) {
   unsigned i;
   for (i = 0; i < client->slot_count; i++) {
-    raft_buffer_free (&client->slots[i]->body);
+    raft_block_release (client->slots[i]->block);
     raft_release (client->options.memory, client->slots[i],
                   sizeof *client->slots[i]);
   }

@@ -102,10 +102,8 @@ int client_new (struct client **client,
     client_list_init (&made->lists[place]);
   }
   client_list_init (&made->ordered);
-  raft_buffer_init (&made->params, options->memory);
-  raft_buffer_init (&made->message, options->memory);
+  raft_buffer_init (&made->envelope, options->memory);
   raft_buffer_init (&made->result, options->memory);
-  raft_chunk_init (&made->chunk, options->memory);
   status = copy_addresses (made, options);
   if (status != RAFT_OK) {
     raft_release (options->memory, made, sizeof *made);
@@ -135,24 +133,18 @@ static void finish_all (struct client *client,
 /* Closes the session, so that members need not keep it until it expires. The
 ** client does not wait for the response. */
 static void close_session (struct client *client) {
-  struct wire_view params;
+  struct raft_buffer *out = &client->envelope;
   struct raft_slice bytes;
   if (client->session == 0 || client->target == CLIENT_NO_ENDPOINT
       || client->endpoints[client->target].state != ENDPOINT_CONNECTED) {
     return;
   }
-  client->params.size = 0;
-  client->message.size = 0;
-  if (wire_value_array (&client->params, 1) != RAFT_OK
-      || wire_value_unsigned (&client->params, client->session) != RAFT_OK) {
-    return;
-  }
-  params.data = client->params.data;
-  params.size = client->params.size;
-  if (wire_rpc_request (&client->message, 0, "close_session", params)
-        == RAFT_OK
-      && raft_chunk_copy (&client->chunk, client->message.data,
-                          client->message.size, &bytes) == RAFT_OK) {
+  out->size = 0;
+  if (wire_rpc_request_head (out, 0, "close_session") == RAFT_OK
+      && wire_value_array (out, 1) == RAFT_OK
+      && wire_value_unsigned (out, client->session) == RAFT_OK
+      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
+           == RAFT_OK) {
     client->options.dial->send (client->options.dial, client->target, bytes);
   }
 }
@@ -175,10 +167,8 @@ void client_free (struct client *client) {
     }
   }
   client_requests_free (client);
-  raft_buffer_free (&client->params);
-  raft_buffer_free (&client->message);
+  raft_buffer_free (&client->envelope);
   raft_buffer_free (&client->result);
-  raft_chunk_free (&client->chunk);
   raft_release (memory, client, sizeof *client);
 }
 
@@ -204,17 +194,15 @@ static int accept (struct client *client, struct client_call *call,
   if (body.size > CLIENT_COMMAND_MAX) {
     return RAFT_ETOO_LARGE;
   }
-  request = client_request_new (client, kind, body.size);
+  request = client_request_new (client, kind, body);
   if (request == NULL) {
     return RAFT_ENOMEM;
   }
-  (void)raft_buffer_append (&request->body, body.data, body.size);
   request->call = call;
   request->deadline = length > RAFT_TIME_MAX - client->now
                       ? RAFT_TIME_MAX : client->now + length;
   request->silence_us = clamp (length / 4, CLIENT_SILENCE_MIN,
                                CLIENT_SILENCE_MAX);
-  request->checksum = raft_checksum (body.data, body.size, 0);
   call->state = request;
   call->status = RAFT_OK;
   call->result.data = NULL;
@@ -233,6 +221,9 @@ int client_propose (struct client *client, struct client_call *call,
   int status;
   client_enter (client);
   status = accept (client, call, CLIENT_PROPOSE, command, &request);
+  if (status == RAFT_OK) {
+    request->checksum = raft_checksum (command.data, command.size, 0);
+  }
   client_leave (client);
   return status;
 }
@@ -245,7 +236,7 @@ int client_query (struct client *client, struct client_call *call,
   status = accept (client, call, CLIENT_QUERY, query->question, &request);
   if (status == RAFT_OK) {
     request->query = *query;
-    request->query.question.data = NULL; /* stored in the body */
+    request->query.question = (struct wire_view){ NULL, 0 }; /* is the body */
   }
   client_leave (client);
   return status;
@@ -484,18 +475,27 @@ void client_on_time (struct client *client) {
   client_leave (client);
 }
 
-raft_time client_deadline (const struct client *client) {
-  const struct client_request *request;
+raft_time client_sent_due (const struct client *client,
+                           const struct client_request *request) {
+  return request->check_at < request->deadline
+             && client_may_resend (client, request)
+           ? request->check_at : request->deadline;
+}
+
+static raft_time sent_deadline (const struct client *client) {
+  const struct client_request *request = client_first (client, CLIENT_SENT);
   raft_time deadline = RAFT_TIME_MAX;
-  for (request = client_first (client, CLIENT_SENT); request != NULL;
-       request = client_next (client, request)) {
-    raft_time due = request->deadline;
-    if (request->check_at < due && client_may_resend (client, request)) {
-      due = request->check_at;
-    }
+  for (; request != NULL; request = client_next (client, request)) {
+    raft_time due = client_sent_due (client, request);
     deadline = due < deadline ? due : deadline;
   }
-  request = client_first (client, CLIENT_WAITING);
+  return deadline;
+}
+
+/* Returns the earlier of 'deadline' and the timeouts of waiting requests. */
+static raft_time waiting_deadline (const struct client *client,
+                                   raft_time deadline) {
+  const struct client_request *request = client_first (client, CLIENT_WAITING);
   if (request != NULL) {
     deadline = deadline < client_endpoints_deadline (client)
                  ? deadline : client_endpoints_deadline (client);
@@ -508,6 +508,18 @@ raft_time client_deadline (const struct client *client) {
     deadline = due < deadline ? due : deadline;
   }
   return deadline;
+}
+
+raft_time client_deadline (const struct client *client) {
+  return waiting_deadline (client, sent_deadline (client));
+}
+
+raft_time client_deadline_until (struct client *client, raft_time limit) {
+  if (client->sent_due < limit) {
+    client->sent_due = sent_deadline (client);
+  }
+  return waiting_deadline (client,
+                           client->sent_due < limit ? client->sent_due : limit);
 }
 
 unsigned client_outstanding (const struct client *client) {

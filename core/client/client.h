@@ -112,7 +112,12 @@ void client_on_progress (struct client *client, unsigned endpoint);
 void client_on_message (struct client *client, unsigned endpoint,
                         const uint8_t *data, size_t size);
 void client_on_time (struct client *client);
+/* Returns when client_on_time has to be called, or RAFT_TIME_MAX. */
 raft_time client_deadline (const struct client *client);
+/* Returns the earlier of client_deadline and 'limit'. An event loop should use
+** this function: it looks at the sent requests only if one of them may be due
+** before 'limit'. */
+raft_time client_deadline_until (struct client *client, raft_time limit);
 
 /* Returns the number of calls that have not completed. */
 unsigned client_outstanding (const struct client *client);

@@ -18,7 +18,6 @@
 #ifndef RAFT_CLIENT_INSIDE_H
 #define RAFT_CLIENT_INSIDE_H
 
-#include "base/chunk.h"
 #include "base/panic.h"
 #include "client/client.h"
 #include "wire/configuration.h"
@@ -75,8 +74,8 @@ struct client_request {
   enum client_request_state place;
   uint32_t slot;
   uint32_t generation;
-  /* Command, question or params. Keeps its memory when the slot is reused. */
-  struct raft_buffer body;
+  struct raft_block *block; /* holds the body; see message.c */
+  size_t body_size;
   char method[CLIENT_METHOD_MAX]; /* CLIENT_INVOKE */
   struct wire_query query; /* CLIENT_QUERY, without the question */
   uint64_t checksum;
@@ -138,10 +137,9 @@ struct client {
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
   bool is_opening;
-  struct raft_buffer params;
-  struct raft_buffer message;
+  raft_time sent_due;     /* no sent request has a timeout before this time */
+  struct raft_buffer envelope; /* see message.c */
   struct raft_buffer result;
-  struct raft_chunk chunk;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -152,15 +150,17 @@ void client_leave (struct client *client);
 /* Returns until when the connection of a sent request may be silent. */
 raft_time client_silence_end (const struct client *client,
                               const struct client_request *request);
+/* Returns when a sent request expires or has to be checked for silence. */
+raft_time client_sent_due (const struct client *client,
+                           const struct client_request *request);
 
 /* ---- call.c: slots and lists -------------------------------------------- */
 void client_list_init (struct client_link *list);
 bool client_list_is_empty (const struct client_link *list);
-/* Returns a request with a buffer for 'size' bytes, or NULL if out of
-** memory. */
+/* Returns a request with a copy of 'body', or NULL if out of memory. */
 struct client_request *client_request_new (struct client *client,
                                            enum client_kind kind,
-                                           size_t size);
+                                           struct wire_view body);
 /* Moves a request to the end of another list. */
 void client_request_move (struct client *client, struct client_request *request,
                           enum client_request_state place);
@@ -182,6 +182,18 @@ void client_requests_free (struct client *client);
 uint64_t client_first_unacknowledged (const struct client *client);
 /* Empties the session's list, because the session no longer exists. */
 void client_ordered_clear (struct client *client);
+
+/* ---- message.c: the bytes of a request ---------------------------------- */
+/* Copies the command, question or params. Errors: RAFT_ENOMEM. */
+int client_message_store (struct client *client, struct client_request *request,
+                          struct wire_view body);
+/* Sets *message to the bytes of the next attempt. The caller owns the
+** reference. Errors: RAFT_ENOMEM. */
+int client_message_encode (struct client *client,
+                           struct client_request *request,
+                           struct raft_slice *message);
+/* Frees the body of a finished request if it is large. */
+void client_message_trim (struct client_request *request);
 
 /* ---- target.c: choice of the endpoint ----------------------------------- */
 /* Returns the endpoint with this address and adds it if necessary. Returns

@@ -28,55 +28,6 @@ void client_retry (struct client *client, struct client_request *request,
 
 /* ---- one request -------------------------------------------------------- */
 
-static int encode_propose (struct client *client,
-                           const struct client_request *request,
-                           struct wire_view body) {
-  struct wire_propose propose = { 0 };
-  uint64_t first = client_first_unacknowledged (client);
-  propose.command = body;
-  propose.session = request->session;
-  propose.sequence = request->sequence;
-  /* If the session has been replaced, this is the only request left in the old
-  ** session. */
-  propose.first_unacknowledged
-    = request->session == 0 ? 0
-      : request->session == client->session && first < request->sequence
-        ? first : request->sequence;
-  propose.checksum = request->checksum;
-  return wire_propose_encode (&client->params, &propose);
-}
-
-static int encode_call (struct client *client,
-                        const struct client_request *request) {
-  struct wire_view body = { request->body.data, request->body.size };
-  struct wire_view params = body;
-  struct wire_query query;
-  const char *method = request->method;
-  int status = RAFT_OK;
-  client->params.size = 0;
-  client->message.size = 0;
-  if (request->kind == CLIENT_PROPOSE) {
-    method = "propose";
-    status = encode_propose (client, request, body);
-  } else if (request->kind == CLIENT_QUERY) {
-    method = "query";
-    query = request->query;
-    query.question = body;
-    status = wire_query_encode (&client->params, &query);
-  } else if (request->kind == CLIENT_OPEN) {
-    method = "open_session";
-  }
-  if (client->params.size > 0) {
-    params.data = client->params.data;
-    params.size = client->params.size;
-  }
-  if (status == RAFT_OK) {
-    status = wire_rpc_request (&client->message, client_request_id (request),
-                               method, params);
-  }
-  return status;
-}
-
 /* Assigns session and sequence, and appends the request to the session's list,
 ** which thereby stays sorted. */
 static void take_sequence (struct client *client,
@@ -99,14 +50,9 @@ static void take_sequence (struct client *client,
 static void send_one (struct client *client, struct client_request *request,
                       unsigned endpoint) {
   struct raft_slice bytes;
-  int status;
+  raft_time due;
   take_sequence (client, request);
-  status = encode_call (client, request);
-  if (status == RAFT_OK) {
-    status = raft_chunk_copy (&client->chunk, client->message.data,
-                              client->message.size, &bytes);
-  }
-  if (status != RAFT_OK) {
+  if (client_message_encode (client, request, &bytes) != RAFT_OK) {
     client_retry (client, request, client_pause (client, 0));
     return;
   }
@@ -115,6 +61,8 @@ static void send_one (struct client *client, struct client_request *request,
   request->unresolved_tries++;
   request->sent_at = client->now;
   request->check_at = client_silence_end (client, request);
+  due = client_sent_due (client, request);
+  client->sent_due = due < client->sent_due ? due : client->sent_due;
   client_request_move (client, request, CLIENT_SENT);
   client->options.dial->send (client->options.dial, endpoint, bytes);
 }
@@ -160,7 +108,8 @@ static void pump_session (struct client *client) {
   waits = most_urgent (client);
   open = opening (client);
   if (waits != NULL && !client->is_opening) {
-    open = client_request_new (client, CLIENT_OPEN, 0);
+    struct wire_view no_params = { NULL, 0 };
+    open = client_request_new (client, CLIENT_OPEN, no_params);
     client->is_opening = open != NULL;
   } else if (waits == NULL && open != NULL) {
     client->is_opening = false;

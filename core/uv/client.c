@@ -65,13 +65,12 @@ static struct real_call *call_new (struct real_client *caller,
       return NULL;
     }
     raft_buffer_init (&call->result, &raft_memory_plain);
+    call->call.done = on_done;
     call->caller = caller;
     call->number = ++caller->calls;
   } else {
     caller->spare = call->next;
   }
-  memset (&call->call, 0, sizeof call->call);
-  call->call.done = on_done;
   call->call.deadline_us = deadline_us;
   call->result.size = 0;
   call->previous = NULL;
@@ -185,6 +184,8 @@ static void become_broken (struct real_client *caller, const char *what) {
   while (caller->pending != NULL) {
     struct real_call *call = caller->pending;
     call->call.status = RAFT_EUNKNOWN;
+    call->call.leader = RAFT_ID_NONE;
+    call->call.retry_us = 0;
     (void)raft_fail (&call->call.detail, RAFT_EUNKNOWN,
                      "the client failed: %s", caller->what);
     call->result.size = 0;
@@ -264,11 +265,35 @@ raft_time real_client_timeout (struct real_client *caller) {
   return deadline > now ? deadline - now : 0;
 }
 
+/* Returns the shorter of real_client_timeout and 'limit_us'. */
+static raft_time timeout_within (struct real_client *caller,
+                                 raft_time limit_us) {
+  raft_time deadline, now;
+  if (caller->client == NULL) {
+    return limit_us;
+  }
+  now = caller->clock.now (&caller->clock);
+  deadline = client_deadline_until (caller->client, now + limit_us);
+  return deadline > now ? deadline - now : 0;
+}
+
+static bool is_due (struct real_client *caller) {
+  return timeout_within (caller, 1) == 0;
+}
+
+/* Makes the descriptor readable. That costs two system calls and a loop
+** iteration, so it is done only if the host may wait for the descriptor. */
+static void wake_host (struct real_client *caller) {
+  if (caller->is_watched) {
+    (void)uv_async_send (&caller->wake);
+  }
+}
+
 /* Handles timeouts and sends all queued data. */
 static void settle (struct real_client *caller) {
   struct event time = { .kind = EVENT_TIME };
   real_dialer_report (&caller->dialer);
-  if (real_client_timeout (caller) == 0) {
+  if (is_due (caller)) {
     real_dialer_check (&caller->dialer);
     (void)guarded (caller, &time);
   }
@@ -279,10 +304,9 @@ static void settle (struct real_client *caller) {
 }
 
 static void run_for (struct real_client *caller, raft_time wait_us) {
-  raft_time due = real_client_timeout (caller);
   uint64_t wait_ms;
   wait_us = wait_us < ITERATION_MAX ? wait_us : ITERATION_MAX;
-  wait_us = wait_us < due ? wait_us : due;
+  wait_us = timeout_within (caller, wait_us);
   if (wait_us == 0 || caller->dialer.has_errors || caller->done != NULL) {
     (void)uv_run (&caller->loop, UV_RUN_NOWAIT);
     return;
@@ -300,7 +324,7 @@ static void run_for (struct real_client *caller, raft_time wait_us) {
 /* If the user was busy for a while, responses may have arrived in time. They
 ** are read before anything counts as late. */
 static void turn (struct real_client *caller, raft_time wait_us) {
-  if (real_client_timeout (caller) == 0) {
+  if (is_due (caller)) {
     (void)uv_run (&caller->loop, UV_RUN_NOWAIT);
   }
   settle (caller);
@@ -308,45 +332,57 @@ static void turn (struct real_client *caller, raft_time wait_us) {
   run_for (caller, wait_us);
   settle (caller);
   if (caller->dialer.has_news || caller->dialer.has_errors) {
-    (void)uv_async_send (&caller->wake);
+    wake_host (caller);
   }
 }
 
-/* Writing to a closed connection raises SIGPIPE, which would end the host's
-** process. The signal is therefore blocked while sockets are used, and then
-** discarded. */
-static void block_pipe_signal (sigset_t *before) {
-  sigset_t ended;
+/* When libuv writes to a closed connection, it raises SIGPIPE, which would end
+** the host's process. The signal is therefore blocked while libuv has bytes to
+** write, and discarded before the host continues. */
+static void block_pipe_signal (void *owner) {
+  struct real_client *caller = owner;
+  sigset_t ended, before;
+  if (caller->blocks_pipe_signal) {
+    return;
+  }
   (void)sigemptyset (&ended);
   (void)sigaddset (&ended, SIGPIPE);
-  (void)pthread_sigmask (SIG_BLOCK, &ended, before);
+  (void)pthread_sigmask (SIG_BLOCK, &ended, &before);
+  caller->blocks_pipe_signal = !sigismember (&before, SIGPIPE);
 }
 
-static void unblock_pipe_signal (const sigset_t *before) {
+static void unblock_pipe_signal (struct real_client *caller) {
   sigset_t ended, pending;
   int number;
-  if (sigismember (before, SIGPIPE)) {
-    return; /* the host has blocked it already */
+  if (!caller->blocks_pipe_signal) {
+    return;
   }
+  caller->blocks_pipe_signal = false;
   (void)sigemptyset (&ended);
   (void)sigaddset (&ended, SIGPIPE);
   if (sigpending (&pending) == 0 && sigismember (&pending, SIGPIPE)) {
     (void)sigwait (&ended, &number);
   }
-  (void)pthread_sigmask (SIG_SETMASK, before, NULL);
+  (void)pthread_sigmask (SIG_UNBLOCK, &ended, NULL);
 }
 
 void real_client_run (struct real_client *caller, raft_time wait_us) {
-  sigset_t before;
   if (!caller->has_loop) {
     return;
   }
-  block_pipe_signal (&before);
+  if (real_dialer_is_congested (&caller->dialer)) {
+    block_pipe_signal (caller);
+  }
   turn (caller, wait_us);
-  unblock_pipe_signal (&before);
+  unblock_pipe_signal (caller);
 }
 
-int real_client_descriptor (const struct real_client *caller) {
+int real_client_descriptor (struct real_client *caller) {
+  bool was_watched = caller->is_watched;
+  caller->is_watched = caller->has_loop;
+  if (!was_watched && (caller->pending != NULL || caller->done != NULL)) {
+    wake_host (caller);
+  }
   return caller->has_loop ? uv_backend_fd (&caller->loop) : -1;
 }
 
@@ -371,7 +407,7 @@ static int start (struct real_client *caller, struct event *event,
     return status;
   }
   *number = call->number;
-  (void)uv_async_send (&caller->wake);
+  wake_host (caller);
   return RAFT_OK;
 }
 
@@ -447,6 +483,7 @@ int real_client_init (struct real_client *caller,
   dialer->is_broken = &caller->is_broken;
   dialer->connected = on_connected;
   dialer->disconnected = on_disconnected;
+  dialer->congested = block_pipe_signal;
   dialer->denied = on_denied;
   dialer->received = on_received;
   dialer->progressed = on_progressed;
@@ -474,10 +511,8 @@ int real_client_init (struct real_client *caller,
 
 void real_client_close (struct real_client *caller) {
   struct event event = { .kind = EVENT_FREE };
-  sigset_t before;
-  block_pipe_signal (&before);
   (void)guarded (caller, &event);
-  unblock_pipe_signal (&before);
+  unblock_pipe_signal (caller);
   caller->client = NULL;
   real_dialer_close (&caller->dialer);
 }

@@ -54,6 +54,8 @@ struct real_client {
   struct real_call *spare;
   uint64_t calls;            /* number of calls that were allocated */
   bool has_loop;
+  bool is_watched;           /* the host has asked for the descriptor */
+  bool blocks_pipe_signal;   /* the client has blocked SIGPIPE */
   bool is_broken;            /* an assertion failed: 'client' is unusable */
   char what[200];            /* the failed assertion */
 };
@@ -95,7 +97,7 @@ void real_client_recycle (struct real_client *caller,
 
 /* Returns a descriptor that is readable when real_client_run has events to
 ** handle. Timeouts do not make it readable: see real_client_timeout. */
-int real_client_descriptor (const struct real_client *caller);
+int real_client_descriptor (struct real_client *caller);
 /* Returns the time until real_client_run has to be called because of a
 ** timeout, or RAFT_TIME_MAX if there is none. */
 raft_time real_client_timeout (struct real_client *caller);

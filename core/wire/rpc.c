@@ -19,6 +19,9 @@
 
 static const uint8_t rpc_nil[1] = { 0xc0 };
 static const uint8_t rpc_no_params[1] = { 0x90 };
+/* The first bytes of a message: an array of four values, and its type. */
+static const uint8_t rpc_request[2] = { 0x94, WIRE_REQUEST };
+static const uint8_t rpc_response[2] = { 0x94, WIRE_RESPONSE };
 
 /* ---- encoding ----------------------------------------------------------- */
 
@@ -42,21 +45,26 @@ static int rpc_text (struct raft_buffer *out, const char *text) {
   return wire_value_string (out, text, strlen (text));
 }
 
+int wire_rpc_request_head (struct raft_buffer *out, uint32_t id,
+                           const char *method) {
+  size_t start = out->size;
+  int status = raft_buffer_append (out, rpc_request, sizeof rpc_request);
+  status |= wire_value_unsigned (out, id);
+  status |= rpc_text (out, method);
+  return rpc_end (out, start, status);
+}
+
 int wire_rpc_request (struct raft_buffer *out, uint32_t id,
                       const char *method, struct wire_view params) {
   size_t start = out->size;
-  int status = wire_value_array (out, 4);
-  status |= wire_value_unsigned (out, WIRE_REQUEST);
-  status |= wire_value_unsigned (out, id);
-  status |= rpc_text (out, method);
+  int status = wire_rpc_request_head (out, id, method);
   status |= rpc_append (out, params, rpc_no_params);
   return rpc_end (out, start, status);
 }
 
 int wire_rpc_result_head (struct raft_buffer *out, uint32_t id) {
   size_t start = out->size;
-  int status = wire_value_array (out, 4);
-  status |= wire_value_unsigned (out, WIRE_RESPONSE);
+  int status = raft_buffer_append (out, rpc_response, sizeof rpc_response);
   status |= wire_value_unsigned (out, id);
   status |= wire_value_nil (out);
   return rpc_end (out, start, status);
@@ -73,8 +81,7 @@ int wire_rpc_result (struct raft_buffer *out, uint32_t id,
 int wire_rpc_error (struct raft_buffer *out, uint32_t id, int error,
                     const char *text, struct wire_view detail) {
   size_t start = out->size;
-  int status = wire_value_array (out, 4);
-  status |= wire_value_unsigned (out, WIRE_RESPONSE);
+  int status = raft_buffer_append (out, rpc_response, sizeof rpc_response);
   status |= wire_value_unsigned (out, id);
   status |= wire_value_array (out, detail.size > 0 ? 3 : 2);
   status |= wire_value_unsigned (out, (uint64_t)-(int64_t)error);
@@ -173,12 +180,12 @@ static int rpc_decode_error (struct wire_cursor *cursor,
                              struct wire_rpc *rpc) {
   struct wire_view view;
   struct wire_cursor inside;
-  int status = wire_cursor_value (cursor, &view);
-  if (status != RAFT_OK) {
-    return status;
-  }
-  if (view.size == 1 && view.data[0] == rpc_nil[0]) {
+  if (cursor->at < cursor->size && cursor->data[cursor->at] == rpc_nil[0]) {
+    cursor->at++;
     return RAFT_OK;
+  }
+  if (wire_cursor_value (cursor, &view) != RAFT_OK) {
+    return RAFT_EMALFORMED;
   }
   if (rpc_decode_our_error (view, rpc) != RAFT_OK) {
     memset (&rpc->message, 0, sizeof rpc->message);

@@ -91,6 +91,9 @@ bool wire_rpc_explain (const uint8_t *data, size_t size, uint32_t *id,
 ** values; an empty view stands for [] or nil. Errors: RAFT_ENOMEM. */
 int wire_rpc_request (struct raft_buffer *out, uint32_t id,
                       const char *method, struct wire_view params);
+/* Appends the part of a request before its params. */
+int wire_rpc_request_head (struct raft_buffer *out, uint32_t id,
+                           const char *method);
 /* Appends the part of a response before its result, at most 8 bytes. */
 int wire_rpc_result_head (struct raft_buffer *out, uint32_t id);
 int wire_rpc_result (struct raft_buffer *out, uint32_t id,

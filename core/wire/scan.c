@@ -112,10 +112,50 @@ static int scan_fail (struct wire_scan *scan, int status) {
   return status;
 }
 
+/* Returns the size of the object at 'data' if it is complete and certainly
+** within the limits, as most objects are. Otherwise returns 0, and the object
+** has to be scanned step by step. The number of containers is an upper bound of
+** the depth, so no stack is needed. */
+static size_t scan_whole (const struct wire_scan_limits *limits,
+                          const uint8_t *data, size_t size) {
+  uint64_t at = 0, elements = 1;
+  uint32_t containers = 0;
+  for (uint64_t i = 0; i < elements; i++) {
+    const struct wire_head *head;
+    uint64_t length;
+    if (at >= size) {
+      return 0;
+    }
+    head = &wire_heads[data[at]];
+    length = data[at++] & head->mask;
+    if (head->kind == WIRE_HEAD_PLAIN) {
+      continue;
+    }
+    if (head->length_size > size - at) {
+      return 0;
+    }
+    for (unsigned left = head->length_size; left > 0; left--) {
+      length = length << 8 | data[at++];
+    }
+    if (head->kind == WIRE_HEAD_BYTES) {
+      at += length + head->count;
+    } else if (head->kind == WIRE_HEAD_VALUES && containers++ < limits->depth) {
+      elements += length * head->count;
+    } else {
+      return 0;
+    }
+  }
+  return at <= size && at <= limits->bytes && elements <= limits->elements
+           ? (size_t)at : 0;
+}
+
 int wire_scan_feed (struct wire_scan *scan, const uint8_t *data, size_t size,
                     uint64_t *object_size) {
   size_t at = 0;
-  *object_size = 0;
+  *object_size = scan->seen == 0 ? scan_whole (&scan->limits, data, size) : 0;
+  if (*object_size > 0) {
+    return RAFT_OK;
+  }
   while (at < size && scan->status == RAFT_OK) {
     int status = RAFT_OK;
     if (scan->skip > 0) {

@@ -3,7 +3,7 @@
 ** scan.h - finds the end of a MessagePack object in a stream of bytes.
 **
 ** The scanner can stop and continue at any byte. It limits size, depth and
-** number of elements, allocates no memory and reads each byte at most once. */
+** number of elements, allocates no memory and reads each byte at most twice. */
 
 #ifndef RAFT_WIRE_SCAN_H
 #define RAFT_WIRE_SCAN_H

@@ -25,13 +25,21 @@ local options = require("raft.support.options")
 local address = require("raft.support.address")
 local calls = require("raft.client.calls")
 local messages = require("raft.support.messages")
+local methods = require("raft.client.methods")
+
+local METHODS = methods.by_name
+local track, type = calls.track, type
 
 --- A client of one cluster.
 ---@class raft.Client
 ---@field handle raft.core.Client
 ---@field addresses string[] addresses of the members
 ---@field deadline integer default timeout of requests, in microseconds
----@field calls table<integer, raft.Call> calls that have not ended, by number
+---@field calls (raft.Call|false)[] calls that have not ended, by number
+---@field numbers integer[] the batch: numbers of calls that have succeeded
+---@field results any[] the results of these calls
+---@field batch_size integer
+---@field finished integer how many calls of the batch have ended
 ---@field count integer how many calls have not ended
 ---@field refused table[] calls that the C client refused, with their results
 ---@field ready thread[] coroutines that can continue
@@ -57,45 +65,8 @@ local OPTIONS = {
   tls = { "path" },
 }
 
----@class raft.client.ProposeOptions
----@field timeout string? how long the command may take: "5s"
-
-local PROPOSE = {
-  deadline = { alias = "timeout" },
-  timeout = { "duration", min = 1 },
-}
-
----@class raft.client.QueryOptions
----@field timeout string?
----@field read string? "linear" (default), "lease", "follower" or "stale": see
---- docs/reads.md
----@field max_age string? with "stale": the state must not be older than this
----@field index integer? with "stale": the log entry that must be applied
-
-local QUERY = {
-  deadline = { alias = "timeout" },
-  read = { "one_of", words = { "linear", "lease", "follower", "stale" },
-           default = "linear" },
-  max_age = { "duration", min = 1 },
-  index = { "whole", min = 1 },
-  timeout = { "duration", min = 1 },
-}
-
----@class raft.client.StatusOptions
----@field timeout string?
----@field state_hash boolean? adds a hash of the machine's state
-
-local STATUS = {
-  deadline = { alias = "timeout" },
-  state_hash = { "boolean" },
-  timeout = { "duration", min = 1 },
-}
-
--- Default options of requests, by schema.
-local DEFAULTS = {}
-for _, schema in ipairs { PROPOSE, QUERY, STATUS } do
-  DEFAULTS[schema] = options.check("raft.client", nil, schema)
-end
+-- The clients that are open. One look-up checks the 'self' of a request.
+local is_open = setmetatable({}, { __mode = "k" })
 
 local function check_open(client, where, level)
   if client.handle:is_closed() then
@@ -162,7 +133,7 @@ end
 function Client:timeout()
   calls.check_self(self, Client, "timeout", "client")
   check_open(self, "client:timeout", 2)
-  if #self.refused > 0 or #self.ready > 0 then
+  if calls.has_work(self) then
     return 0
   end
   local wait_us = self.handle:wait()
@@ -178,45 +149,24 @@ end
 
 -- ---- requests -------------------------------------------------------------
 
-local function check_callback(where, callback)
-  if callback ~= nil and type(callback) ~= "function" then
-    error(where .. ": callback: "
-      .. select(2, messages.expected("a function", callback)), 5)
-  end
-end
-
--- Checks the last two arguments of a request. The options may be left out:
+-- Checks 'self' and the last two arguments of a request, and returns the
+-- options and the callback. The options may be left out:
 -- client:propose(command, callback).
-local function read_options(client, where, schema, given, callback)
-  if type(given) == "function" and callback == nil then
-    given, callback = nil, given
+local function read_arguments(self, method, given, callback)
+  if not is_open[self] then
+    calls.check_self(self, Client, method.name, "client", 3)
+    check_open(self, method.where, 3)
   end
-  check_callback(where, callback)
-  check_open(client, where, 4)
-  return given == nil and DEFAULTS[schema]
-    or options.check(where, given, schema, 3), callback
-end
-
-local function timeout_of(client, given)
-  return given.timeout or client.deadline
-end
-
-local function start_propose(self, where, command, given, callback)
-  given, callback = read_options(self, where, PROPOSE, given, callback)
-  return calls.track(self, callback,
-    self.handle:propose(command, timeout_of(self, given)))
-end
-
-local function start_query(self, where, question, given, callback)
-  given, callback = read_options(self, where, QUERY, given, callback)
-  local bound = given.max_age and "max_age" or given.index and "index"
-  if bound and given.read ~= "stale" then
-    error(('%s: option %s: expected read = "stale" beside it, got "%s"')
-      :format(where, bound, given.read), 3)
+  if callback == nil then
+    if type(given) == "function" then
+      return method.defaults, given
+    end
+  elseif type(callback) ~= "function" then
+    error(method.where .. ": callback: "
+      .. select(2, messages.expected("a function", callback)), 3)
   end
-  return calls.track(self, callback,
-    self.handle:query(question, given.read, timeout_of(self, given),
-      given.max_age, given.index))
+  return given == nil and method.defaults
+    or methods.check_options(method, given), callback
 end
 
 -- The C client's number of a member that the caller gave by its address, or by
@@ -231,20 +181,9 @@ local function endpoint_of(self, at)
     "an address of this client or its position", at)), 4)
 end
 
-local function start_status(self, where, at, given, callback)
-  local endpoint = endpoint_of(self, at)
-  given, callback = read_options(self, where, STATUS, given, callback)
-  return calls.track(self, callback, self.handle:ask(endpoint, "status",
-    given.state_hash and { "state_hash" } or {}, timeout_of(self, given)))
-end
-
--- What propose, query and status return: the call when it has a callback, else
--- its results.
-local function call_or_results(call)
-  if call.callback then
-    return call
-  end
-  return call:wait()
+local function start_status(self, at, o, callback)
+  return track(self, callback, self.handle:ask(endpoint_of(self, at), "status",
+    o.state_hash and { "state_hash" } or {}, o.timeout))
 end
 
 --- Sends a command, which each member applies to its machine, and waits for
@@ -258,9 +197,12 @@ end
 ---@return string? code
 ---@return table? detail
 function Client:propose(command, given, callback)
-  calls.check_self(self, Client, "propose", "client")
-  local call = start_propose(self, "client:propose", command, given, callback)
-  return call_or_results(call)
+  local o, on_end = read_arguments(self, METHODS.propose, given, callback)
+  local call = track(self, on_end, self.handle:propose(command, o.timeout))
+  if on_end then
+    return call
+  end
+  return call:wait()
 end
 
 --- Sends a question, which one member passes to machine:query, and waits for
@@ -273,9 +215,13 @@ end
 ---@return string? code
 ---@return table? detail
 function Client:query(question, given, callback)
-  calls.check_self(self, Client, "query", "client")
-  local call = start_query(self, "client:query", question, given, callback)
-  return call_or_results(call)
+  local o, on_end = read_arguments(self, METHODS.query, given, callback)
+  local call = track(self, on_end,
+    self.handle:query(question, o.read, o.timeout, o.max_age, o.index))
+  if on_end then
+    return call
+  end
+  return call:wait()
 end
 
 --- Requests the status of one member; docs/inspect.md lists its fields.
@@ -288,9 +234,12 @@ end
 ---@return string? code
 ---@return table? detail
 function Client:status(at, given, callback)
-  calls.check_self(self, Client, "status", "client")
-  local call = start_status(self, "client:status", at, given, callback)
-  return call_or_results(call)
+  local o, on_end = read_arguments(self, METHODS.status, given, callback)
+  local call = start_status(self, at, o, on_end)
+  if on_end then
+    return call
+  end
+  return call:wait()
 end
 
 --- Like client:propose, but returns at once; call:wait() returns the results.
@@ -298,8 +247,8 @@ end
 ---@param given raft.client.ProposeOptions?
 ---@return raft.Call
 function Client:send_propose(command, given)
-  calls.check_self(self, Client, "send_propose", "client")
-  local call = start_propose(self, "client:send_propose", command, given)
+  local o = read_arguments(self, METHODS.send_propose, given)
+  local call = track(self, nil, self.handle:propose(command, o.timeout))
   return call
 end
 
@@ -308,8 +257,9 @@ end
 ---@param given raft.client.QueryOptions?
 ---@return raft.Call
 function Client:send_query(question, given)
-  calls.check_self(self, Client, "send_query", "client")
-  local call = start_query(self, "client:send_query", question, given)
+  local o = read_arguments(self, METHODS.send_query, given)
+  local call = track(self, nil,
+    self.handle:query(question, o.read, o.timeout, o.max_age, o.index))
   return call
 end
 
@@ -318,8 +268,8 @@ end
 ---@param given raft.client.StatusOptions?
 ---@return raft.Call
 function Client:send_status(at, given)
-  calls.check_self(self, Client, "send_status", "client")
-  local call = start_status(self, "client:send_status", at, given)
+  local o = read_arguments(self, METHODS.send_status, given)
+  local call = start_status(self, at, o, nil)
   return call
 end
 
@@ -331,6 +281,7 @@ end
 function Client:close()
   calls.check_self(self, Client, "close", "client")
   if not self.handle:is_closed() then
+    is_open[self] = nil
     self.handle:close()
     calls.dispatch(self)
   end
@@ -373,8 +324,9 @@ function client.new(given, level)
   local self = setmetatable({
     handle = handle, addresses = list, deadline = read.timeout,
     calls = {}, count = 0, refused = {}, ready = {}, tasks = {},
-    task_count = 0,
+    task_count = 0, numbers = {}, results = {}, batch_size = 0, finished = 0,
   }, Client)
+  is_open[self] = true
   return self
 end
 

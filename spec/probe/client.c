@@ -60,6 +60,8 @@ struct probe_client {
   unsigned reported; /* number of completions that 'completed' has returned */
   struct probe_call *completed[CLIENT_CALLS_MAX];
   unsigned completed_count;
+  bool holds_next;        /* the next message stays queued, as 'held' */
+  struct raft_slice held;
   bool cancels_next;      /* the next completion cancels the call after it */
   bool calls_again;       /* the next completion makes another call */
   int again_status;       /* status of that call */
@@ -89,7 +91,12 @@ static void dial_connect (struct port_dial *dial, unsigned endpoint,
 
 static void dial_send (struct port_dial *dial, unsigned endpoint,
                        struct raft_slice message) {
+  struct probe_client *owner = (struct probe_client *)(void *)dial;
   add_port_call (dial, "send", endpoint, message.data, message.size);
+  if (owner->holds_next) {
+    owner->holds_next = false;
+    owner->held = raft_slice_retain (message);
+  }
   raft_slice_release (&message);
 }
 
@@ -195,6 +202,7 @@ static int client_make (lua_State *L) {
 
 static int client_l_free (lua_State *L) {
   struct probe_client *owner = luaL_checkudata (L, 1, CLIENT_NAME);
+  raft_slice_release (&owner->held);
   if (owner->client != NULL) {
     client_free (owner->client);
     owner->client = NULL;
@@ -361,8 +369,8 @@ static int client_l_advance (lua_State *L) {
   struct probe_client *owner = client_at (L);
   raft_time end = owner->now + (raft_time)luaL_checknumber (L, 2);
   unsigned turns = 0;
-  while (client_deadline (owner->client) <= end) {
-    raft_time due = client_deadline (owner->client);
+  while (client_deadline_until (owner->client, end + 1) <= end) {
+    raft_time due = client_deadline_until (owner->client, end + 1);
     owner->now = due > owner->now ? due : owner->now;
     client_on_time (owner->client);
     if (++turns > 100000) {
@@ -377,6 +385,19 @@ static int client_l_advance (lua_State *L) {
 static int client_l_pass (lua_State *L) {
   client_at (L)->now += (raft_time)luaL_checknumber (L, 2);
   return 0;
+}
+
+/* client:hold_next (): the network keeps the next message in its queue. */
+static int client_l_hold_next (lua_State *L) {
+  client_at (L)->holds_next = true;
+  return 0;
+}
+
+/* client:held () -> the bytes that this message has now */
+static int client_l_held (lua_State *L) {
+  const struct raft_slice *held = &client_at (L)->held;
+  lua_pushlstring (L, (const char *)held->data, held->size);
+  return 1;
 }
 
 static int client_l_now (lua_State *L) {
@@ -494,6 +515,8 @@ static const luaL_Reg client_methods[] = {
   { "message", client_l_message },
   { "advance", client_l_advance },
   { "pass", client_l_pass },
+  { "hold_next", client_l_hold_next },
+  { "held", client_l_held },
   { "now", client_l_now },
   { "done_with", client_l_done_with },
   { "completed", client_l_completed },

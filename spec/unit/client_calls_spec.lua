@@ -179,6 +179,35 @@ describe("client: calls", function ()
     assert.equal("done", world:completed_one().result)
   end)
 
+  it("do not change a message that the network still holds", function ()
+    local world, endpoint = ready()
+    world.client:hold_next()
+    world.client:propose(encode "first")
+    local held = world.client:held()
+    for _ = 1, 5 do -- until the slot of the first call is used again
+      world:answer(endpoint, select(2, world:did_one "send").id, "done")
+      world.client:propose(encode "other")
+    end
+    assert.equal(held, world.client:held())
+  end)
+
+  it("do not change a held message when they are sent again", function ()
+    local world, endpoint = ready()
+    world.client:propose(encode "first")
+    local _, first = world:did_one "send"
+    world.client:hold_next()
+    world.client:propose(encode "second")
+    local _, second = world:did_one "send"
+    local held = world.client:held()
+    world:answer(endpoint, first.id, "done")
+    world.client:disconnected(endpoint)
+    world.client:connected((world:did_one "connect"))
+    local _, again = world:did_one "send"
+    assert.equal(second.params[1], again.params[1])
+    assert.not_same(second.params, again.params)
+    assert.equal(held, world.client:held())
+  end)
+
   it("take no allocation each", function ()
     local world, endpoint = ready()
     local function burst(times)
@@ -195,7 +224,7 @@ describe("client: calls", function ()
     burst(20)
     local before = world.client:memory()
     burst(50)
-    assert.is_true(world.client:memory() - before < 1000 / 10)
+    assert.equal(before, (world.client:memory()))
   end)
 
   it("complete once, whatever allocation fails", function ()
@@ -239,6 +268,6 @@ describe("client: calls", function ()
       life(nth, 1)
       life(nth, 7)
     end
-    assert.is_true(needed > 10)
+    assert.is_true(needed > 5)
   end)
 end)

@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#include "replica/batch.h"
 #include "uv/incoming/inside.h"
 #include "wire/greeting.h"
 #include "wire/message.h"
@@ -209,6 +210,20 @@ static void call_object (struct real_server *server, void *argument) {
                              &connection->client, call->data, call->size);
 }
 
+static void call_batch (struct real_server *server, void *argument) {
+  const bool *begins = argument;
+  if (*begins) {
+    replica_batch_begin (server->replica);
+  } else {
+    replica_batch_end (server->replica);
+  }
+}
+
+static void on_batch (struct real_stream *stream, bool begins) {
+  struct real_connection *connection = stream->owner;
+  real_server_enter (connection->server, call_batch, &begins);
+}
+
 static void on_object (struct real_stream *stream, const uint8_t *data,
                        size_t size) {
   struct real_connection *connection = stream->owner;
@@ -227,6 +242,8 @@ static void on_object (struct real_stream *stream, const uint8_t *data,
     limit_member (connection);
     close_older (connection);
     incoming_mark_dirty (connection);
+  } else if (was_new) {
+    stream->on_batch = on_batch;
   }
 }
 

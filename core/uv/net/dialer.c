@@ -108,6 +108,11 @@ static void on_progress (struct real_stream *stream) {
   }
 }
 
+static void on_congested (struct real_stream *stream) {
+  struct real_attempt *attempt = stream->owner;
+  attempt->dialer->congested (attempt->dialer->owner);
+}
+
 static void on_ready (struct real_stream *stream) {
   struct real_attempt *attempt = stream->owner;
   attempt->dialer->connected (attempt->dialer->owner, attempt->endpoint);
@@ -184,6 +189,7 @@ static struct real_attempt *attempt_new (struct real_dialer *dialer,
   attempt->stream.owner = attempt;
   attempt->stream.on_object = on_object;
   attempt->stream.on_progress = on_progress;
+  attempt->stream.on_congested = on_congested;
   attempt->stream.on_end = on_end;
   attempt->stream.closed = on_closed;
   if (real_stream_init (&attempt->stream, dialer->loop) != 0) {
@@ -205,6 +211,9 @@ static void dial_connect (struct port_dial *dial, unsigned endpoint,
   raft_assert (endpoint < CLIENT_ENDPOINTS_MAX);
   if (dialer->attempts[endpoint] != NULL) {
     drop (dialer->attempts[endpoint]);
+  }
+  if (endpoint >= dialer->endpoint_count) {
+    dialer->endpoint_count = endpoint + 1;
   }
   attempt = attempt_new (dialer, endpoint);
   if (attempt != NULL) {
@@ -271,7 +280,7 @@ void real_dialer_report (struct real_dialer *dialer) {
     return;
   }
   dialer->has_errors = false;
-  for (unsigned i = 0; i < CLIENT_ENDPOINTS_MAX; i++) {
+  for (unsigned i = 0; i < dialer->endpoint_count; i++) {
     struct real_attempt *attempt = dialer->attempts[i];
     if (attempt != NULL && attempt->refused != 0) {
       fail (attempt, attempt->refused);
@@ -282,7 +291,7 @@ void real_dialer_report (struct real_dialer *dialer) {
 /* Only large requests take long to send. Acknowledgements of small ones would
 ** tell nothing: they come from the member's host, even if the member hangs. */
 void real_dialer_check (struct real_dialer *dialer) {
-  for (unsigned i = 0; i < CLIENT_ENDPOINTS_MAX; i++) {
+  for (unsigned i = 0; i < dialer->endpoint_count; i++) {
     struct real_attempt *attempt = dialer->attempts[i];
     uint64_t waiting, acknowledged;
     if (attempt == NULL || !attempt->stream.is_connected) {
@@ -297,7 +306,7 @@ void real_dialer_check (struct real_dialer *dialer) {
 }
 
 void real_dialer_flush (struct real_dialer *dialer) {
-  for (unsigned i = 0; i < CLIENT_ENDPOINTS_MAX; i++) {
+  for (unsigned i = 0; i < dialer->endpoint_count; i++) {
     struct real_attempt *attempt = dialer->attempts[i];
     if (attempt != NULL) {
       real_stream_flush (&attempt->stream);
@@ -309,8 +318,17 @@ void real_dialer_flush (struct real_dialer *dialer) {
   }
 }
 
+bool real_dialer_is_congested (const struct real_dialer *dialer) {
+  for (unsigned i = 0; i < dialer->endpoint_count; i++) {
+    if (dialer->attempts[i] != NULL && dialer->attempts[i]->stream.is_writing) {
+      return true;
+    }
+  }
+  return false;
+}
+
 void real_dialer_close (struct real_dialer *dialer) {
-  for (unsigned i = 0; i < CLIENT_ENDPOINTS_MAX; i++) {
+  for (unsigned i = 0; i < dialer->endpoint_count; i++) {
     if (dialer->attempts[i] != NULL) {
       drop (dialer->attempts[i]);
     }

@@ -32,7 +32,7 @@ struct real_attempt {
 
 struct real_dialer {
   struct port_dial dial; /* must be first */
-  uv_loop_t *loop;       /* the caller sets this and the next seven fields */
+  uv_loop_t *loop;       /* the caller sets this and the next eight fields */
   void *owner;
   const bool *is_broken; /* see stream.h */
   void (*connected) (void *owner, unsigned endpoint);
@@ -44,6 +44,8 @@ struct real_dialer {
   void (*progressed) (void *owner, unsigned endpoint);
   /* See client_on_denied. */
   void (*denied) (void *owner, unsigned endpoint, const char *reason);
+  /* See 'on_congested' in stream.h. */
+  void (*congested) (void *owner);
   struct tls_folder *tls;       /* NULL: plain text */
   struct raft_detail *problems; /* with TLS, by endpoint: the last failure */
   uint8_t *chunk;
@@ -53,6 +55,7 @@ struct real_dialer {
   /* By endpoint: which address of its name is tried next. Changes after an
   ** attempt that could not connect. */
   uint32_t choices[CLIENT_ENDPOINTS_MAX];
+  unsigned endpoint_count; /* endpoints from this one on were never dialled */
   bool has_errors; /* real_dialer_report has errors to report */
   bool has_news;   /* handles were added since the loop ran */
 };
@@ -75,6 +78,9 @@ void real_dialer_check (struct real_dialer *dialer);
 /* Called at the end of a loop iteration: sends all data, with one write per
 ** connection. */
 void real_dialer_flush (struct real_dialer *dialer);
+
+/* Returns whether a write waits for room in its socket. */
+bool real_dialer_is_congested (const struct real_dialer *dialer);
 
 /* Closes all connections. The caller then runs the loop until its handles are
 ** closed, and calls real_dialer_free to free the rest. */

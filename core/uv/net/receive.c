@@ -20,13 +20,18 @@
 ** objects. */
 static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
                                size_t size, size_t seen) {
+  bool is_batch = stream->on_batch != NULL; /* 'on_object' may set it */
   size_t start = 0;
+  if (is_batch) {
+    stream->on_batch (stream, true);
+  }
   while (seen < size && !stream->is_closing) {
     uint64_t object = 0;
     if (wire_scan_feed (&stream->scan, data + seen, size - seen, &object)
         != RAFT_OK) {
       real_stream_end (stream, UV_EPROTO);
-      return size;
+      start = size;
+      break;
     }
     if (object == 0) {
       break;
@@ -35,6 +40,9 @@ static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
     stream->on_object (stream, data + start, (size_t)object);
     start += (size_t)object;
     seen = start;
+  }
+  if (is_batch) {
+    stream->on_batch (stream, false);
   }
   return start;
 }

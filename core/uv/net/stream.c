@@ -4,6 +4,7 @@
 
 #include "uv/net/stream.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <linux/sockios.h>
@@ -13,8 +14,10 @@
 #include <sys/socket.h>
 
 #include "base/error.h"
+#include "base/panic.h"
 
 #define KEEPALIVE_SECONDS 5
+#define BUFFERS_MAX 1024 /* buffers of one sendmsg(2): IOV_MAX on Linux */
 /* The kernel closes a connection if sent data is not acknowledged for this
 ** long, also if the peer is alive and does not read. */
 #define UNACKNOWLEDGED_MS 5000
@@ -24,8 +27,19 @@
 
 /* ---- slices ------------------------------------------------------------ */
 
+/* A slice that continues the last one is merged with it, because the kernel
+** copies one large buffer faster than many small ones. */
 static int slices_push (struct real_slices *slices, struct raft_slice slice) {
+  struct raft_slice *last
+    = slices->count > 0 ? &slices->items[slices->count - 1] : NULL;
   void *items = slices->items;
+  if (last != NULL && slice.block != NULL && last->block == slice.block
+      && last->data + last->size == slice.data) {
+    last->size += slice.size;
+    slices->bytes += slice.size;
+    raft_block_release (slice.block);
+    return RAFT_OK;
+  }
   if (raft_reserve (&raft_memory_plain, &items, &slices->capacity,
                     slices->count + 1, sizeof *slices->items)
       != RAFT_OK) {
@@ -201,8 +215,11 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
 }
 
 raft_time real_stream_unread (struct real_stream *stream, raft_time now) {
-  uint64_t waiting;
-  uint64_t taken = real_stream_acknowledged (stream, &waiting);
+  uint64_t waiting = 0;
+  /* An idle connection costs no system call. */
+  uint64_t taken = stream->taken == stream->accepted
+                     ? stream->taken
+                     : real_stream_acknowledged (stream, &waiting);
   if (waiting == 0 || taken > stream->taken || stream->taken_at == 0) {
     stream->taken = taken;
     stream->taken_at = now;
@@ -247,12 +264,29 @@ static size_t pass_written (uv_buf_t *bytes, size_t count, size_t done) {
   return count - first;
 }
 
+/* Like uv_try_write, but never raises SIGPIPE. On Unix, uv_buf_t has the layout
+** of struct iovec (uv/unix.h). */
+static int try_send (const struct real_stream *stream, uv_buf_t *bytes,
+                     size_t count) {
+  int descriptor = real_stream_descriptor (stream);
+  struct msghdr message = { .msg_iov = (struct iovec *)(void *)bytes };
+  ssize_t done;
+  message.msg_iovlen = count < BUFFERS_MAX ? count : BUFFERS_MAX;
+  done = count == 1 ? send (descriptor, bytes->base, bytes->len, MSG_NOSIGNAL)
+                    : sendmsg (descriptor, &message, MSG_NOSIGNAL);
+  if (done >= 0) {
+    return (int)done;
+  }
+  return errno == EINTR || errno == ENOBUFS ? UV_EAGAIN
+                                            : uv_translate_sys_error (errno);
+}
+
 /* Writes as much as possible immediately. uv_write alone would need another
 ** loop iteration to complete, and more system calls to watch the socket. */
 static int write_bytes (struct real_stream *stream, uv_buf_t *bytes,
                         size_t count) {
   uv_stream_t *tcp = (uv_stream_t *)&stream->tcp;
-  int done = uv_try_write (tcp, bytes, (unsigned)count);
+  int done = try_send (stream, bytes, count);
   if (done < 0 && done != UV_EAGAIN) {
     return done;
   }
@@ -260,6 +294,9 @@ static int write_bytes (struct real_stream *stream, uv_buf_t *bytes,
   if (count == 0) {
     slices_clear (stream, &stream->flying);
     return 0;
+  }
+  if (stream->on_congested != NULL) {
+    stream->on_congested (stream);
   }
   stream->write.data = stream;
   done = uv_write (&stream->write, tcp, bytes, (unsigned)count, on_written);
@@ -269,9 +306,10 @@ static int write_bytes (struct real_stream *stream, uv_buf_t *bytes,
 
 static int write_flying (struct real_stream *stream) {
   struct real_slices *flying = &stream->flying;
-  uv_buf_t some[64] = { { NULL, 0 } };
+  uv_buf_t some[256];
   uv_buf_t *bytes = some;
   int status;
+  raft_assert (flying->count > 0);
   if (flying->count > sizeof some / sizeof some[0]) {
     bytes = malloc (flying->count * sizeof *bytes);
     if (bytes == NULL) {

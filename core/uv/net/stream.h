@@ -80,6 +80,11 @@ struct real_stream {
   /* Called for each complete object. 'data' is valid during the call. */
   void (*on_object) (struct real_stream *stream, const uint8_t *data,
                      size_t size);
+  /* Called before and after the objects of one read. May be NULL. */
+  void (*on_batch) (struct real_stream *stream, bool begins);
+  /* Called before libuv takes over bytes for which the socket has no room. Only
+  ** such a write can raise SIGPIPE, while 'is_writing' is set. May be NULL. */
+  void (*on_congested) (struct real_stream *stream);
   /* Called when bytes of an incomplete object were received. May be NULL. */
   void (*on_progress) (struct real_stream *stream);
   /* Called once when the connection ends: UV_EOF, another libuv error, or

@@ -10,6 +10,7 @@ local messages = require("raft.support.messages")
 
 local calls = {}
 
+local setmetatable = setmetatable
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 --- One command, query or status request that the client has accepted.
@@ -36,10 +37,12 @@ calls.WAIT_MAX_US = 100 * 1000
 ---@param class table metatable of such objects
 ---@param name string name of the method
 ---@param noun string what the object is: "client"
-function calls.check_self(self, class, name, noun)
+---@param level integer? caller that the error names, as for error(); default 2
+function calls.check_self(self, class, name, noun, level)
   if getmetatable(self) ~= class then
     error(("%s:%s: %s; call it with a colon"):format(noun, name,
-      select(2, messages.expected("a " .. noun .. " as self", self))), 3)
+      select(2, messages.expected("a " .. noun .. " as self", self))),
+      (level or 2) + 1)
   end
 end
 
@@ -56,17 +59,20 @@ local function results_of(call)
   return true, call.result
 end
 
--- Ends a call. The callback comes last because it may raise.
+local function wake_tasks(client, call)
+  local ready, tasks = client.ready, call.tasks
+  for i = 1, #tasks do
+    ready[#ready + 1] = tasks[i]
+  end
+end
+
+-- Ends a call that is not part of a batch. The callback comes last because it
+-- may raise.
 local function finish(client, call, result)
   call.result = result
-  if call.number then
-    client.calls[call.number] = nil
-  end
   client.count = client.count - 1
   if call.tasks then
-    for _, task in ipairs(call.tasks) do
-      client.ready[#client.ready + 1] = task
-    end
+    wake_tasks(client, call)
   end
   if call.callback then
     call.callback(results_of(call))
@@ -141,9 +147,42 @@ end
 
 -- ---- the event loop -------------------------------------------------------
 
--- Ends the call whose results the C client returned.
+-- Ends the remaining calls of the batch, which have all succeeded. A callback
+-- may raise, or run the event loop itself, so the client stores the position.
+local function finish_batch(client)
+  local pending, numbers, results = client.calls, client.numbers, client.results
+  local position = client.finished + 1
+  while position <= client.batch_size do
+    local number, result = numbers[position], results[position]
+    local call = pending[number]
+    client.finished = position
+    results[position] = false
+    if call then
+      pending[number] = false
+      call.result = result
+      client.count = client.count - 1
+      if call.tasks then
+        wake_tasks(client, call)
+      end
+      local callback = call.callback
+      if callback then
+        callback(true, result)
+      end
+    end
+    position = client.finished + 1
+  end
+end
+
+---@return boolean false when no call has ended, or the next one has failed
+local function take_batch(client)
+  client.batch_size = client.handle:take_batch(client.numbers, client.results)
+  client.finished = 0
+  return client.batch_size > 0
+end
+
+-- Ends the next call, for which take_batch had no result.
 ---@return boolean false when the C client had no further results
-local function take_results(client)
+local function finish_next(client)
   local number, ok, result, code, leader, retry_ms = client.handle:take()
   if not number then
     return false
@@ -152,6 +191,7 @@ local function take_results(client)
   if not call then
     return true
   end
+  client.calls[number] = false
   if not ok then
     call.failure = pack(nil, result, code, (leader or retry_ms)
       and { leader = leader, retry_ms = retry_ms } or nil)
@@ -202,9 +242,18 @@ end
 ---@param client raft.Client
 function calls.dispatch(client)
   drain(client, "refused", finish)
-  while take_results(client) do -- luacheck: ignore 542
-  end
+  repeat
+    finish_batch(client)
+  until not (take_batch(client) or finish_next(client))
   drain(client, "ready", calls.resume)
+end
+
+--- Whether calls.dispatch has something to do without the network.
+---@param client raft.Client
+---@return boolean
+function calls.has_work(client)
+  return #client.refused > 0 or #client.ready > 0
+    or client.finished < client.batch_size
 end
 
 --- One iteration of the event loop: sends, receives, ends calls.
@@ -212,8 +261,7 @@ end
 ---@param wait_us number how long to wait for the network when nothing is ready
 function calls.iterate(client, wait_us)
   if not client.handle:is_closed() then
-    local has_work = #client.refused > 0 or #client.ready > 0
-    client.handle:turn(has_work and 0 or wait_us)
+    client.handle:turn(calls.has_work(client) and 0 or wait_us)
   end
   calls.dispatch(client)
 end

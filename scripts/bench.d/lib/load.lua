@@ -3,9 +3,10 @@
 -- load.lua - starts a cluster of raft.kv and keeps requests under way to it.
 
 local Cluster = require("cluster")
+local core = require("raft.core")
 local shell = require("raft.support.shell")
 
-local now = Cluster.now
+local now_us = core.now
 
 local load = {}
 
@@ -61,27 +62,30 @@ end
 function load.run(client, method, outstanding, seconds)
   local list, send = requests[method], client[method]
   local latencies, count, sent = {}, 0, 0
-  local started, processor = now(), os.clock()
+  local started, processor = now_us(), os.clock()
+  local ends, keys = started + seconds * 1e6, #list
   for _ = 1, outstanding do
     local sent_at = started
     local function on_answer(ok, message)
-      assert(ok, message)
-      local at = now()
+      if not ok then
+        error(message)
+      end
+      local at = now_us()
       count = count + 1
       latencies[count], sent_at = at - sent_at, at
-      if at < started + seconds then
-        sent = sent % #list + 1
+      if at < ends then
+        sent = sent % keys + 1
         send(client, list[sent], on_answer)
       end
     end
-    sent = sent % #list + 1
+    sent = sent % keys + 1
     send(client, list[sent], on_answer)
   end
   client:run()
-  return { count = count, rate = count / (now() - started),
+  return { count = count, rate = count / (now_us() - started) * 1e6,
     processor = os.clock() - processor,
-    p50 = load.percentile(latencies, 0.5) * 1000,
-    p99 = load.percentile(latencies, 0.99) * 1000 }
+    p50 = load.percentile(latencies, 0.5) / 1000,
+    p99 = load.percentile(latencies, 0.99) / 1000 }
 end
 
 --- The processor time that the threads of all members have used, in seconds.

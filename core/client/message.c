@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: MIT
+**
+** message.c - the bytes of a request.
+**
+** The body of a request (its command, question or params) is copied once, into
+** the middle of a block. Each attempt writes the rest of the message around the
+** body, and the network sends a slice of that block:
+**
+**   | unused | [0, id, "propose", [ | body | session, sequence, … ]] | unused |
+**   0                               HEAD_MAX
+**
+** Rule: a block does not change while the network holds a slice of it. The
+**       request gets a new block instead. */
+
+#include <string.h>
+
+#include "client/inside.h"
+#include "wire/value.h"
+
+#define HEAD_MAX (16 + CLIENT_METHOD_MAX) /* bytes before the body */
+#define TAIL_MAX 48                       /* bytes after the body */
+/* A slot keeps a block of up to this size for its next request. */
+#define KEPT_BYTES (64 * RAFT_KIB)
+
+static bool is_shared (const struct raft_block *block) {
+  return block->owners > 1;
+}
+
+/* Small blocks have a power of two as size, so that they seldom grow. */
+static size_t block_size (size_t needed) {
+  size_t size = 128;
+  while (size < needed && size < KEPT_BYTES) {
+    size *= 2;
+  }
+  return size < needed ? needed : size;
+}
+
+int client_message_store (struct client *client, struct client_request *request,
+                          struct wire_view body) {
+  size_t needed = HEAD_MAX + body.size + TAIL_MAX;
+  struct raft_block *block = request->block;
+  if (block == NULL || block->size < needed || is_shared (block)) {
+    block = raft_block_new (client->options.memory, block_size (needed));
+    if (block == NULL) {
+      return RAFT_ENOMEM;
+    }
+  }
+  if (body.size > 0) {
+    memcpy (block->bytes + HEAD_MAX, body.data, body.size);
+  }
+  if (block != request->block) {
+    raft_block_release (request->block);
+    request->block = block;
+  }
+  request->body_size = body.size;
+  return RAFT_OK;
+}
+
+void client_message_trim (struct client_request *request) {
+  if (request->block->size > KEPT_BYTES) {
+    raft_block_release (request->block);
+    request->block = NULL;
+  }
+}
+
+static int encode_propose (struct client *client,
+                           const struct client_request *request) {
+  struct wire_propose propose = { 0 };
+  uint64_t first = client_first_unacknowledged (client);
+  propose.session = request->session;
+  propose.sequence = request->sequence;
+  /* If the session has been replaced, this is the only request left in the old
+  ** session. */
+  propose.first_unacknowledged
+    = request->session == 0 ? 0
+      : request->session == client->session && first < request->sequence
+        ? first : request->sequence;
+  propose.checksum = request->checksum;
+  return wire_propose_encode (&client->envelope, &propose);
+}
+
+static const char *method_of (const struct client_request *request) {
+  switch (request->kind) {
+    case CLIENT_PROPOSE: return "propose";
+    case CLIENT_QUERY: return "query";
+    case CLIENT_OPEN: return "open_session";
+    case CLIENT_INVOKE: break;
+  }
+  return request->method;
+}
+
+/* Encodes the message without its body into client->envelope, and sets *head to
+** the offset at which the body belongs. A command or a question is the first of
+** the params, so it follows the one byte that begins their array. */
+static int encode_envelope (struct client *client,
+                            const struct client_request *request,
+                            size_t *head) {
+  struct raft_buffer *out = &client->envelope;
+  out->size = 0;
+  if (wire_rpc_request_head (out, client_request_id (request),
+                             method_of (request)) != RAFT_OK) {
+    return RAFT_ENOMEM;
+  }
+  if (request->kind == CLIENT_PROPOSE || request->kind == CLIENT_QUERY) {
+    *head = out->size + 1;
+    return request->kind == CLIENT_PROPOSE
+             ? encode_propose (client, request)
+             : wire_query_encode (out, &request->query);
+  }
+  *head = out->size;
+  return request->body_size == 0 ? wire_value_array (out, 0) : RAFT_OK;
+}
+
+int client_message_encode (struct client *client,
+                           struct client_request *request,
+                           struct raft_slice *message) {
+  const struct raft_buffer *envelope = &client->envelope;
+  size_t head = 0, size = request->body_size;
+  uint8_t *body;
+  int status = encode_envelope (client, request, &head);
+  if (status == RAFT_OK && is_shared (request->block)) {
+    struct wire_view stored = { request->block->bytes + HEAD_MAX, size };
+    status = client_message_store (client, request, stored);
+  }
+  if (status != RAFT_OK) {
+    return status;
+  }
+  raft_assert (head <= HEAD_MAX && envelope->size - head <= TAIL_MAX);
+  body = request->block->bytes + HEAD_MAX;
+  memcpy (body - head, envelope->data, head);
+  memcpy (body + size, envelope->data + head, envelope->size - head);
+  *message = raft_slice_of (request->block, HEAD_MAX - head,
+                            envelope->size + size);
+  raft_block_retain (request->block);
+  return RAFT_OK;
+}

@@ -1,0 +1,113 @@
+-- SPDX-License-Identifier: MIT
+--
+-- methods.lua - the options of the client's methods that start a request.
+
+local options = require("raft.support.options")
+
+local methods = {}
+
+---@class raft.client.ProposeOptions
+---@field timeout string? how long the command may take: "5s"
+
+local PROPOSE = {
+  deadline = { alias = "timeout" },
+  timeout = { "duration", min = 1 },
+}
+
+---@class raft.client.QueryOptions
+---@field timeout string?
+---@field read string? "linear" (default), "lease", "follower" or "stale": see
+--- docs/reads.md
+---@field max_age string? with "stale": the state must not be older than this
+---@field index integer? with "stale": the log entry that must be applied
+
+local QUERY = {
+  deadline = { alias = "timeout" },
+  read = { "one_of", words = { "linear", "lease", "follower", "stale" },
+           default = "linear" },
+  max_age = { "duration", min = 1 },
+  index = { "whole", min = 1 },
+  timeout = { "duration", min = 1 },
+}
+
+---@class raft.client.StatusOptions
+---@field timeout string?
+---@field state_hash boolean? adds a hash of the machine's state
+
+local STATUS = {
+  deadline = { alias = "timeout" },
+  state_hash = { "boolean" },
+  timeout = { "duration", min = 1 },
+}
+
+---@class raft.client.Method
+---@field name string
+---@field where string the beginning of error messages
+---@field schema table
+---@field defaults table the checked options of a request without options
+---@field last table a copy of the options that the method received last
+---@field last_count integer how many options 'last' has
+---@field checked table the result of checking them
+
+---@param name string
+---@param schema table
+---@return raft.client.Method
+local function describe(name, schema)
+  local defaults = options.check("raft.client", nil, schema)
+  return { name = name, where = "client:" .. name, schema = schema,
+    defaults = defaults, last = {}, last_count = 0, checked = defaults }
+end
+
+---@type table<string, raft.client.Method>
+methods.by_name = {}
+for name, schema in pairs { propose = PROPOSE, query = QUERY,
+                            status = STATUS } do
+  methods.by_name[name] = describe(name, schema)
+  methods.by_name["send_" .. name] = describe("send_" .. name, schema)
+end
+
+-- Whether the options equal those that the method received last. Checking
+-- options takes longer than sending a request, and they seldom change.
+---@param method raft.client.Method
+---@param given any
+---@return boolean
+local function is_repeated(method, given)
+  if type(given) ~= "table" or getmetatable(given) then
+    return false
+  end
+  local last, count = method.last, 0
+  for name, value in next, given do
+    if last[name] ~= value then
+      return false
+    end
+    count = count + 1
+  end
+  return count == method.last_count
+end
+
+--- Checks the options of a request. An error names the caller of the method,
+-- which calls this function through one other function.
+---@param method raft.client.Method
+---@param given any
+---@return table checked must not be changed
+function methods.check_options(method, given)
+  if is_repeated(method, given) then
+    return method.checked
+  end
+  local checked = options.check(method.where, given, method.schema, 3)
+  local bound = checked.max_age and "max_age" or checked.index and "index"
+  if bound and checked.read ~= "stale" then
+    error(('%s: option %s: expected read = "stale" beside it, got "%s"')
+      :format(method.where, bound, checked.read), 4)
+  end
+  if not getmetatable(given) then
+    local last, count = {}, 0
+    for name, value in next, given do
+      last[name], count = value, count + 1
+    end
+    method.last, method.last_count, method.checked = last, count, checked
+  end
+  return checked
+end
+
+return methods

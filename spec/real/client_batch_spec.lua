@@ -1,0 +1,94 @@
+-- SPDX-License-Identifier: MIT
+--
+-- raft.client takes results in batches, reuses checked options, and makes its
+-- descriptor readable only for a host that uses it. Users notice none of that.
+
+local Cluster = require("spec.real.cluster")
+local core = require("raft.core")
+
+describe("a client with many results at once", function()
+  local cluster, client
+  local COUNT = 20
+
+  lazy_setup(function()
+    cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
+    cluster:start(1)
+    cluster:leader()
+    client = cluster:client()
+    for i = 1, COUNT do
+      assert(client:propose({ "set", "k" .. i, i }, { timeout = "60s" }))
+    end
+  end)
+
+  lazy_teardown(function()
+    client:close()
+    cluster:close()
+  end)
+
+  -- Reads all keys, and returns the calls when the C client has all results.
+  local function read_all(callback)
+    local calls = {}
+    for i = 1, COUNT do
+      calls[i] = client:query({ "get", "k" .. i }, { timeout = "60s" },
+        function(ok, value)
+          assert.same({ true, i }, { ok, value })
+          callback(i)
+        end)
+    end
+    while client.handle:wait() do
+      client.handle:turn(1000)
+    end
+    return calls
+  end
+
+  it("keeps the rest when a callback raises, and says so", function()
+    read_all(function() error("a mistake", 0) end)
+    for left = COUNT - 1, 0, -1 do
+      assert.equal(left < COUNT - 1 and 0 or nil, client:timeout())
+      assert.same({ false, "a mistake" }, { pcall(client.step, client) })
+      assert.equal(left, client:outstanding())
+    end
+  end)
+
+  it("lets callbacks make blocking calls", function()
+    local count = 0
+    read_all(function()
+      count = count + 1
+      assert.same({ true, COUNT },
+        { client:query({ "size" }, { timeout = "60s" }) })
+    end)
+    client:run()
+    assert.equal(COUNT, count)
+  end)
+
+  it("does not confuse new calls with those of the batch", function()
+    local calls, later
+    calls = read_all(function()
+      if not later then
+        later = client:send_query({ "get", "none" }, { timeout = "60s" })
+        for _, call in ipairs(calls) do
+          assert.is_false(call:cancel())
+        end
+      end
+    end)
+    client:run()
+    assert.same({ true }, { later:wait() })
+  end)
+
+  it("notices each change of a table of options", function()
+    local given = { read = "stale", index = 1, timeout = "60s" }
+    assert.is_true((client:query({ "size" }, given)))
+    given.index = 1000000
+    assert.equal("too_stale", (select(3, client:query({ "size" }, given))))
+    given.index = nil
+    assert.is_true((client:query({ "size" }, given)))
+  end)
+
+  it("has a readable descriptor for calls before and after fd()", function()
+    for _ = 1, 2 do
+      local call = client:send_query({ "size" }, { timeout = "60s" })
+      assert.equal(1, core.poll({ client:fd() }, {}, 0))
+      assert.is_true((call:wait()))
+    end
+  end)
+end)
