@@ -359,6 +359,12 @@ set (binding_sources
   bindings/history.c
   bindings/inspect.c
   bindings/machine/body.c
+  bindings/machine/compact/image.c
+  bindings/machine/compact/kv.c
+  bindings/machine/compact/map.c
+  bindings/machine/compact/node.c
+  bindings/machine/compact/tree.c
+  bindings/machine/compact/userdata.c
   bindings/machine/entries.c
   bindings/machine/freeze/child.c
   bindings/machine/freeze/copy.c

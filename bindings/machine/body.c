@@ -160,6 +160,6 @@ void machine_body_restore (lua_State *L, struct machine_job *job) {
     (void)luaL_error (L, "the machine cannot be restored: it has no method "
                          "'restore'");
   }
-  machine_push_image (L, job->self);
+  machine_compact_push_image (L, job->self);
   lua_call (L, 2, 0);
 }

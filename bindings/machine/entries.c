@@ -146,14 +146,21 @@ static void run_entry (lua_State *L, struct entries_job *entries,
 
 static void run_entries (lua_State *L, struct machine_job *job) {
   struct entries_job *entries = (struct entries_job *)job;
-  const struct machine_request *request = job->request;
+  struct machine_request *request = job->request;
+  struct compact_map *kv = machine_kv_map (L, job->self);
   machine_push_refused (L);
   lua_pushstring (L, request->operation == MACHINE_APPLY ? "apply" : "query");
   lua_pushnil (L);
   /* Without the sandbox, a machine can catch the error that halts it. */
   while (job->position < request->entry_count
          && job->self->halted == RAFT_OK) {
-    run_entry (L, entries, &request->entries[job->position]);
+    const struct machine_entry *entry = &request->entries[job->position];
+    job->offset = request->bytes.size;
+    if (kv == NULL
+        || !machine_kv_perform (L, kv, request->operation == MACHINE_QUERY,
+                                entry, &request->bytes)) {
+      run_entry (L, entries, entry);
+    }
     finish_entry (job, RAFT_OK);
   }
 }

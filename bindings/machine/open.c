@@ -159,6 +159,7 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   set_path (L, "path", self->options.package_path);
   set_path (L, "cpath", self->options.package_cpath);
   read_vm (L, job->request);
+  machine_compact_open (L, self);
   machine_host_push (L, self);
   host = lua_gettop (L);
   lua_getglobal (L, "require");
@@ -172,6 +173,7 @@ void machine_body_open (lua_State *L, struct machine_job *job) {
   self->options.sandbox = read_flag (L, "sandbox");
   self->has_files = read_flag (L, "has_files");
   self->has_migrate = read_flag (L, "has_migrate");
+  machine_compact_opened (L, self);
   keep_slot (L, -1, "new", MACHINE_SLOT_NEW);
   keep_slot (L, -1, "error_text", MACHINE_SLOT_TEXT);
   keep_slot (L, -1, "instance", MACHINE_SLOT_INSTANCE);

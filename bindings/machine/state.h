@@ -7,6 +7,7 @@
 
 #include <locale.h>
 
+#include "bindings/machine/compact/compact.h"
 #include "bindings/machine/heap.h"
 #include "bindings/machine/machine.h"
 
@@ -61,6 +62,7 @@ struct lua_machine {
   uint64_t bytes;         /* memory that the state uses */
   uint64_t peak;
   struct machine_heap heap;
+  struct machine_compact compact;
   int halted;             /* 0, or the reason why the machine cannot continue */
   char why[256];
   struct machine_job *job; /* the current protected call */

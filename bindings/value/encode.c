@@ -328,6 +328,31 @@ static int encode_number (struct encoder *encoder, int index) {
                             (double)lua_tonumber (encoder->L, index));
 }
 
+struct binding_compact *binding_value_compact (lua_State *L, int index) {
+  bool is_compact = false;
+  if (lua_type (L, index) == LUA_TUSERDATA && lua_getmetatable (L, index)) {
+    luaL_getmetatable (L, BINDING_COMPACT);
+    is_compact = lua_rawequal (L, -1, -2);
+    lua_pop (L, 2);
+  }
+  return is_compact ? lua_touserdata (L, index) : NULL;
+}
+
+static int encode_userdata (struct encoder *encoder, int index) {
+  const struct binding_compact *map;
+  int status;
+  if (binding_value_is_null (encoder->L, index)) {
+    return wire_value_nil (encoder->out);
+  }
+  map = binding_value_compact (encoder->L, index);
+  if (map == NULL) {
+    return encode_refuse (encoder, index, " cannot be encoded");
+  }
+  status = map->encode (map, encoder->depth, encoder->out);
+  return status == RAFT_EINVALID
+           ? encode_fail (encoder, "deeper than 64 tables", "") : status;
+}
+
 /* 'index' is absolute. */
 static int encode_value (struct encoder *encoder, int index) {
   lua_State *L = encoder->L;
@@ -344,11 +369,7 @@ static int encode_value (struct encoder *encoder, int index) {
       return wire_value_string (encoder->out, text, size);
     case LUA_TTABLE: return encode_table (encoder, index);
     case LUA_TUSERDATA:
-    case LUA_TLIGHTUSERDATA:
-      if (binding_value_is_null (L, index)) {
-        return wire_value_nil (encoder->out);
-      }
-      return encode_refuse (encoder, index, " cannot be encoded");
+    case LUA_TLIGHTUSERDATA: return encode_userdata (encoder, index);
     default: return encode_refuse (encoder, index, " cannot be encoded");
   }
 }

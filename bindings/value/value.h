@@ -24,6 +24,16 @@
 #include "base/buffer.h"
 #include "base/error.h"
 
+#define BINDING_COMPACT "raft.compact" /* the metatable of compact maps */
+
+/* The beginning of the userdata of a compact map (machine/compact). */
+struct binding_compact {
+  /* Appends the map as a table inside 'depth' others.
+  ** Errors: RAFT_EINVALID (too many levels), RAFT_ENOMEM. */
+  int (*encode) (const struct binding_compact *map, unsigned depth,
+                 struct raft_buffer *out);
+};
+
 RAFT_HIDDEN_BEGIN
 
 /* Adds to the table on top of the stack: null; map (table) -> table; encode
@@ -40,6 +50,9 @@ bool binding_value_is_null (lua_State *L, int index);
 
 /* Whether the table at 'index' has the mark of raft.map. */
 bool binding_value_is_map (lua_State *L, int index);
+
+/* Returns NULL if the value at 'index' is not a compact map. */
+struct binding_compact *binding_value_compact (lua_State *L, int index);
 
 /* Appends the encoding of the value at 'index' to 'out'; nil is allowed only
 ** as the whole value. The stack stays unchanged, and after an error so does

@@ -18,21 +18,40 @@
 -- stands for no value. 'cas' never finds two tables equal.
 --
 -- Versions name this text by its hash. Before changing it, keep a copy: see
--- KV_MODULES in machine/files.lua.
+-- KV_MODULES in machine/files.lua. bindings/machine/compact/kv.c repeats get,
+-- set and delete in C, and also knows the hash.
 
 local ordered = require("raft.ordered")
 
-local type = type
+local floor, type = math.floor, type
 
 ---@class raft.KV
 ---@field map table<string|integer, any>
----@field count integer
+---@field count integer? nil if the map is compact: it counts its keys itself
 local KV = { version = 2 }
 KV.__index = KV
 
 ---@return raft.KV
 function KV.new()
   return setmetatable({ map = {}, count = 0 }, KV)
+end
+
+--- Moves the keys to a compact map (raft.ordered). A member calls this if its
+-- machine is raft.kv itself. Other stores keep a plain table unless they ask.
+---@return raft.KV self
+function KV:compact()
+  self.map = ordered.compact and ordered.compact(self.map) or self.map
+  if type(self.map) ~= "table" then
+    self.count = nil
+  end
+  return self
+end
+
+---@param value any
+---@return boolean
+local function is_whole(value)
+  return type(value) == "number" and value % 1 == 0 and value > -2 ^ 53
+    and value < 2 ^ 53
 end
 
 -- Null is the only userdata that a command can contain.
@@ -52,15 +71,12 @@ end
 local function put(self, key, value)
   local map = self.map
   local old = map[key]
-  if old == nil then
-    if value == nil then
-      return nil
-    end
-    self.count = self.count + 1
-  elseif value == nil then
-    self.count = self.count - 1
+  if old ~= nil or value ~= nil then
+    map[key] = value
   end
-  map[key] = value
+  if self.count and (old == nil) ~= (value == nil) then
+    self.count = self.count + (old == nil and 1 or -1)
+  end
   return old
 end
 
@@ -113,28 +129,48 @@ function commands.add(self, key, number)
     error("add: expected two numbers, got a " .. type(old) .. " and a "
       .. type(without_null(number)), 0)
   end
-  put(self, key, old + number)
-  return old + number
+  -- A snapshot turns 1.0 into 1. That must not change later sums.
+  local sum = old + number
+  put(self, key, is_whole(sum) and floor(sum) or sum)
+  return sum
 end
 
 local questions = { get = commands.get }
 
 function questions.size(self)
-  return self.count
+  return self.count or ordered.count(self.map)
+end
+
+-- An iterator over the keys after 'after', in order.
+---@param map table
+---@param after any
+---@return function, table?, any
+local function keys_after(map, after)
+  if type(map) ~= "table" then
+    return ordered.next, map, after
+  end
+  local keys, at = ordered.keys(map), 0
+  return function()
+    repeat
+      at = at + 1
+    until after == nil or keys[at] == nil or ordered.less(after, keys[at])
+    return keys[at]
+  end
 end
 
 function questions.keys(self, after, count)
   after, count = without_null(after), without_null(count) or 1000
   if type(count) ~= "number" then
     error("keys: expected a number as the count, got a " .. type(count), 0)
+  elseif type(after) == "table" then
+    error("keys: expected a key to begin after, got a table", 0)
   end
   local keys = {}
-  for _, key in ipairs(ordered.keys(self.map)) do
+  for key in keys_after(self.map, after) do
     if #keys >= count then
       break
-    elseif after == nil or ordered.less(after, key) then
-      keys[#keys + 1] = key
     end
+    keys[#keys + 1] = key
   end
   return keys
 end
@@ -153,8 +189,7 @@ function KV:apply(command)
   local fn = type(command) == "table" and commands[command[1]]
     or unknown("command", command)
   local key = command[2]
-  if type(key) ~= "string" and not (type(key) == "number" and key % 1 == 0
-     and key > -2 ^ 53 and key < 2 ^ 53) then
+  if type(key) ~= "string" and not is_whole(key) then
     error("expected a string or a whole number as a key, got "
       .. tostring(key), 0)
   end
@@ -195,11 +230,15 @@ end
 ---@param image table
 function KV:restore(image)
   if count_keys(image, "userdata") > 0 then
-    for key, value in pairs(image) do
+    for key, value in ordered.pairs(image) do
       image[key] = without_null(value)
     end
   end
-  self.map, self.count = image, count_keys(image)
+  if type(self.map) == "userdata" then
+    self.map = ordered.compact(image)
+  else
+    self.map, self.count = image, count_keys(image)
+  end
 end
 
 -- A random command, for luaraft lint.

@@ -12,8 +12,8 @@
 
 local ordered = {}
 
-local error, rawget, type = error, rawget, type
-local real_next = next
+local error, rawget, real_next, type = error, rawget, next, type
+local maps = package.loaded["raft.compact"] -- only in the state of a machine
 local getmetatable = debug and debug.getmetatable or getmetatable
 local table_sort, math_min, byte = table.sort, math.min, string.byte
 
@@ -77,8 +77,8 @@ end
 ---@param level integer? stack level that an error names; default 1: the caller
 ---@return any[]
 function ordered.keys(t, level)
-  local numbers, strings = {}, {}
-  local ascending, last = true, nil
+  if maps and maps.is_compact(t) then return maps.keys(t) end
+  local numbers, strings, ascending, last = {}, {}, true, nil
   for key in real_next, t do
     local rank = rank_of(key, (level or 1) + 1)
     if rank == 1 then
@@ -156,9 +156,9 @@ local function position_after(keys, key)
   return low
 end
 
---- Like next, in key order. It is slow for a large table, because it sorts the
--- keys; next(t) == nil is fast for an empty one. For loops use ordered.pairs.
+--- Like next, in key order. It sorts the keys of a table; loops use pairs.
 function ordered.next(t, key)
+  if maps and maps.is_compact(t) then return maps.next(t, key) end
   if type(t) ~= "table" then
     error("bad argument #1 to 'next' (table expected, got "
       .. (t == nil and "no value" or type(t)) .. ")", 2)
@@ -256,7 +256,9 @@ end
 ---@param kind string? only keys whose value has this type, such as "string"
 ---@return integer
 function ordered.count(t, kind)
-  if type(t) ~= "table" then
+  if maps and maps.is_compact(t) then
+    return maps.count(t, kind)
+  elseif type(t) ~= "table" then
     error("bad argument #1 to 'count' (table expected, got " .. type(t) .. ")",
       2)
   end
@@ -267,6 +269,23 @@ function ordered.count(t, kind)
     end
   end
   return count
+end
+
+--- A compact map with the pairs of a table, for large states; see
+-- docs/machines.md. Outside of a machine the result is the table itself.
+---@param t table? default: no pairs. A compact map is returned as it is
+---@return table
+function ordered.compact(t)
+  if maps and maps.is_compact(t) then
+    return t --[[@as table]]
+  elseif t ~= nil and type(t) ~= "table" then
+    error("bad argument #1 to 'compact' (table expected, got " .. type(t)
+      .. ")", 2)
+  elseif not maps then
+    return t or {}
+  end
+  local map, message = maps.new(t or {})
+  return map or error(message, 2)
 end
 
 return ordered

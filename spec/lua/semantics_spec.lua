@@ -51,6 +51,6 @@ describe("the released texts of raft.kv", function()
     for i, name in ipairs(files.KV_MODULES) do
       hashes[i] = core.machine_hash(files.installed(name, package.path))
     end
-    assert.same({ "1c99d866ef199b36", "986b65fc51b1b877" }, hashes)
+    assert.same({ "1c99d866ef199b36", "b7de5ed0a9fca352" }, hashes)
   end)
 end)

@@ -4,17 +4,17 @@
 
 #include "bindings/machine/freeze/copy.h"
 
-#include "base/checksum.h"
+#include "bindings/machine/compact/compact.h"
+#include "bindings/machine/freeze/hash.h"
 #include "bindings/value/value.h"
 #include "wire/value.h"
-
-enum { SALT_SCALAR, SALT_STRING, SALT_TABLE };
 
 struct copier {
   lua_State *L;
   struct raft_buffer *out;
   bool keeps; /* false: 'out' only holds the scalar that is being hashed */
   unsigned depth;
+  struct machine_copy *copy;
 };
 
 static int copy_table (struct copier *copier, uint64_t *hash);
@@ -22,7 +22,7 @@ static int copy_table (struct copier *copier, uint64_t *hash);
 static int copy_string (struct copier *copier, int index, uint64_t *hash) {
   size_t size;
   const char *text = lua_tolstring (copier->L, index, &size);
-  *hash = raft_checksum (text, size, SALT_STRING);
+  *hash = value_hash_string (text, size);
   return copier->keeps ? wire_value_binary (copier->out, text, size) : RAFT_OK;
 }
 
@@ -37,15 +37,42 @@ static int copy_scalar (struct copier *copier, int index, uint64_t *hash,
   if (status != RAFT_OK) {
     return status;
   }
-  *hash = raft_checksum (out->data + start, out->size - start, SALT_SCALAR);
+  *hash = value_hash_scalar (out->data + start, out->size - start);
   out->size = copier->keeps ? out->size : start;
   return value != NULL ? wire_cursor_next (&cursor, value) : RAFT_OK;
+}
+
+static int copy_userdata (struct copier *copier, uint64_t *hash) {
+  const struct compact_map *map = machine_compact_test (copier->L, -1);
+  struct machine_copy *copy = copier->copy;
+  struct copy_table table = { .is_compact = true };
+  uint8_t head[1 + sizeof table] = { COPY_TABLE };
+  if (map == NULL) {
+    return copy_scalar (copier, -1, hash, NULL);
+  } else if (copier->depth + compact_map_depth (map) > WIRE_VALUE_DEPTH) {
+    return RAFT_EINVALID;
+  }
+  *hash = compact_map_hash (map);
+  if (!copier->keeps) {
+    return RAFT_OK;
+  }
+  if (raft_reserve (&raft_memory_plain, (void **)&copy->maps,
+                    &copy->map_capacity, copy->map_count + 1,
+                    sizeof *copy->maps) != RAFT_OK) {
+    return RAFT_ENOMEM;
+  }
+  table.end = copier->out->size + sizeof head;
+  table.count = (uint32_t)copy->map_count;
+  copy->maps[copy->map_count++] = compact_map_freeze (map);
+  memcpy (head + 1, &table, sizeof table);
+  return raft_buffer_append (copier->out, head, sizeof head);
 }
 
 static int copy_top (struct copier *copier, uint64_t *hash) {
   switch (lua_type (copier->L, -1)) {
     case LUA_TSTRING: return copy_string (copier, -1, hash);
     case LUA_TTABLE: return copy_table (copier, hash);
+    case LUA_TUSERDATA: return copy_userdata (copier, hash);
     default: return copy_scalar (copier, -1, hash, NULL);
   }
 }
@@ -73,9 +100,9 @@ static int copy_key (struct copier *copier, uint64_t *hash, int64_t *last) {
 static int copy_table (struct copier *copier, uint64_t *hash) {
   static const uint8_t blank[1 + sizeof (struct copy_table)] = { COPY_TABLE };
   lua_State *L = copier->L;
-  struct copy_table table = { 0, 0, 0 };
+  struct copy_table table = { 0 };
   size_t start = copier->out->size;
-  uint64_t sum = SALT_TABLE;
+  uint64_t sum = 0;
   int64_t last = 0;
   if (copier->depth == WIRE_VALUE_DEPTH) {
     return RAFT_EINVALID;
@@ -94,11 +121,11 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
     if (status != RAFT_OK) {
       return status;
     }
-    sum += raft_mix (raft_mix (key) + value);
+    sum += value_hash_pair (key, value);
     table.count++;
   }
   copier->depth--;
-  *hash = raft_mix (sum);
+  *hash = value_hash_table (sum);
   if (copier->keeps) {
     table.end = copier->out->size;
     table.is_array = table.count > 0
@@ -109,13 +136,30 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
   return RAFT_OK;
 }
 
-int machine_copy_value (lua_State *L, struct raft_buffer *out, uint64_t *hash,
+void machine_copy_init (struct machine_copy *copy) {
+  *copy = (struct machine_copy){ .maps = NULL };
+  raft_buffer_init (&copy->bytes, &raft_memory_plain);
+}
+
+void machine_copy_free (struct machine_copy *copy) {
+  for (size_t at = 0; at < copy->map_count; at++) {
+    compact_pairs_clear (&copy->maps[at]);
+  }
+  raft_release (&raft_memory_plain, copy->maps,
+                copy->map_capacity * sizeof *copy->maps);
+  raft_buffer_free (&copy->bytes);
+  machine_copy_init (copy);
+}
+
+int machine_copy_value (lua_State *L, struct machine_copy *out, uint64_t *hash,
                         struct raft_detail *detail) {
-  struct copier copier = { L, out, out != NULL, 0 };
+  struct copier copier = { .L = L, .keeps = out != NULL, .copy = out };
   int top = lua_gettop (L);
   int status;
   luaL_checkstack (L, 2 * WIRE_VALUE_DEPTH + 16, "value");
-  if (out == NULL) {
+  if (out != NULL) {
+    copier.out = &out->bytes;
+  } else {
     copier.out = binding_buffer_push (L);
     lua_pushvalue (L, top);
   }

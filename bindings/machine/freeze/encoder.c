@@ -27,6 +27,8 @@ struct level {
 
 struct copy_encoder {
   const struct raft_buffer *copy;
+  struct compact_pairs *maps;
+  struct compact_encoder compact; /* of the map that is being encoded */
   bool has_begun;
   unsigned depth;
   struct level levels[WIRE_VALUE_DEPTH];
@@ -111,6 +113,10 @@ static int begin_value (struct copy_encoder *encoder, size_t at,
              ? wire_value_string (out, scalar.data, scalar.count)
              : raft_buffer_append (out, encoder->copy->data + at, end - at);
   }
+  if (level.table.is_compact) {
+    return compact_encoder_open (&encoder->compact,
+                                 &encoder->maps[level.table.count], out);
+  }
   if (level.table.count > 0) {
     level.heap = malloc (level.table.count * sizeof *level.heap);
     if (level.heap == NULL) {
@@ -145,6 +151,9 @@ int machine_encoder_step (struct copy_encoder *encoder,
     encoder->has_begun = true;
     return begin_value (encoder, 0, out);
   }
+  if (encoder->compact.left > 0) {
+    return compact_encoder_step (&encoder->compact, out);
+  }
   level = &encoder->levels[encoder->depth - 1];
   if (level->at < level->table.end) {
     add_pair (encoder->copy, level);
@@ -154,19 +163,25 @@ int machine_encoder_step (struct copy_encoder *encoder,
 }
 
 bool machine_encoder_is_done (const struct copy_encoder *encoder) {
-  return encoder->has_begun && encoder->depth == 0;
+  return encoder->has_begun && encoder->depth == 0
+         && encoder->compact.left == 0;
 }
 
-struct copy_encoder *machine_encoder_new (const struct raft_buffer *copy) {
+struct copy_encoder *machine_encoder_new (struct machine_copy *copy) {
   struct copy_encoder *encoder = calloc (1, sizeof *encoder);
   if (encoder != NULL) {
-    encoder->copy = copy;
+    encoder->copy = &copy->bytes;
+    encoder->maps = copy->maps;
   }
   return encoder;
 }
 
 void machine_encoder_free (struct copy_encoder *encoder) {
-  while (encoder != NULL && encoder->depth > 0) {
+  if (encoder == NULL) {
+    return;
+  }
+  compact_encoder_close (&encoder->compact);
+  while (encoder->depth > 0) {
     free (encoder->levels[--encoder->depth].heap);
   }
   free (encoder);

@@ -23,7 +23,7 @@
 struct machine_frozen {
   struct machine_child *child; /* if set, the child makes the snapshot */
   bool in_parts;
-  struct raft_buffer copy;      /* copy of the value that snapshot() returned */
+  struct machine_copy copy;     /* copy of the value that snapshot() returned */
   struct copy_encoder *encoder; /* NULL: snapshot() returned a function */
   struct raft_buffer ready;     /* bytes for the next pieces */
   size_t ready_at;
@@ -36,7 +36,7 @@ void machine_frozen_free (struct lua_machine *self) {
   if (frozen != NULL) {
     machine_child_free (frozen->child);
     machine_encoder_free (frozen->encoder);
-    raft_buffer_free (&frozen->copy);
+    machine_copy_free (&frozen->copy);
     raft_buffer_free (&frozen->ready);
     free (frozen);
     self->frozen = NULL;
@@ -252,7 +252,7 @@ static void in_child (struct machine_child *child, void *argument,
   }
   result->hash = frozen->hash;
   result->evidence = frozen->evidence;
-  raft_buffer_free (&frozen->copy);
+  machine_copy_free (&frozen->copy);
   self->limit += self->bytes; /* for a second instance */
   if (frozen->evidence == MACHINE_EVIDENCE_WEAK
       && machine_optional_call (job, body_round_trip)
@@ -263,11 +263,13 @@ static void in_child (struct machine_child *child, void *argument,
 
 /* Code without a sandbox may use files, threads and locks, which a child
 ** lacks. Every page of the state may be copied while the child runs, the flat
-** copy may be as large, and a round trip builds the state once more. */
+** copy may be as large, and a round trip builds the state once more. Compact
+** maps are no reason to fork, because they need no copy. */
 static bool should_fork (const struct lua_machine *self) {
   bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
   return self->options.sandbox && !self->has_lost_child
-         && (self->bytes >= FORK_BYTES || has_round_trip)
+         && !(self->compact.is_kv && self->compact.has_maps)
+         && (self->bytes - self->compact.bytes >= FORK_BYTES || has_round_trip)
          && machine_spare_memory ("") / (has_round_trip ? 3 : 2) > self->bytes;
 }
 
@@ -317,7 +319,7 @@ void machine_freeze (struct lua_machine *self,
     machine_snapshot_status (self, request, lacks_memory (self));
     return;
   }
-  raft_buffer_init (&self->frozen->copy, &raft_memory_plain);
+  machine_copy_init (&self->frozen->copy);
   raft_buffer_init (&self->frozen->ready, &raft_memory_plain);
   status = machine_protected_call (&job, body_methods);
   if (job.position == MACHINE_NO_METHOD) {

@@ -14,7 +14,8 @@ local semantics = {}
 
 local CHANGES = {
   [2] = function(made)
-    made.content[made.ordered].count = require("raft.ordered").count
+    local ordered, shown = require "raft.ordered", made.content[made.ordered]
+    shown.compact, shown.count = ordered.compact, ordered.count
   end,
 }
 

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: MIT
+**
+** image.c - decodes a snapshot directly into compact maps.
+**
+** As Lua tables, a state that fits the memory limit might not fit it during a
+** restore. The bytes do not say which tables were compact, so the snapshot of
+** the new, empty instance serves as a pattern. */
+
+#include "bindings/machine/state.h"
+#include "bindings/value/value.h"
+
+static bool fits_lua (const struct wire_value *value) {
+#if LUA_VERSION_NUM < 503
+  if (value->type == WIRE_INTEGER) {
+    return value->integer > -WIRE_INTEGER_LIMIT
+           && value->integer < WIRE_INTEGER_LIMIT;
+  }
+#endif
+  return value->type != WIRE_UNSIGNED;
+}
+
+bool machine_compact_is_exact (struct wire_view bytes) {
+  struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
+  struct wire_value value;
+  while (cursor.at < cursor.size) {
+    if (wire_cursor_next (&cursor, &value) != RAFT_OK || !fits_lua (&value)) {
+      return false;
+    }
+  }
+  return wire_value_check_canonical (bytes.data, bytes.size, NULL) == RAFT_OK;
+}
+
+static struct wire_view next_value (struct wire_cursor *cursor) {
+  struct wire_view bytes = { NULL, 0 };
+  (void)wire_cursor_value (cursor, &bytes);
+  return bytes;
+}
+
+/* Replaces the pattern on top of the stack by the value of exact bytes. */
+static void decode (lua_State *L, struct machine_compact *shared,
+                    struct wire_view bytes) {
+  struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
+  struct wire_value head;
+  int pattern = lua_gettop (L);
+  bool is_table = wire_cursor_next (&cursor, &head) == RAFT_OK
+                  && (head.type == WIRE_ARRAY || head.type == WIRE_MAP);
+  luaL_checkstack (L, 8, "value");
+  if (is_table && machine_compact_test (L, pattern) != NULL) {
+    machine_compact_push (L, shared, bytes);
+  } else if (is_table && head.count > 0 && lua_istable (L, pattern)) {
+    lua_createtable (L, head.type == WIRE_ARRAY ? (int)head.count : 0,
+                     head.type == WIRE_MAP ? (int)head.count : 0);
+    for (uint32_t index = 1; index <= head.count; index++) {
+      lua_pushinteger (L, index);
+      if (head.type == WIRE_MAP) {
+        decode (L, shared, next_value (&cursor)); /* the key */
+      }
+      lua_pushvalue (L, -1);
+      lua_rawget (L, pattern);
+      decode (L, shared, next_value (&cursor));
+      if (lua_isnil (L, -1)) {
+        lua_pop (L, 1);
+        binding_value_push_null (L);
+      }
+      lua_rawset (L, -3);
+    }
+  } else {
+    (void)binding_value_decode (L, bytes.data, bytes.size, NULL);
+  }
+  lua_replace (L, pattern);
+}
+
+void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
+  struct wire_view bytes = { self->image.data + 1, self->image.size - 1 };
+  if (self->compact.bytes > 0) {
+    (void)lua_gc (L, LUA_GCCOLLECT, 0); /* the maps of the old instance */
+  }
+  if (!self->compact.starts_with_maps
+      || self->image.data[0] != MACHINE_IMAGE_VALUE
+      || !machine_compact_is_exact (bytes)
+      || !machine_push_method (L, "snapshot")) {
+    machine_push_image (L, self);
+    return;
+  }
+  lua_call (L, 1, 1);
+  decode (L, &self->compact, bytes);
+}

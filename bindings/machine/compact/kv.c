@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: MIT
+**
+** kv.c - get, set and delete of raft.kv, from bytes to bytes.
+**
+** lua/raft/kv.lua defines the results, and spec/lua/kv_twin_spec.lua compares
+** both. A machine that requires or copies that file may change its methods or
+** read its table, so only the unchanged text is recognised. */
+
+#include "bindings/machine/state.h"
+
+/* lua_machine.source_hash of lua/raft/kv.lua */
+#define KV_SOURCE_HASH UINT64_C (0xce406edff647d05c)
+
+/* Calls the method 'compact' of the instance on top of the stack. */
+static void make_compact (lua_State *L) {
+  lua_getfield (L, -1, "compact");
+  lua_pushvalue (L, -2);
+  lua_call (L, 1, 0);
+}
+
+/* Its upvalue is the function that makes a plain instance. */
+static int new_compact (lua_State *L) {
+  lua_pushvalue (L, lua_upvalueindex (1));
+  lua_call (L, 0, 1);
+  make_compact (L);
+  return 1;
+}
+
+void machine_compact_opened (lua_State *L, struct lua_machine *self) {
+  self->compact.is_kv = self->source_hash == KV_SOURCE_HASH
+                        && !self->given->commands && !self->given->describes;
+  if (self->compact.is_kv) {
+    lua_getfield (L, -1, "instance");
+    make_compact (L);
+    lua_pop (L, 1);
+    lua_getfield (L, -1, "new");
+    lua_pushcclosure (L, new_compact, 1);
+    lua_setfield (L, -2, "new");
+  }
+  self->compact.starts_with_maps = self->compact.has_maps;
+}
+
+struct compact_map *machine_kv_map (lua_State *L, struct lua_machine *self) {
+  struct compact_map *map = NULL;
+  if (self->compact.is_kv) {
+    lua_getfield (L, MACHINE_SLOT_INSTANCE, "map");
+    map = machine_compact_test (L, -1);
+    lua_pop (L, 1);
+  }
+  return map;
+}
+
+/* Skips 'start' if the command begins with these bytes. */
+static inline bool begins_with (struct wire_cursor *cursor, const char *start) {
+  size_t size = strlen (start);
+  if (cursor->size < size || memcmp (cursor->data, start, size) != 0) {
+    return false;
+  }
+  cursor->at = size;
+  return true;
+}
+
+static bool read_key (struct wire_cursor *cursor, struct compact_key *key) {
+  struct wire_value value;
+  if (wire_cursor_next (cursor, &value) != RAFT_OK) {
+    return false;
+  } else if (value.type == WIRE_STRING) {
+    *key = (struct compact_key){ .text = { value.data, value.count } };
+    return true;
+  } else if (value.type == WIRE_INTEGER) {
+    *key = (struct compact_key){ .integer = value.integer };
+    return value.integer > -WIRE_INTEGER_LIMIT
+           && value.integer < WIRE_INTEGER_LIMIT;
+  }
+  return false;
+}
+
+/* Whether the rest of a command is one value that can be stored as it is. The
+** depth of a table is checked together with the command around it. */
+static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
+  struct wire_value head;
+  if (wire_cursor_next (&cursor, &head) != RAFT_OK || head.type == WIRE_NIL) {
+    return false;
+  } else if (head.type == WIRE_ARRAY || head.type == WIRE_MAP) {
+    rest = (struct wire_view){ cursor.data, cursor.size };
+  }
+  return machine_compact_is_exact (rest);
+}
+
+/* An answer beyond the limit becomes an error. */
+static bool answer_fits (const struct compact_map *map,
+                         const struct compact_key *key) {
+  const struct tree_record *old
+    = map->largest > MACHINE_RESULT_MAX ? compact_map_find (map, key) : NULL;
+  return old == NULL || old->value_size <= MACHINE_RESULT_MAX;
+}
+
+bool machine_kv_perform (lua_State *L, struct compact_map *map, bool is_query,
+                         const struct machine_entry *entry,
+                         struct raft_buffer *answer) {
+  struct wire_cursor cursor = { entry->payload, entry->payload_size, 0 };
+  /* Each begins with the heads of an array and of a string. */
+  bool is_get = begins_with (&cursor, "\x92\xa3" "get");
+  bool is_set = !is_query && begins_with (&cursor, "\x93\xa3" "set");
+  bool is_delete = !is_query && begins_with (&cursor, "\x92\xa6" "delete");
+  struct compact_key key;
+  struct wire_view rest;
+  if (!(is_get || is_set || is_delete) || !read_key (&cursor, &key)
+      || !answer_fits (map, &key)) {
+    return false;
+  }
+  rest = (struct wire_view){ cursor.data + cursor.at, cursor.size - cursor.at };
+  if (is_set ? !is_storable (cursor, rest) : rest.size > 0) {
+    return false;
+  } else if (is_get) {
+    return machine_compact_answer (compact_map_find (map, &key), answer)
+           == RAFT_OK;
+  }
+  machine_compact_set (L, map, &key, rest, answer);
+  return true;
+}

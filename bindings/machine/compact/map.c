@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: MIT
+**
+** map.c - the keys, the hash and the encoding of a compact map. */
+
+#include "bindings/machine/compact/map.h"
+
+#include "base/panic.h"
+#include "bindings/machine/freeze/hash.h"
+
+#define INTEGER_BYTES 8
+#define SIGN_BIT ((uint64_t)1 << 63)
+
+/* ---- keys -------------------------------------------------------------- */
+
+/* An integer is stored big-endian with its sign inverted, so that the order of
+** the bytes is that of the numbers. */
+static struct wire_view integer_bytes (int64_t integer,
+                                       uint8_t space[INTEGER_BYTES]) {
+  for (int at = 0; at < INTEGER_BYTES; at++) {
+    space[at] = (uint8_t)(((uint64_t)integer ^ SIGN_BIT) >> (56 - 8 * at));
+  }
+  return (struct wire_view){ space, INTEGER_BYTES };
+}
+
+static int64_t integer_of (const struct tree_record *record) {
+  uint64_t bits = 0;
+  for (int at = 0; at < INTEGER_BYTES; at++) {
+    bits = bits << 8 | record->bytes[at];
+  }
+  return (int64_t)(bits ^ SIGN_BIT);
+}
+
+/* ---- the hash ---------------------------------------------------------- */
+
+static uint64_t hash_integer (int64_t integer) {
+  uint8_t space[2 * INTEGER_BYTES]; /* so the buffer never grows */
+  struct raft_buffer out = { .data = space, .capacity = sizeof space };
+  (void)wire_value_integer (&out, integer);
+  return value_hash_scalar (space, out.size);
+}
+
+struct shape {
+  enum wire_value_type type;
+  unsigned depth; /* number of nested tables */
+};
+
+/* Hashes the next value, and sets *shape. */
+static uint64_t hash_value (struct wire_cursor *cursor, struct shape *shape) {
+  struct wire_value value;
+  size_t start = cursor->at;
+  uint64_t sum = 0;
+  int status = wire_cursor_next (cursor, &value);
+  raft_assert (status == RAFT_OK);
+  *shape = (struct shape){ value.type, 0 };
+  if (value.type == WIRE_STRING) {
+    return value_hash_string (value.data, value.count);
+  } else if (value.type != WIRE_ARRAY && value.type != WIRE_MAP) {
+    return value_hash_scalar (cursor->data + start, cursor->at - start);
+  }
+  for (int64_t index = 1; index <= value.count; index++) {
+    struct shape inner;
+    uint64_t key = value.type == WIRE_MAP ? hash_value (cursor, &inner)
+                                          : hash_integer (index);
+    sum += value_hash_pair (key, hash_value (cursor, &inner));
+    shape->depth = inner.depth > shape->depth ? inner.depth : shape->depth;
+  }
+  shape->depth++;
+  return value_hash_table (sum);
+}
+
+static uint64_t hash_pair (uint64_t key, struct wire_view value,
+                           struct shape *shape) {
+  struct wire_cursor cursor = { value.data, value.size, 0 };
+  return value_hash_pair (key, hash_value (&cursor, shape));
+}
+
+uint64_t compact_map_hash (const struct compact_map *map) {
+  return value_hash_table (map->sum);
+}
+
+unsigned compact_map_depth (const struct compact_map *map) {
+  unsigned depth = WIRE_VALUE_DEPTH;
+  while (depth > 0 && map->depths[depth] == 0) {
+    depth--;
+  }
+  return depth + 1;
+}
+
+/* ---- pairs ------------------------------------------------------------- */
+
+void compact_map_init (struct compact_map *map, struct raft_memory *memory) {
+  memset (map, 0, sizeof *map);
+  map->pairs.integers.memory = map->pairs.strings.memory = memory;
+}
+
+void compact_map_clear (struct compact_map *map) {
+  compact_pairs_clear (&map->pairs);
+  compact_map_init (map, map->pairs.strings.memory);
+}
+
+const struct tree_record *compact_map_find (const struct compact_map *map,
+                                            const struct compact_key *key) {
+  uint8_t space[INTEGER_BYTES];
+  if (key->text.data != NULL) {
+    return tree_find (&map->pairs.strings, key->text);
+  }
+  return tree_find (&map->pairs.integers, integer_bytes (key->integer, space));
+}
+
+static const struct tree_record *after_integer (const struct tree *integers,
+                                                int64_t integer) {
+  uint8_t space[INTEGER_BYTES];
+  struct wire_view key = integer_bytes (integer, space);
+  return tree_after (integers, &key);
+}
+
+const struct tree_record *compact_map_next (const struct compact_map *map,
+                                            const struct compact_key *after,
+                                            struct compact_key *key) {
+  bool is_string = after != NULL && after->text.data != NULL;
+  const struct tree_record *record = NULL;
+  if (after == NULL) {
+    record = tree_after (&map->pairs.integers, NULL);
+  } else if (!is_string) {
+    record = after_integer (&map->pairs.integers, after->integer);
+  }
+  if (record != NULL) {
+    *key = (struct compact_key){ .integer = integer_of (record) };
+    return record;
+  }
+  record = tree_after (&map->pairs.strings, is_string ? &after->text : NULL);
+  if (record != NULL) {
+    *key = (struct compact_key){ .text = tree_record_key (record) };
+  }
+  return record;
+}
+
+int compact_map_set (struct compact_map *map, const struct compact_key *key,
+                     struct wire_view value, struct tree_record **old) {
+  uint8_t space[INTEGER_BYTES];
+  bool is_string = key->text.data != NULL;
+  struct tree *tree = is_string ? &map->pairs.strings : &map->pairs.integers;
+  struct wire_view bytes
+    = is_string ? key->text : integer_bytes (key->integer, space);
+  uint64_t hash = is_string ? value_hash_string (bytes.data, bytes.size)
+                            : hash_integer (key->integer);
+  struct shape shape;
+  int status = value.size > 0 ? tree_put (tree, bytes, value, old)
+                              : tree_remove (tree, bytes, old);
+  if (status == RAFT_OK && value.size > 0) {
+    map->sum += hash_pair (hash, value, &shape);
+    map->types[shape.type]++;
+    map->depths[shape.depth]++;
+    map->largest = value.size > map->largest ? value.size : map->largest;
+  }
+  if (*old != NULL) {
+    map->sum -= hash_pair (hash, tree_record_value (*old), &shape);
+    map->types[shape.type]--;
+    map->depths[shape.depth]--;
+  }
+  return status;
+}
+
+struct compact_pairs compact_map_freeze (const struct compact_map *map) {
+  return (struct compact_pairs){ tree_copy (&map->pairs.integers),
+                                 tree_copy (&map->pairs.strings) };
+}
+
+void compact_pairs_clear (struct compact_pairs *pairs) {
+  tree_clear (&pairs->integers);
+  tree_clear (&pairs->strings);
+}
+
+/* ---- encoding ---------------------------------------------------------- */
+
+/* Whether the keys are 1 … n. */
+static bool is_array (const struct compact_pairs *pairs) {
+  const struct tree_record *first = tree_after (&pairs->integers, NULL);
+  return pairs->strings.count == 0 && (first == NULL || integer_of (first) == 1)
+         && after_integer (&pairs->integers, pairs->integers.count) == NULL;
+}
+
+int compact_encoder_open (struct compact_encoder *encoder,
+                          struct compact_pairs *pairs,
+                          struct raft_buffer *out) {
+  encoder->left = pairs->integers.count + pairs->strings.count;
+  encoder->is_array = is_array (pairs);
+  tree_reader_open (&encoder->integers, &pairs->integers);
+  tree_reader_open (&encoder->strings, &pairs->strings);
+  return encoder->is_array ? wire_value_array (out, encoder->left)
+                           : wire_value_map (out, encoder->left);
+}
+
+int compact_encoder_step (struct compact_encoder *encoder,
+                          struct raft_buffer *out) {
+  struct tree_record *record = tree_reader_next (&encoder->integers);
+  int status = RAFT_OK;
+  if (record == NULL) {
+    record = tree_reader_next (&encoder->strings);
+    status = wire_value_string (out, record->bytes, record->key_size);
+  } else if (!encoder->is_array) {
+    status = wire_value_integer (out, integer_of (record));
+  }
+  if (status == RAFT_OK) {
+    status = raft_buffer_append (out, tree_record_value (record).data,
+                                 record->value_size);
+  }
+  tree_record_release (encoder->strings.memory, record);
+  encoder->left--;
+  return status;
+}
+
+void compact_encoder_close (struct compact_encoder *encoder) {
+  tree_reader_close (&encoder->integers);
+  tree_reader_close (&encoder->strings);
+}
+
+int compact_map_encode (const struct compact_map *map,
+                        struct raft_buffer *out) {
+  struct compact_pairs pairs = compact_map_freeze (map);
+  struct compact_encoder encoder;
+  int status = compact_encoder_open (&encoder, &pairs, out);
+  while (status == RAFT_OK && encoder.left > 0) {
+    status = compact_encoder_step (&encoder, out);
+  }
+  compact_encoder_close (&encoder);
+  return status;
+}

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: MIT
+**
+** node.h - one node of a tree (tree.h), and the search within it.
+**
+** Each record that a search reads may be a cache miss. So a node keeps a hint
+** for each key: the four bytes after the prefix that all its keys share. A
+** search reads more than one record only if hints are equal. */
+
+#ifndef RAFT_BINDINGS_MACHINE_COMPACT_NODE_H
+#define RAFT_BINDINGS_MACHINE_COMPACT_NODE_H
+
+#include "bindings/machine/compact/tree.h"
+
+#define NODE_MAX (TREE_WIDTH - 1) /* records in a node */
+#define NODE_MIN (NODE_MAX / 2)   /* only the root may have fewer */
+
+struct tree_node {
+  uint32_t references;
+  uint32_t prefix; /* all keys begin with this many equal bytes */
+  uint32_t count;
+  bool is_leaf;
+  uint32_t hints[TREE_WIDTH]; /* UINT32_MAX from 'count' on */
+  struct tree_record *records[NODE_MAX];
+  struct tree_node *children[]; /* count + 1; a leaf has no space for them */
+};
+
+/* A side of a record; also the offset from its position to that of a child. */
+enum node_side { NODE_LEFT, NODE_RIGHT };
+
+static inline size_t tree_node_size (bool is_leaf) {
+  return sizeof (struct tree_node)
+         + (is_leaf ? 0 : TREE_WIDTH * sizeof (struct tree_node *));
+}
+
+static inline struct tree_node *tree_node_child (const struct tree_node *node,
+                                                 unsigned at) {
+  return node->is_leaf ? NULL : node->children[at];
+}
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns a node without records, or NULL. 'first' is its only child, or NULL
+** for a leaf. */
+struct tree_node *tree_node_new (struct raft_memory *memory,
+                                 struct tree_node *first);
+/* Adds one reference, and returns 'node'. Both functions accept NULL. */
+struct tree_node *tree_node_retain (struct tree_node *node);
+void tree_node_release (struct raft_memory *memory, struct tree_node *node);
+/* Replaces *place by a copy if it is shared. Returns false without memory. */
+bool tree_node_unshare (struct raft_memory *memory, struct tree_node **place);
+
+/* Sets *at to the number of smaller keys. Returns whether the key is there. */
+bool tree_node_search (const struct tree_node *node, struct wire_view key,
+                       unsigned *at);
+
+/* The following functions need nodes that are not shared. References move with
+** the records and children. */
+void tree_node_insert (struct tree_node *node, unsigned at,
+                       struct tree_record *record, struct tree_node *child,
+                       enum node_side side);
+/* Removes a record and the child on one side of it. Returns the record. */
+struct tree_record *tree_node_remove (struct tree_node *node, unsigned at,
+                                      enum node_side side);
+/* Returns the record that was replaced. */
+struct tree_record *tree_node_replace (struct tree_node *node, unsigned at,
+                                       struct tree_record *record);
+/* Moves the records of 'from' that begin at 'at', and the children on their
+** right, to the end of 'to'. */
+void tree_node_move (struct tree_node *from, unsigned at, struct tree_node *to);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT
+**
+** tree.h - a copy-on-write B-tree of byte strings, in the order of memcmp.
+**
+** Nodes and records count their references. A copy of a tree shares the root,
+** and a change first copies the shared nodes on its path. So copying takes
+** constant time, and no change takes more than logarithmic time, whichever keys
+** clients choose. A tree and its copies are used by one thread at a time. */
+
+#ifndef RAFT_BINDINGS_MACHINE_COMPACT_TREE_H
+#define RAFT_BINDINGS_MACHINE_COMPACT_TREE_H
+
+#include "base/memory.h"
+#include "wire/value.h"
+
+#define TREE_WIDTH 32 /* maximum number of children of a node */
+#define TREE_HEIGHT 8 /* enough for 2^32 records in half-full nodes */
+
+/* A key and its value. They never change. */
+struct tree_record {
+  uint32_t references;
+  uint32_t key_size;
+  uint32_t value_size;
+  uint8_t bytes[]; /* the key, then the value */
+};
+
+/* A tree is empty if all fields but 'memory' are zero. */
+struct tree {
+  struct raft_memory *memory;
+  struct tree_node *root;
+  uint32_t count;
+  size_t bytes; /* size of its nodes and records, whether shared or not */
+};
+
+/* Reads a tree in order, and releases what it has passed. So no single step
+** frees all the nodes that the original has replaced since it was copied. */
+struct tree_reader {
+  struct raft_memory *memory;
+  unsigned height;
+  struct tree_level {
+    unsigned at, count;
+    /* The reader holds a reference to the items from 'at' on. */
+    struct tree_record *records[TREE_WIDTH - 1];
+    struct tree_node *after[TREE_WIDTH - 1]; /* the child after each record */
+  } levels[TREE_HEIGHT];
+};
+
+static inline struct wire_view tree_record_key (const struct tree_record *of) {
+  return (struct wire_view){ of->bytes, of->key_size };
+}
+
+static inline struct wire_view tree_record_value (
+  const struct tree_record *of) {
+  return (struct wire_view){ of->bytes + of->key_size, of->value_size };
+}
+
+RAFT_HIDDEN_BEGIN
+
+/* Drops one reference. Accepts NULL. */
+void tree_record_release (struct raft_memory *memory,
+                          struct tree_record *record);
+
+/* These return NULL if there is no such record. A record is valid until the
+** tree changes. */
+const struct tree_record *tree_find (const struct tree *tree,
+                                     struct wire_view key);
+/* Returns the first record after *key, or the first of all if 'key' is NULL. */
+const struct tree_record *tree_after (const struct tree *tree,
+                                      const struct wire_view *key);
+
+/* Both set *old to the previous record of the key, which the caller releases,
+** or to NULL. Errors: RAFT_ENOMEM; the tree then has the same records. */
+int tree_put (struct tree *tree, struct wire_view key, struct wire_view value,
+              struct tree_record **old);
+int tree_remove (struct tree *tree, struct wire_view key,
+                 struct tree_record **old);
+
+/* Returns a copy, which the caller clears or reads. */
+struct tree tree_copy (const struct tree *tree);
+void tree_clear (struct tree *tree);
+
+/* Moves the records of 'tree' to the reader; the tree is then empty. */
+void tree_reader_open (struct tree_reader *reader, struct tree *tree);
+/* Returns the next record, which the caller releases, or NULL at the end. */
+struct tree_record *tree_reader_next (struct tree_reader *reader);
+/* Releases the records that were not read. */
+void tree_reader_close (struct tree_reader *reader);
+
+RAFT_HIDDEN_END
+
+#endif

@@ -1,0 +1,352 @@
+/* SPDX-License-Identifier: MIT
+**
+** userdata.c - a compact map as a Lua value.
+**
+** lua/raft/ordered.lua calls these functions:
+**   is_compact (value), new (table), count (map, type), keys (map)
+**   next (map, key) */
+
+#include "bindings/machine/state.h"
+#include "bindings/value/value.h"
+
+/* Maps grow by this much between two steps of the garbage collector. */
+#define REPORT_BYTES ((size_t)64 * 1024)
+#define TWO_TO_63 9223372036854775808.0
+
+struct map_userdata {
+  struct binding_compact head; /* first member */
+  struct compact_map map;
+};
+
+/* ---- memory ------------------------------------------------------------ */
+
+static void *resize (struct raft_memory *memory, void *block, size_t old_size,
+                     size_t size) {
+  struct machine_compact *shared = (struct machine_compact *)memory;
+  return machine_heap_resize (&shared->machine->heap, block, old_size, size);
+}
+
+static struct machine_compact *shared_of (const struct compact_map *map) {
+  return (struct machine_compact *)map->pairs.strings.memory;
+}
+
+/* Counts the change of a map that had 'before' bytes. */
+static void count_bytes (const struct compact_map *map, size_t before) {
+  struct machine_compact *shared = shared_of (map);
+  struct lua_machine *self = shared->machine;
+  size_t now = compact_map_bytes (map);
+  shared->unreported += now > before ? now - before : 0;
+  shared->bytes = shared->bytes - before + now;
+  self->bytes = self->bytes - before + now;
+  self->peak = self->bytes > self->peak ? self->bytes : self->peak;
+}
+
+static void raise_no_memory (lua_State *L, struct lua_machine *self) {
+  machine_halt_memory (self);
+  (void)luaL_error (L, "%s", self->why);
+}
+
+/* To Lua a map is a small object. Without the steps, maps that are garbage
+** would fill the memory before it collects them. */
+static void collect_garbage (lua_State *L, struct machine_compact *shared) {
+  struct lua_machine *self = shared->machine;
+  if (self->bytes > self->limit) {
+    uint64_t limit = self->limit;
+    self->limit = UINT64_MAX; /* calling a finalizer may need memory */
+    (void)lua_gc (L, LUA_GCCOLLECT, 0);
+    self->limit = limit;
+  } else if (shared->unreported >= REPORT_BYTES) {
+    int kib = (int)(shared->unreported / 1024);
+    shared->unreported = 0;
+    (void)lua_gc (L, LUA_GCSTEP, kib);
+  }
+}
+
+int machine_compact_answer (const struct tree_record *record,
+                            struct raft_buffer *answer) {
+  if (record == NULL) {
+    return wire_value_nil (answer);
+  }
+  return raft_buffer_append (answer, tree_record_value (record).data,
+                             record->value_size);
+}
+
+void machine_compact_set (lua_State *L, struct compact_map *map,
+                          const struct compact_key *key, struct wire_view value,
+                          struct raft_buffer *answer) {
+  struct machine_compact *shared = shared_of (map);
+  struct lua_machine *self = shared->machine;
+  size_t before = compact_map_bytes (map);
+  struct tree_record *old;
+  int status = compact_map_set (map, key, value, &old);
+  if (status == RAFT_OK && answer != NULL) {
+    status = machine_compact_answer (old, answer);
+  }
+  tree_record_release (&shared->memory, old);
+  count_bytes (map, before);
+  collect_garbage (L, shared);
+  if (status != RAFT_OK || self->bytes > self->limit) {
+    raise_no_memory (L, self);
+  }
+}
+
+/* ---- keys and values --------------------------------------------------- */
+
+/* Returns false if the value at 'index' cannot be a key of an encoded table. */
+static bool read_key (lua_State *L, int index, struct compact_key *key) {
+  *key = (struct compact_key){ .integer = 0 };
+  if (lua_type (L, index) == LUA_TSTRING) {
+    key->text.data = (const uint8_t *)lua_tolstring (L, index, &key->text.size);
+    return true;
+  } else if (lua_type (L, index) == LUA_TNUMBER) {
+#if LUA_VERSION_NUM >= 503
+    int is_integer;
+    key->integer = lua_tointegerx (L, index, &is_integer);
+    return is_integer;
+#else
+    double real = lua_tonumber (L, index), limit = (double)WIRE_INTEGER_LIMIT;
+    key->integer = real > -limit && real < limit ? (int64_t)real : 0;
+    return (double)key->integer == real;
+#endif
+  }
+  return false;
+}
+
+static void push_key (lua_State *L, const struct compact_key *key) {
+  if (key->text.data != NULL) {
+    lua_pushlstring (L, (const char *)key->text.data, key->text.size);
+  } else {
+#if LUA_VERSION_NUM >= 503
+    lua_pushinteger (L, (lua_Integer)key->integer);
+#else
+    lua_pushnumber (L, (lua_Number)key->integer);
+#endif
+  }
+}
+
+static struct wire_value head_of (const struct tree_record *record) {
+  struct wire_view bytes = tree_record_value (record);
+  struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
+  struct wire_value head = { .type = WIRE_NIL };
+  (void)wire_cursor_next (&cursor, &head);
+  return head;
+}
+
+static void push_value (lua_State *L, const struct tree_record *record) {
+  struct wire_value head = head_of (record);
+  if (head.type == WIRE_NIL) {
+    binding_value_push_null (L);
+  } else if (head.type == WIRE_STRING) {
+    lua_pushlstring (L, (const char *)head.data, head.count);
+  } else if (binding_value_decode (L, tree_record_value (record).data,
+                                   record->value_size, NULL) != RAFT_OK) {
+    (void)luaL_error (L, "a value of a compact map cannot be decoded");
+  }
+}
+
+/* The result is valid until the next call. If the value cannot be encoded, the
+** result has 0 bytes and a message is pushed. */
+static struct wire_view encode (lua_State *L, struct machine_compact *shared,
+                                int index) {
+  struct raft_detail detail;
+  int status;
+  detail.text[0] = '\0';
+  shared->scratch->size = 0;
+  status = binding_value_encode (L, index, shared->scratch, &detail);
+  if (status == RAFT_EINVALID) {
+    lua_pushfstring (L, "a compact map holds only values: %s", detail.text);
+  } else if (status != RAFT_OK) {
+    raise_no_memory (L, shared->machine);
+  }
+  return (struct wire_view){ shared->scratch->data, shared->scratch->size };
+}
+
+/* ---- making maps ------------------------------------------------------- */
+
+static int encode_map (const struct binding_compact *head, unsigned depth,
+                       struct raft_buffer *out) {
+  const struct compact_map *map = &((const struct map_userdata *)head)->map;
+  return depth + compact_map_depth (map) > WIRE_VALUE_DEPTH
+           ? RAFT_EINVALID : compact_map_encode (map, out);
+}
+
+struct compact_map *machine_compact_test (lua_State *L, int index) {
+  struct binding_compact *head = binding_value_compact (L, index);
+  return head != NULL ? &((struct map_userdata *)head)->map : NULL;
+}
+
+void machine_compact_push (lua_State *L, struct machine_compact *shared,
+                           struct wire_view table) {
+  struct map_userdata *made = lua_newuserdata (L, sizeof *made);
+  struct wire_cursor cursor = { table.data, table.size, 0 };
+  struct wire_value head;
+  made->head.encode = encode_map;
+  compact_map_init (&made->map, &shared->memory);
+  luaL_getmetatable (L, BINDING_COMPACT);
+  lua_setmetatable (L, -2);
+  shared->has_maps = true;
+  (void)wire_cursor_next (&cursor, &head);
+  for (int64_t index = 1; index <= head.count; index++) {
+    struct wire_value name = { .integer = index };
+    struct compact_key key;
+    struct wire_view value;
+    if (head.type == WIRE_MAP) {
+      (void)wire_cursor_next (&cursor, &name);
+    }
+    key = (struct compact_key){ { name.data, name.count }, name.integer };
+    (void)wire_cursor_value (&cursor, &value);
+    machine_compact_set (L, &made->map, &key, value, NULL);
+  }
+}
+
+/* ---- functions for Lua ------------------------------------------------- */
+
+static struct compact_map *check_map (lua_State *L) {
+  return &((struct map_userdata *)luaL_checkudata (L, 1, BINDING_COMPACT))->map;
+}
+
+static int map_new (lua_State *L) {
+  struct machine_compact *shared = lua_touserdata (L, lua_upvalueindex (1));
+  struct wire_view table;
+  luaL_checktype (L, 1, LUA_TTABLE);
+  lua_pushnil (L);
+  table = encode (L, shared, 1);
+  if (table.size == 0) {
+    return 2; /* nil, message */
+  }
+  machine_compact_push (L, shared, table);
+  raft_buffer_free (shared->scratch);
+  return 1;
+}
+
+static int map_is_compact (lua_State *L) {
+  lua_pushboolean (L, machine_compact_test (L, 1) != NULL);
+  return 1;
+}
+
+static int map_index (lua_State *L) {
+  struct compact_map *map = check_map (L);
+  struct compact_key key;
+  const struct tree_record *record
+    = read_key (L, 2, &key) ? compact_map_find (map, &key) : NULL;
+  if (record != NULL) {
+    push_value (L, record);
+  }
+  return record != NULL;
+}
+
+static int map_newindex (lua_State *L) {
+  struct compact_map *map = check_map (L);
+  struct compact_key key;
+  struct wire_view value = { NULL, 0 };
+  if (!read_key (L, 2, &key)) {
+    return luaL_error (L, "expected a string or a whole number as the key of a "
+                          "compact map, got %s",
+                       lua_type (L, 2) == LUA_TNUMBER ? "another number"
+                                                      : luaL_typename (L, 2));
+  }
+  if (!lua_isnil (L, 3)) {
+    value = encode (L, shared_of (map), 3);
+    if (value.size == 0) {
+      return luaL_error (L, "%s", lua_tostring (L, -1));
+    }
+  }
+  machine_compact_set (L, map, &key, value, NULL);
+  return 0;
+}
+
+/* Any number has a place among the keys; other types come after all keys. */
+static int map_next (lua_State *L) {
+  struct compact_map *map = check_map (L);
+  struct compact_key after, key;
+  const struct tree_record *record = NULL;
+  double real = lua_type (L, 2) == LUA_TNUMBER ? lua_tonumber (L, 2) : 0;
+  if (read_key (L, 2, &after)) {
+    record = compact_map_next (map, &after, &key);
+  } else if (lua_isnoneornil (L, 2) || real < -TWO_TO_63) {
+    record = compact_map_next (map, NULL, &key);
+  } else if (lua_type (L, 2) == LUA_TNUMBER) {
+    after.integer = real < TWO_TO_63 ? (int64_t)real : INT64_MAX;
+    after.integer -= (double)after.integer > real; /* round down */
+    record = compact_map_next (map, &after, &key);
+  }
+  if (record == NULL) {
+    lua_pushnil (L);
+    return 1;
+  }
+  push_key (L, &key);
+  push_value (L, record);
+  return 2;
+}
+
+static int map_pairs (lua_State *L) {
+  lua_pushcfunction (L, map_next);
+  lua_pushvalue (L, 1);
+  return 2;
+}
+
+static int map_keys (lua_State *L) {
+  struct compact_map *map = check_map (L);
+  struct compact_key key;
+  lua_createtable (L, (int)compact_map_count (map), 0);
+  for (int at = 1; compact_map_next (map, at > 1 ? &key : NULL, &key); at++) {
+    push_key (L, &key);
+    lua_rawseti (L, -2, at);
+  }
+  return 1;
+}
+
+static int map_count (lua_State *L) {
+  static const char *const names[] = {
+    [WIRE_NIL] = "userdata", [WIRE_BOOLEAN] = "boolean",
+    [WIRE_INTEGER] = "number", [WIRE_UNSIGNED] = "number",
+    [WIRE_DOUBLE] = "number", [WIRE_STRING] = "string",
+    [WIRE_ARRAY] = "table", [WIRE_MAP] = "table"
+  };
+  struct compact_map *map = check_map (L);
+  lua_Integer count = 0;
+  lua_settop (L, 2);
+  for (int type = 0; type <= WIRE_MAP; type++) {
+    lua_pushstring (L, names[type]);
+    count += lua_isnil (L, 2) || lua_rawequal (L, 2, 3) ? map->types[type] : 0;
+    lua_pop (L, 1);
+  }
+  lua_pushinteger (L, count);
+  return 1;
+}
+
+static int map_gc (lua_State *L) {
+  struct compact_map *map = check_map (L);
+  size_t before = compact_map_bytes (map);
+  compact_map_clear (map);
+  count_bytes (map, before);
+  return 0;
+}
+
+void machine_compact_open (lua_State *L, struct lua_machine *self) {
+  static const luaL_Reg metamethods[] = {
+    { "__index", map_index }, { "__newindex", map_newindex },
+    { "__pairs", map_pairs }, { "__gc", map_gc }, { NULL, NULL }
+  };
+  static const luaL_Reg functions[] = {
+    { "is_compact", map_is_compact }, { "count", map_count },
+    { "keys", map_keys }, { "next", map_next }, { NULL, NULL }
+  };
+  self->compact = (struct machine_compact){ .memory = { resize },
+                                            .machine = self };
+  luaL_newmetatable (L, BINDING_COMPACT);
+  luaL_setfuncs (L, metamethods, 0);
+  lua_pushliteral (L, BINDING_COMPACT);
+  lua_setfield (L, -2, "__metatable");
+  lua_pushliteral (L, BINDING_COMPACT);
+  lua_setfield (L, -2, "__name");
+  self->compact.scratch = binding_buffer_push (L);
+  lua_setfield (L, -2, "scratch");
+  lua_getfield (L, LUA_REGISTRYINDEX, "_LOADED");
+  luaL_newlib (L, functions);
+  lua_pushlightuserdata (L, &self->compact);
+  lua_pushcclosure (L, map_new, 1);
+  lua_setfield (L, -2, "new");
+  lua_setfield (L, -2, BINDING_COMPACT);
+  lua_pop (L, 2);
+}
