@@ -31,6 +31,10 @@ static void status_members (const struct raft *raft,
   }
 }
 
+uint64_t raft_step_count (const struct raft *raft) {
+  return raft->outbox.steps;
+}
+
 void raft_get_status (const struct raft *raft, struct raft_status *status) {
   status->now = raft->now;
   status->role = raft->role;

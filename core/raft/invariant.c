@@ -9,11 +9,6 @@
 
 #include "raft/state.h"
 
-struct invariant {
-  const char *name;
-  bool (*holds) (const struct raft *raft);
-};
-
 static bool holds_applied_order (const struct raft *raft) {
   return raft->applied <= raft->applying && raft->applying <= raft->commit
          && raft->commit <= raft->log.last;
@@ -134,30 +129,30 @@ static bool holds_withheld_waits (const struct raft *raft) {
   return true;
 }
 
-static const struct invariant invariants[] = {
-  { "applied_order", holds_applied_order },
-  { "applied_is_durable", holds_applied_durable },
-  { "log_order", holds_log_order },
-  { "runs_ascend", holds_runs_ascend },
-  { "log_below_term", holds_log_below_term },
-  { "leader_term_is_durable", holds_term_durable },
-  { "candidate_voted_for_itself", holds_own_vote },
-  { "leader_is_known", holds_leader_known },
-  { "match_below_next", holds_match_below_next },
-  { "window_is_bounded", holds_window },
-  { "only_a_leader_leads", holds_only_leader_leads },
-  { "reads_wait_for_a_leader", holds_reads_wait },
-  { "only_candidates_count_votes", holds_only_candidates_count },
-  { "acknowledged_is_verified", holds_verified },
-  { "membership_is_valid", holds_membership },
-  { "withheld_waits_for_a_write", holds_withheld_waits },
-};
+#define INVARIANTS(X)                                               \
+  X ("applied_order", holds_applied_order)                          \
+  X ("applied_is_durable", holds_applied_durable)                   \
+  X ("log_order", holds_log_order)                                  \
+  X ("runs_ascend", holds_runs_ascend)                              \
+  X ("log_below_term", holds_log_below_term)                        \
+  X ("leader_term_is_durable", holds_term_durable)                  \
+  X ("candidate_voted_for_itself", holds_own_vote)                  \
+  X ("leader_is_known", holds_leader_known)                         \
+  X ("match_below_next", holds_match_below_next)                    \
+  X ("window_is_bounded", holds_window)                             \
+  X ("only_a_leader_leads", holds_only_leader_leads)                \
+  X ("reads_wait_for_a_leader", holds_reads_wait)                   \
+  X ("only_candidates_count_votes", holds_only_candidates_count)    \
+  X ("acknowledged_is_verified", holds_verified)                    \
+  X ("membership_is_valid", holds_membership)                       \
+  X ("withheld_waits_for_a_write", holds_withheld_waits)
 
 const char *raft_violated_invariant (const struct raft *raft) {
-  for (size_t i = 0; i < sizeof invariants / sizeof invariants[0]; i++) {
-    if (!invariants[i].holds (raft)) {
-      return invariants[i].name;
-    }
+#define X(name, holds) \
+  if (!holds (raft)) { \
+    return name;       \
   }
+  INVARIANTS (X)
+#undef X
   return NULL;
 }

@@ -156,11 +156,6 @@ raft_term raft_log_term_at (const struct raft_log *log, raft_index index) {
   return index == log->base ? log->base_term : log_run (log, index)->term;
 }
 
-raft_term raft_log_last_term (const struct raft_log *log) {
-  return log->run_count == 0 ? log->base_term
-                             : log->runs[log->run_count - 1].term;
-}
-
 bool raft_log_permits_vote (const struct raft_log *log, raft_index index,
                             raft_term term) {
   raft_term own = raft_log_last_term (log);

@@ -75,7 +75,11 @@ int raft_log_term (const struct raft_log *log, raft_index index,
                    raft_term *term);
 /* Returns the term of an entry that must exist. */
 raft_term raft_log_term_at (const struct raft_log *log, raft_index index);
-raft_term raft_log_last_term (const struct raft_log *log);
+static inline raft_term raft_log_last_term (const struct raft_log *log) {
+  return log->run_count == 0 ? log->base_term
+                             : log->runs[log->run_count - 1].term;
+}
+
 /* Returns whether a log that ends with an entry of this index and term is at
 ** least as up to date as this log (Paper 5.4.1). */
 bool raft_log_permits_vote (const struct raft_log *log, raft_index index,

@@ -39,7 +39,7 @@ struct raft_effect *raft_outbox_add (struct raft *raft,
   struct raft_effect *effect = &outbox->effects[outbox->effect_count];
   raft_assert (outbox->effect_count < outbox->effect_capacity);
   outbox->effect_count++;
-  memset (effect, 0, sizeof *effect);
+  raft_zero (effect, sizeof *effect);
   effect->kind = kind;
   return effect;
 }

@@ -29,6 +29,7 @@ struct raft_outbox {
   size_t effect_capacity;
   struct raft_withheld *withheld; /* array of RAFT_WITHHELD_MAX */
   size_t withheld_count;
+  uint64_t steps; /* calls of raft_step so far, each with its own effects */
 };
 
 /* What must be durable before a message may be sent. */

@@ -307,6 +307,7 @@ int raft_step (struct raft *raft, const struct raft_event *event) {
   int status;
   raft_assert (event->now >= raft->now && event->now <= RAFT_TIME_MAX);
   raft->outbox.effect_count = 0;
+  raft->outbox.steps++;
   status = step_reserve (raft, event);
   if (status != RAFT_OK) {
     return status;

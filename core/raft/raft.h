@@ -306,6 +306,8 @@ struct raft_status {
 };
 
 void raft_get_status (const struct raft *raft, struct raft_status *status);
+/* Returns how often raft_step was called. Nothing else changes the engine. */
+uint64_t raft_step_count (const struct raft *raft);
 
 /* Returns whether this member sends or expects one heartbeat per second. */
 bool raft_is_idle (const struct raft *raft);

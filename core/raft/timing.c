@@ -97,6 +97,11 @@ struct ranking {
   uint32_t count;
 };
 
+static void ranking_start (struct ranking *ranking, raft_time own) {
+  ranking->values[0] = own;
+  ranking->count = 1;
+}
+
 static void ranking_add (struct ranking *ranking, raft_time value) {
   uint32_t at = ranking->count++;
   while (at > 0 && ranking->values[at - 1] > value) {
@@ -116,12 +121,15 @@ static raft_time ranking_get (const struct ranking *ranking, uint32_t count) {
 static void update (struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   struct raft_timing *timing = &raft->timing;
-  struct ranking trips = { { 0 }, 1 };
-  struct ranking syncs = { { timing->own.sync_us }, 1 };
+  struct ranking trips, syncs;
   uint32_t majority = voters->count / 2 + 1;
   raft_time election;
+  ranking_start (&trips, 0);
+  ranking_start (&syncs, timing->own.sync_us);
   for (uint32_t i = 0; i < voters->count; i++) {
-    const struct raft_measured *other = raft_measured_of (raft, voters->ids[i]);
+    raft_id id = voters->ids[i];
+    const struct raft_measured *other
+      = id != raft->options.id ? raft_measured_of (raft, id) : NULL;
     if (responds (raft, other)) {
       ranking_add (&trips, other->round_trip_us);
       ranking_add (&syncs, other->report.sync_us);

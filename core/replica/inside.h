@@ -99,6 +99,9 @@ struct replica {
 RAFT_HIDDEN_BEGIN
 
 /* ---- replica.c: life -------------------------------------------------- */
+static inline bool replica_is_running (const struct replica *replica) {
+  return replica->state == REPLICA_OPEN;
+}
 /* Every call of the runtime begins with _enter and ends with _leave. */
 void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);

@@ -286,7 +286,7 @@ void replica_free (struct replica *replica) {
 
 void replica_get_status (const struct replica *replica,
                          struct replica_status *status) {
-  memset (status, 0, sizeof *status);
+  raft_zero (status, sizeof *status);
   if (replica->raft != NULL) {
     raft_get_status (replica->raft, &status->raft);
   }
@@ -303,12 +303,6 @@ void replica_get_status (const struct replica *replica,
 
 const struct raft *replica_raft (const struct replica *replica) {
   return replica->raft;
-}
-
-bool replica_is_full (const struct replica *replica) {
-  struct wal_status status;
-  replica_log_get_status (replica, &status);
-  return status.full;
 }
 
 struct raft_slice replica_entry (const struct replica *replica,

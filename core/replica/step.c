@@ -55,23 +55,21 @@ static bool process_time (struct replica *replica) {
   return false; /* no second round, even if the next deadline has passed */
 }
 
-/* One pass over all kinds of pending work. */
+/* One pass over all kinds of pending work. Each part may stop the member. */
 static bool process_once (struct replica *replica) {
-  bool moved = false;
-  bool (*const parts[]) (struct replica *)
-    = { replica_process_log,     replica_process_peers,
-        replica_process_loads,   replica_process_snapshots,
-        replica_process_apply,   replica_process_sessions,
-        replica_process_reads,   replica_process_stall,
-        replica_process_change,  replica_process_transfer,
-        replica_process_members, replica_process_features,
-        replica_process_upgrade };
-  size_t i;
-  for (i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-    if (replica->state == REPLICA_OPEN && parts[i](replica)) {
-      moved = true;
-    }
-  }
+  bool moved = replica_process_log (replica);
+  moved |= replica_is_running (replica) && replica_process_peers (replica);
+  moved |= replica_is_running (replica) && replica_process_loads (replica);
+  moved |= replica_is_running (replica) && replica_process_snapshots (replica);
+  moved |= replica_is_running (replica) && replica_process_apply (replica);
+  moved |= replica_is_running (replica) && replica_process_sessions (replica);
+  moved |= replica_is_running (replica) && replica_process_reads (replica);
+  moved |= replica_is_running (replica) && replica_process_stall (replica);
+  moved |= replica_is_running (replica) && replica_process_change (replica);
+  moved |= replica_is_running (replica) && replica_process_transfer (replica);
+  moved |= replica_is_running (replica) && replica_process_members (replica);
+  moved |= replica_is_running (replica) && replica_process_features (replica);
+  moved |= replica_is_running (replica) && replica_process_upgrade (replica);
   return moved;
 }
 

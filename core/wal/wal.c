@@ -152,8 +152,12 @@ void wal_close (struct wal *wal, void (*done) (void *owner)) {
 
 /* ---- inspection --------------------------------------------------------- */
 
+bool wal_is_full (const struct wal *wal) {
+  return wal->status.full;
+}
+
 void wal_get_status (const struct wal *wal, struct wal_status *status) {
-  *status = wal->status;
+  raft_copy_bytes (status, &wal->status, sizeof *status);
   status->sync_started
     = wal->writing != NULL && !wal->is_delayed ? wal->sync_started : 0;
 }

@@ -231,6 +231,8 @@ void wal_on_time (struct wal *wal);
 raft_time wal_deadline (const struct wal *wal);
 
 void wal_get_status (const struct wal *wal, struct wal_status *status);
+/* Returns the field 'full' of the status. */
+bool wal_is_full (const struct wal *wal);
 
 /* Writes all queued batches and a mark, closes the files and calls 'done'.
 ** After a failure it only closes the files. */

@@ -99,7 +99,7 @@ static const struct field engine_fields[] = {
   RAFT (read_count, COUNT), RAFT (read_capacity, OTHER),
   RAFT (outbox.effects, OTHER), RAFT (outbox.effect_count, OTHER),
   RAFT (outbox.effect_capacity, OTHER), RAFT (outbox.withheld, OTHER),
-  RAFT (outbox.withheld_count, COUNT),
+  RAFT (outbox.withheld_count, COUNT), RAFT (outbox.steps, OTHER),
 };
 
 static const struct field run_fields[] = {

@@ -54,6 +54,7 @@ struct replica_log {
   size_t slice_capacity;
   struct replica_load loads[REPLICA_LOADS];
   uint32_t load_count;     /* number of loads in use */
+  uint32_t load_end;       /* the loads from this one on were never used */
   struct replica_export export;
 };
 

@@ -221,10 +221,15 @@ raft_index replica_last (const struct replica *replica) {
 
 void replica_log_get_status (const struct replica *replica,
                              struct wal_status *status) {
-  memset (status, 0, sizeof *status);
   if (replica->log->wal != NULL) {
     wal_get_status (replica->log->wal, status);
+  } else {
+    memset (status, 0, sizeof *status);
   }
+}
+
+bool replica_is_full (const struct replica *replica) {
+  return replica->log->wal != NULL && wal_is_full (replica->log->wal);
 }
 
 void replica_log_map (const struct replica *replica, struct status_map *map) {

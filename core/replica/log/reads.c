@@ -27,6 +27,9 @@ void replica_load_start (struct replica *replica,
     load++;
     raft_assert (load < replica->log->loads + REPLICA_LOADS);
   }
+  if (load == replica->log->loads + replica->log->load_end) {
+    replica->log->load_end++;
+  }
   memset (load, 0, sizeof *load);
   load->replica = replica;
   load->ticket = effect->as.load.ticket;
@@ -124,7 +127,7 @@ bool replica_process_loads (struct replica *replica) {
   if (replica->log->load_count == 0 || replica_is_installing (replica)) {
     return false; /* the entries are being replaced by a snapshot */
   }
-  for (i = 0; i < REPLICA_LOADS && replica->state == REPLICA_OPEN; i++) {
+  for (i = 0; i < replica->log->load_end && replica_is_running (replica); i++) {
     struct replica_load *load = &replica->log->loads[i];
     if (load->state == LOAD_WANTED) {
       load_start (replica, load);

@@ -117,7 +117,7 @@ static bool process_durable (struct replica *replica) {
   before = replica_engine_ticket (replica, replica->log->stepped);
   ticket = replica_engine_ticket (replica, durable);
   if (ticket > before) {
-    memset (&event, 0, sizeof event);
+    raft_zero (&event, sizeof event);
     event.kind = RAFT_EVENT_PERSISTED;
     event.as.persisted.ticket = ticket;
     if (!replica_step_or_retry (replica, &event)) {

@@ -314,8 +314,7 @@ static bool await_voters (struct replica *replica) {
 /* ---- driving ------------------------------------------------------------- */
 
 bool replica_is_changing (const struct replica *replica) {
-  return replica->members->admin.is_changing
-         || replica_is_joint (&replica->members->configuration);
+  return replica->members->admin.is_changing || replica->members->is_joint;
 }
 
 static bool take_step (struct replica *replica,
@@ -362,7 +361,6 @@ bool replica_process_change (struct replica *replica) {
     return true;
   }
   return replica->role == RAFT_LEADER && is_committed
-         && (admin->is_changing
-             || replica_is_joint (&replica->members->configuration))
+         && (admin->is_changing || replica->members->is_joint)
          && drive (replica);
 }

@@ -12,6 +12,7 @@ static void take_voters (struct replica *replica) {
   struct raft_configuration sets;
   wire_configuration_to_engine (&replica->members->configuration, &sets);
   replica->members->voters = sets.voters;
+  replica->members->is_joint = sets.outgoing.count > 0;
 }
 
 static void configure (struct replica *replica,

@@ -437,7 +437,7 @@ static bool write_peer (struct replica *replica, struct replica_peer *peer) {
 static bool report_link (struct replica *replica, struct replica_peer *peer) {
   struct raft_event event;
   enum replica_link link = peer->link;
-  memset (&event, 0, sizeof event);
+  raft_zero (&event, sizeof event);
   event.kind = link == LINK_UP ? RAFT_EVENT_LINK_UP : RAFT_EVENT_LINK_DOWN;
   event.as.link.member = peer->member;
   event.as.link.process_ended = link == LINK_GONE;
@@ -454,6 +454,10 @@ bool replica_process_peers (struct replica *replica) {
   uint32_t i;
   for (i = 0; i < replica->members->peers.count; i++) {
     struct replica_peer *peer = &replica->members->peers.list[i];
+    if (peer->state != PEER_MET && peer->reported == peer->link
+        && (peer->has_position || peer->link != LINK_UP)) {
+      continue;
+    }
     if (replica->state == REPLICA_OPEN && peer->state == PEER_MET) {
       moved = write_peer (replica, peer) || moved;
     }

@@ -75,6 +75,7 @@ struct replica_members {
   struct wire_configuration previous;
   raft_index previous_index;          /* 0: there is none */
   struct raft_id_set voters;          /* voters of the latest configuration */
+  bool is_joint;                      /* the latest configuration is joint */
   struct raft_slice first;            /* entry 1, once applied */
   struct replica_dialled dialled;
   struct replica_positions positions;

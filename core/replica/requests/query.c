@@ -274,7 +274,9 @@ bool replica_process_reads (struct replica *replica) {
   struct replica_reads *reads = &replica->requests->reads;
   uint32_t slot;
   bool moved = false;
-  if (replica_is_restoring (replica)
+  if ((reads->lists[READ_APPLYING].first == 0
+       && reads->lists[READ_READY].first == 0)
+      || replica_is_restoring (replica)
       || !replica_upgrade_allows_queries (replica)) {
     return false;
   }

@@ -57,6 +57,9 @@ void replica_send_snapshot (struct replica *replica, raft_id member,
   for (send = replica->snapshots->sends; send->state != SEND_FREE; send++) {
     raft_assert (send + 1 < replica->snapshots->sends + REPLICA_PEERS_MAX);
   }
+  if (send == replica->snapshots->sends + replica->snapshots->send_end) {
+    replica->snapshots->send_end++;
+  }
   memset (send, 0, sizeof *send);
   send->member = member;
   send->least = least;
@@ -302,8 +305,7 @@ static bool process_one (struct replica *replica, struct replica_send *send) {
 
 bool replica_process_sends (struct replica *replica) {
   bool moved = false;
-  for (size_t i = 0;
-       i < REPLICA_PEERS_MAX && replica->snapshots->send_count > 0; i++) {
+  for (size_t i = 0; i < replica->snapshots->send_end; i++) {
     struct replica_send *send = &replica->snapshots->sends[i];
     if (send->state != SEND_FREE && !send->is_busy
         && replica->state == REPLICA_OPEN) {
@@ -389,8 +391,7 @@ static raft_time deadline_of (const struct replica *replica,
 
 raft_time replica_sends_deadline (const struct replica *replica) {
   raft_time deadline = RAFT_TIME_MAX;
-  for (size_t i = 0;
-       i < REPLICA_PEERS_MAX && replica->snapshots->send_count > 0; i++) {
+  for (size_t i = 0; i < replica->snapshots->send_end; i++) {
     raft_time one = deadline_of (replica, &replica->snapshots->sends[i]);
     deadline = one < deadline ? one : deadline;
   }

@@ -33,38 +33,76 @@ void replica_snapshots_free (struct replica *replica) {
                 sizeof *replica->snapshots);
 }
 
+/* A part can have work or a deadline only if its condition below holds. These
+** tests are much cheaper than the calls, which would follow every event. */
+
+static inline bool may_mark (const struct replica *replica) {
+  const struct replica_marks *marks = &replica->snapshots->marks;
+  return marks->due != 0
+         || (replica->role == RAFT_LEADER
+             && (marks->is_wanted
+                 || marks->bytes >= replica->options.limits.snapshot_bytes));
+}
+
+static inline bool may_take (const struct replica *replica) {
+  const struct replica_take *take = &replica->snapshots->take;
+  return take->state != TAKE_IDLE || take->is_cleanup_due || take->is_asked
+         || replica->snapshots->marks.due != 0
+         || take->log_bytes >= replica->options.limits.snapshot_bytes;
+}
+
+static inline bool may_compare (const struct replica *replica) {
+  return replica->snapshots->compare.own.hashes[0].index != 0;
+}
+
+static inline bool may_receive (const struct replica *replica) {
+  return replica->snapshots->receive.state != RECEIVE_IDLE
+         || replica->snapshots->awaited > 0;
+}
+
 bool replica_process_snapshots (struct replica *replica) {
-  bool (*const parts[]) (struct replica *) = { replica_process_marks,
-                                               replica_process_take,
-                                               replica_process_compare,
-                                               replica_process_receive,
-                                               replica_process_install,
-                                               replica_process_backups,
-                                               replica_process_sends };
-  bool moved = false;
-  for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-    if (replica->state == REPLICA_OPEN && parts[i](replica)) {
-      moved = true;
-    }
+  bool moved = may_mark (replica) && replica_process_marks (replica);
+  if (may_take (replica) && replica_is_running (replica)) {
+    moved |= replica_process_take (replica);
+  }
+  if (may_compare (replica) && replica_is_running (replica)) {
+    moved |= replica_process_compare (replica);
+  }
+  if (may_receive (replica) && replica_is_running (replica)) {
+    moved |= replica_process_receive (replica);
+    moved |= replica_is_running (replica) && replica_process_install (replica);
+  }
+  if (replica->snapshots->has_backups && replica_is_running (replica)) {
+    moved |= replica_process_backups (replica);
+  }
+  if (replica->snapshots->send_count > 0 && replica_is_running (replica)) {
+    moved |= replica_process_sends (replica);
   }
   return moved;
+}
+
+static raft_time sooner (raft_time a, raft_time b) { return a < b ? a : b; }
+
+raft_time replica_snapshots_deadline (const struct replica *replica) {
+  raft_time first = replica_take_deadline (replica);
+  if (may_mark (replica)) {
+    first = sooner (first, replica_marks_deadline (replica));
+  }
+  if (may_compare (replica)) {
+    first = sooner (first, replica_compare_deadline (replica));
+  }
+  if (may_receive (replica)) {
+    first = sooner (first, replica_receive_deadline (replica));
+  }
+  if (replica->snapshots->send_count > 0) {
+    first = sooner (first, replica_sends_deadline (replica));
+  }
+  return first;
 }
 
 void replica_snapshots_on_time (struct replica *replica) {
   replica->snapshots->take.may_continue = true;
   replica->snapshots->receive.may_continue = true;
-}
-
-raft_time replica_snapshots_deadline (const struct replica *replica) {
-  const raft_time times[]
-    = { replica_take_deadline (replica), replica_sends_deadline (replica),
-        replica_receive_deadline (replica), replica_marks_deadline (replica),
-        replica_compare_deadline (replica) };
-  raft_time first = RAFT_TIME_MAX;
-  for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
-    first = times[i] < first ? times[i] : first;
-  }
-  return first;
 }
 
 bool replica_snapshots_close (struct replica *replica) {

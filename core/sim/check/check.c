@@ -356,17 +356,16 @@ static void check_bounds (struct simulation *sim, struct sim_member *member,
 }
 
 static void update_highest_id (struct sim_checks *checks,
-                               const struct raft_status *status) {
-  raft_id ids[RAFT_MEMBERS_MAX * 3];
-  uint32_t count = raft_configuration_members (status->configuration, ids);
-  if (count > 0 && ids[count - 1] > checks->used) {
-    checks->used = ids[count - 1];
+                               const struct raft_id_set *set) {
+  if (set->count > 0 && set->ids[set->count - 1] > checks->used) {
+    checks->used = set->ids[set->count - 1];
   }
 }
 
 static void store_status (struct simulation *sim, struct check_member *own,
                           const struct raft_status *status) {
-  own->configuration = *status->configuration;
+  raft_copy_bytes (&own->configuration, status->configuration,
+                   sizeof own->configuration);
   own->role = status->role;
   own->term = status->term;
   own->vote = status->vote;
@@ -381,49 +380,67 @@ static void store_status (struct simulation *sim, struct check_member *own,
   }
 }
 
-void sim_check_member (struct simulation *sim, struct sim_member *member) {
+/* Checks the engine, and compares it with its state at the previous check. */
+static void check_engine (struct simulation *sim, struct sim_member *member,
+                          const struct raft *raft) {
   struct check_member *own = &sim->checks->members[member->id];
-  struct raft_status status;
-  const struct raft *raft;
-  const char *broken;
-  if (!own->is_open || member->state != SIM_MEMBER_UP) {
-    return;
-  }
-  raft = replica_raft (member->replica);
-  raft_get_status (raft, &status);
-  broken = raft_violated_invariant (raft);
+  const struct raft_status *status = &own->status;
+  const char *broken = raft_violated_invariant (raft);
+  raft_get_status (raft, &own->status);
   if (broken != NULL) {
     sim_violate (sim, "invariant", "member %llu: %s",
                  (unsigned long long)member->id, broken);
   }
-  check_monotone (sim, member, &status);
-  check_order (sim, member, &status);
-  if (status.role == RAFT_LEADER) {
-    sim_check_election (sim, member, &status);
+  check_monotone (sim, member, status);
+  check_order (sim, member, status);
+  if (status->role == RAFT_LEADER) {
+    sim_check_election (sim, member, status);
   }
-  sim_check_base (sim, member, &status);
-  sim_check_log (sim, member, &status);
-  sim_check_votes (sim, member, &status);
-  sim_check_claims (sim, member, &status);
-  sim_check_commit (sim, member, &status);
-  sim_check_members (sim, member, &status);
-  if (status.role == RAFT_LEADER) {
-    sim_check_elected (sim, member, &status);
-    sim_check_leader (sim, member, &status);
-    sim_check_match (sim, member, &status);
-    sim_check_leadership_steps (sim, member, &status);
+  sim_check_base (sim, member, status);
+  sim_check_log (sim, member, status);
+  sim_check_votes (sim, member, status);
+  sim_check_claims (sim, member, status);
+  sim_check_commit (sim, member, status);
+  sim_check_members (sim, member, status);
+  if (status->role == RAFT_LEADER) {
+    sim_check_elected (sim, member, status);
+    sim_check_leader (sim, member, status);
+    sim_check_match (sim, member, status);
+    sim_check_leadership_steps (sim, member, status);
+    update_highest_id (sim->checks, &status->configuration->voters);
+    update_highest_id (sim->checks, &status->configuration->outgoing);
+    update_highest_id (sim->checks, &status->configuration->learners);
   }
-  if (status.applied != own->applied && !status.awaits_snapshot) {
+  if (status->applied != own->applied && !status->awaits_snapshot) {
     sim_check_hash (sim, member);
   }
-  sim_cover_status (sim, member, &status);
+  store_status (sim, own, status);
+}
+
+/* About half of all events do not step the engine. After them, only checks that
+** depend on the time, on other members or on the replica can have a new
+** result. */
+void sim_check_member (struct simulation *sim, struct sim_member *member) {
+  struct check_member *own = &sim->checks->members[member->id];
+  const struct raft_status *status = &own->status;
+  const struct raft *raft;
+  uint64_t step_count;
+  if (!own->is_open || member->state != SIM_MEMBER_UP) {
+    return;
+  }
+  raft = replica_raft (member->replica);
+  step_count = raft_step_count (raft);
+  if (step_count != own->step_count || own->dirty != RAFT_INDEX_MAX
+      || own->claim_count > 0) {
+    own->step_count = step_count;
+    check_engine (sim, member, raft);
+  } else if (status->role == RAFT_LEADER) {
+    sim_check_leadership_steps (sim, member, status);
+  }
+  sim_cover_status (sim, member, status);
   own->got_late_message = false;
-  if (status.base >= own->installing) {
+  if (status->base >= own->installing) {
     own->installing = 0;
   }
-  check_bounds (sim, member, &status);
-  if (status.role == RAFT_LEADER) {
-    update_highest_id (sim->checks, &status);
-  }
-  store_status (sim, own, &status);
+  check_bounds (sim, member, status);
 }

@@ -157,6 +157,8 @@ struct check_member {
   raft_index stable; /* last durable index, also while the member is down */
   raft_term durable_term;
   raft_id durable_vote;
+  struct raft_status status; /* of the engine, when it was last checked */
+  uint64_t step_count;       /* raft_step_count at that time */
   struct raft_configuration configuration; /* before the current event */
   raft_index configuration_index;
   /* in this event: gave up leadership because it was removed */

@@ -43,12 +43,12 @@ static void check_transfer (struct simulation *sim,
   raft_time now = sim_drift_now (&member->drift, sim->now);
   raft_time passed = now - own->last_leader_event;
   struct raft_options engine;
-  sim_check_times (sim, &engine);
   own->last_leader_event = now;
   if (status->transferee == RAFT_ID_NONE) {
     own->transferring = 0;
     return;
   }
+  sim_check_times (sim, &engine);
   if (own->transferring == 0) {
     struct raft_timing_status timing;
     raft_get_timing (replica_raft (member->replica), &timing);

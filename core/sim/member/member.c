@@ -18,10 +18,6 @@
 #include "sim/trace/trace.h"
 #include "wire/configuration.h"
 
-bool sim_member_is_up (const struct sim_member *member) {
-  return member->state == SIM_MEMBER_UP;
-}
-
 /* ---- clock, random numbers and records --------------------------------- */
 
 static struct sim_member *of_clock (struct port_clock *clock) {

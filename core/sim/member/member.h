@@ -129,7 +129,9 @@ void sim_member_handle (struct sim_member *member, struct sim_event *event);
 void sim_member_settle (struct sim_member *member);
 
 /* Whether the member is running and its log is open. */
-bool sim_member_is_up (const struct sim_member *member);
+static inline bool sim_member_is_up (const struct sim_member *member) {
+  return member->state == SIM_MEMBER_UP;
+}
 
 RAFT_HIDDEN_END
 
