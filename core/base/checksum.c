@@ -2,12 +2,21 @@
 **
 ** checksum.c - the only file that includes the implementation of XXH3. */
 
-#define XXH_INLINE_ALL
 #include <string.h>
-#include <xxhash.h>
 
 #include "base/checksum.h"
 #include "base/slice.h"
+
+/* At -O2 gcc does not unroll the inner loop of XXH3, which then keeps its sums
+** in memory and takes twice as long. */
+#if defined(__OPTIMIZE__) && !defined(__clang__)
+#define CHECKSUM_IS_UNROLLED
+#pragma GCC push_options
+#pragma GCC optimize ("peel-loops")
+#endif
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 uint64_t raft_checksum (const void *data, size_t size, uint64_t salt) {
   return XXH3_64bits_withSeed (data, size, salt);
@@ -26,3 +35,7 @@ uint64_t raft_checksum_slices (const struct raft_slice *slices, size_t count,
   }
   return XXH3_64bits_digest (&state);
 }
+
+#ifdef CHECKSUM_IS_UNROLLED
+#pragma GCC pop_options
+#endif

@@ -10,6 +10,20 @@
 #include "base/error.h"
 #include "base/panic.h"
 
+/* AddressSanitizer must see the exact size and the end of every block. */
+#ifdef __SANITIZE_ADDRESS__
+#define ARENA_SMALL_MAX ((size_t)0)
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer)
+#define ARENA_SMALL_MAX ((size_t)0)
+#endif
+#endif
+#ifndef ARENA_SMALL_MAX
+#define ARENA_SMALL_MAX ((size_t)RAFT_ARENA_STEP * RAFT_ARENA_CLASSES)
+#endif
+/* Enough for the results of a full batch, at the largest small size. */
+#define ARENA_SPARE_MAX ((size_t)512 * 1024)
+
 struct raft_arena_head {
   struct raft_arena_head *next;
   struct raft_arena_head *previous;
@@ -108,6 +122,65 @@ static bool arena_fails (struct raft_arena *arena) {
          && arena->calls < arena->fail_at + arena->fail_count;
 }
 
+/* The bytes that malloc provides for a block of this size. */
+static size_t arena_footprint (size_t size) {
+  return sizeof (struct raft_arena_head)
+         + (size > ARENA_SMALL_MAX ? size
+                                   : ((size - 1) | (RAFT_ARENA_STEP - 1)) + 1);
+}
+
+/* The list of spare blocks for this size; NULL if the size is not small. */
+static struct raft_arena_head **arena_spares (struct raft_arena *arena,
+                                              size_t size) {
+  return size > ARENA_SMALL_MAX || size == 0
+           ? NULL : &arena->spare[(size - 1) / RAFT_ARENA_STEP];
+}
+
+static void arena_free_list (struct raft_arena_head **list) {
+  while (*list != NULL) {
+    struct raft_arena_head *head = *list;
+    *list = head->next;
+    free (head);
+  }
+}
+
+static void arena_free_spares (struct raft_arena *arena) {
+  for (size_t i = 0; i < RAFT_ARENA_CLASSES; i++) {
+    arena_free_list (&arena->spare[i]);
+  }
+  arena->spare_bytes = 0;
+}
+
+/* At the limit all spare blocks are freed, so that sizes which are no longer
+** requested do not stay. */
+static void arena_give_back (struct raft_arena *arena,
+                             struct raft_arena_head *head) {
+  struct raft_arena_head **list = arena_spares (arena, head->size);
+  if (list == NULL) {
+    free (head);
+    return;
+  }
+  arena->spare_bytes += arena_footprint (head->size);
+  head->size = 0; /* a second release fails the assertion in arena_resize */
+  head->next = *list;
+  *list = head;
+  if (arena->spare_bytes > ARENA_SPARE_MAX) {
+    arena_free_spares (arena);
+  }
+}
+
+static struct raft_arena_head *arena_take (struct raft_arena *arena,
+                                           size_t size) {
+  struct raft_arena_head **list = arena_spares (arena, size);
+  struct raft_arena_head *head = list != NULL ? *list : NULL;
+  if (head == NULL) {
+    return malloc (arena_footprint (size));
+  }
+  *list = head->next;
+  arena->spare_bytes -= arena_footprint (size);
+  return head;
+}
+
 static void *arena_resize (struct raft_memory *memory, void *block,
                            size_t old_size, size_t size) {
   struct raft_arena *arena = (struct raft_arena *)memory;
@@ -119,7 +192,7 @@ static void *arena_resize (struct raft_memory *memory, void *block,
     if (head != NULL) {
       arena_unlink (arena, head);
       arena->bytes -= old_size;
-      free (head);
+      arena_give_back (arena, head);
     }
     return NULL;
   }
@@ -129,7 +202,8 @@ static void *arena_resize (struct raft_memory *memory, void *block,
   if (head != NULL) {
     arena_unlink (arena, head);
   }
-  moved = realloc (head, sizeof *head + size);
+  moved = head == NULL ? arena_take (arena, size)
+                       : realloc (head, arena_footprint (size));
   if (moved == NULL) {
     if (head != NULL) {
       arena_link (arena, head);
@@ -151,12 +225,7 @@ void raft_arena_init (struct raft_arena *arena) {
 }
 
 void raft_arena_clear (struct raft_arena *arena) {
-  struct raft_arena_head *head = arena->blocks;
-  while (head != NULL) {
-    struct raft_arena_head *next = head->next;
-    free (head);
-    head = next;
-  }
-  arena->blocks = NULL;
+  arena_free_list (&arena->blocks);
+  arena_free_spares (arena);
   arena->bytes = 0;
 }

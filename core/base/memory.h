@@ -5,7 +5,10 @@
 ** All C code allocates through a struct raft_memory, which is one function,
 ** like lua_Alloc in Lua. Each member owns an arena: an allocator that counts
 ** its memory, can fail the Nth allocation for tests, and can free everything
-** at once after a failed assertion. An arena is used by one thread only. */
+** at once after a failed assertion. An arena is used by one thread only.
+**
+** An arena keeps small freed blocks for reuse. A batch of commands frees more
+** blocks at once than the cache of malloc holds. */
 
 #ifndef RAFT_BASE_MEMORY_H
 #define RAFT_BASE_MEMORY_H
@@ -21,6 +24,9 @@ struct raft_memory {
                    size_t size);
 };
 
+#define RAFT_ARENA_STEP 32    /* small blocks have a multiple of this size */
+#define RAFT_ARENA_CLASSES 32 /* and at most this multiple */
+
 struct raft_arena {
   struct raft_memory memory;      /* must be the first field */
   struct raft_arena_head *blocks; /* all allocated blocks, newest first */
@@ -29,6 +35,8 @@ struct raft_arena {
   uint64_t fail_count;            /* number of consecutive calls that fail */
   size_t bytes;                   /* requested bytes not yet freed */
   size_t peak;                    /* maximum of 'bytes' so far */
+  struct raft_arena_head *spare[RAFT_ARENA_CLASSES]; /* freed blocks, by size */
+  size_t spare_bytes;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -64,7 +72,8 @@ static inline int raft_reserve (struct raft_memory *memory, void **array,
 }
 
 void raft_arena_init (struct raft_arena *arena);
-/* Frees every block. The arena can be used again. */
+/* Frees every block, also those kept for reuse: every arena must be cleared in
+** the end. The arena can be used again. */
 void raft_arena_clear (struct raft_arena *arena);
 
 RAFT_HIDDEN_END

@@ -15,6 +15,7 @@
 #include <msgpack.h>
 #include <string.h>
 
+#define NOT_ASCII UINT64_C (0x8080808080808080) /* the high bit of each byte */
 #define VALUE_HEAD_MAX 5 /* maximum size of a string's header */
 
 static inline int value_write (void *out, const char *bytes, size_t size) {
@@ -137,18 +138,38 @@ static size_t utf8_sequence (const uint8_t *at, size_t size) {
   return count;
 }
 
+static uint64_t load_word (const uint8_t *at) {
+  uint64_t word;
+  memcpy (&word, at, sizeof word);
+  return word;
+}
+
+/* Returns the length of a prefix that is ASCII; all of an ASCII text of eight
+** bytes or more. */
+static size_t ascii_prefix (const uint8_t *bytes, size_t size) {
+  size_t at = 0;
+  while (size - at >= 32
+         && ((load_word (bytes + at) | load_word (bytes + at + 8)
+              | load_word (bytes + at + 16) | load_word (bytes + at + 24))
+             & NOT_ASCII) == 0) {
+    at += 32;
+  }
+  for (; size - at >= 8; at += 8) {
+    if ((load_word (bytes + at) & NOT_ASCII) != 0) {
+      return at;
+    }
+  }
+  return at > 0 && (load_word (bytes + size - 8) & NOT_ASCII) == 0 ? size : at;
+}
+
 bool wire_is_utf8 (const void *data, size_t size) {
   const uint8_t *bytes = data;
-  size_t at = 0;
+  size_t at = ascii_prefix (bytes, size);
   while (at < size) {
     size_t step;
-    uint64_t word;
-    if (size - at >= sizeof word) { /* skip eight ASCII bytes at once */
-      memcpy (&word, bytes + at, sizeof word);
-      if ((word & UINT64_C (0x8080808080808080)) == 0) {
-        at += sizeof word;
-        continue;
-      }
+    if (size - at >= 8 && (load_word (bytes + at) & NOT_ASCII) == 0) {
+      at += 8;
+      continue;
     }
     if (bytes[at] < 0x80) {
       at++;

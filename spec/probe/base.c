@@ -184,6 +184,24 @@ static int store_memory (lua_State *L) {
   return 1;
 }
 
+/* churn (count, size) -> spare bytes after 'count' blocks were allocated, and
+** after all of them were released */
+static int store_churn (lua_State *L) {
+  struct raft_arena *arena = &check_store (L)->arena;
+  size_t count = (size_t)luaL_checknumber (L, 2);
+  size_t size = (size_t)luaL_checknumber (L, 3);
+  void **blocks = lua_newuserdata (L, count * sizeof *blocks);
+  for (size_t i = 0; i < count; i++) {
+    blocks[i] = raft_allocate_zeroed (&arena->memory, size);
+  }
+  lua_pushnumber (L, (lua_Number)arena->spare_bytes);
+  for (size_t i = 0; i < count; i++) {
+    raft_release (&arena->memory, blocks[i], size);
+  }
+  lua_pushnumber (L, (lua_Number)arena->spare_bytes);
+  return 2;
+}
+
 /* append (bytes) -> "ok" | "no_memory" */
 static int store_append (lua_State *L) {
   struct store *store = check_store (L);
@@ -264,7 +282,8 @@ static const luaL_Reg methods[] = {
   { "cut", store_cut },         { "fail", store_fail },
   { "free", store_free },       { "memory", store_memory },
   { "release", store_release }, { "share", store_share },
-  { "slice", store_slice },     { NULL, NULL }
+  { "slice", store_slice },     { "churn", store_churn },
+  { NULL, NULL }
 };
 
 /* durations (microseconds, …) -> counts, total, longest */

@@ -25,6 +25,17 @@ describe("raft_arena", function ()
     assert.equal("a" .. ("b"):rep(1000), store:bytes())
   end)
 
+  it("reuses the blocks that it keeps, and keeps at most 512 KiB", function ()
+    local store = probe.store()
+    local _, kept = store:churn(100, 257)
+    assert.same({ 0, kept }, { store:churn(100, 288) })
+    for size = 1, 1100, 31 do
+      assert.is_true(select(2, store:churn(300, size)) <= 512 * 1024)
+    end
+    store:clear()
+    assert.same({ 0, 0 }, { store:churn(1, 1025) })
+  end)
+
   it("frees everything at once, whoever owns it", function ()
     local store = probe.store()
     store:append("abc")

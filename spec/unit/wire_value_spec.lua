@@ -39,6 +39,12 @@ describe("wire_is_utf8", function ()
       assert.is_true(probe.is_utf8(("x"):rep(at) .. "\195\164"
         .. ("x"):rep(40 - at)))
     end
+    for before = 0, 72 do
+      for after = 0, 40 do
+        assert(not probe.is_utf8(("x"):rep(before) .. "\255"
+          .. ("x"):rep(after)), before .. " " .. after)
+      end
+    end
     assert.is_true(probe.is_utf8 "")
     assert.is_false(probe.is_utf8(("x"):rep(8) .. "\195"))
   end)

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/checksum.h"
 #include "base/panic.h"
 
@@ -40,11 +41,12 @@ static void digest_keep (struct replica_digest *digest, raft_index index) {
 }
 
 bool replica_digest_reached (struct replica_digest *digest, raft_index index) {
-  struct digest_point *point = &digest->points[digest_slot (digest, index)];
+  struct digest_point *point;
   digest_keep (digest, index);
   if (index % digest->interval != 0 || digest->is_partial) {
     return false;
   }
+  point = &digest->points[digest_slot (digest, index)];
   point->index = index;
   point->hash = digest->hash;
   return true;
@@ -55,20 +57,6 @@ const struct digest_point *replica_digest_point_at (
   const struct digest_point *point
     = &digest->points[digest_slot (digest, index)];
   return index != 0 && point->index == index ? point : NULL;
-}
-
-static void put_hash (uint8_t bytes[8], uint64_t hash) {
-  for (unsigned i = 0; i < 8; i++) {
-    bytes[i] = (uint8_t)(hash >> 8 * i);
-  }
-}
-
-static uint64_t get_hash (const uint8_t bytes[8]) {
-  uint64_t hash = 0;
-  for (unsigned i = 0; i < 8; i++) {
-    hash |= (uint64_t)bytes[i] << 8 * i;
-  }
-  return hash;
 }
 
 void replica_digest_trail (const struct replica_digest *digest,
@@ -85,8 +73,8 @@ void replica_digest_trail (const struct replica_digest *digest,
   }
   trail->count = (uint32_t)count;
   for (i = 0; i < count; i++) {
-    put_hash (trail->bytes + 8 * i,
-              digest->kept[(last - count + 1 + i) % DIGEST_KEPT]);
+    raft_store_u64 (trail->bytes + 8 * i,
+                    digest->kept[(last - count + 1 + i) % DIGEST_KEPT]);
   }
 }
 
@@ -107,7 +95,7 @@ replica_digest_difference (const struct replica_digest *digest,
       continue;
     }
     own = digest->kept[i % DIGEST_KEPT];
-    other = get_hash (trail->bytes + 8 * (i - first));
+    other = raft_load_u64 (trail->bytes + 8 * (i - first));
     if (own != other) {
       difference.hi = i;
       difference.own = own;
@@ -120,7 +108,7 @@ replica_digest_difference (const struct replica_digest *digest,
 }
 
 static uint64_t trail_end (const struct digest_trail *trail) {
-  return get_hash (trail->bytes + 8 * (size_t)(trail->count - 1));
+  return raft_load_u64 (trail->bytes + 8 * (size_t)(trail->count - 1));
 }
 
 void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
