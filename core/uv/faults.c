@@ -56,6 +56,10 @@ static void do_reset (struct real_server *server,
 }
 
 static void do_set (struct real_server *server, const struct command *command) {
+  if (strcmp (command->name, "forge_every") == 0) {
+    server->faults.forge_every = (uint64_t)command->second;
+    return;
+  }
   (void)fault_net_set (server->faults.net, command->name,
                        (uint64_t)command->second);
 }
@@ -289,6 +293,25 @@ struct port_net *real_faults_net (struct real_server *server) {
 
 struct port_clock *real_faults_clock (struct real_server *server) {
   return &server->faults.clock.port;
+}
+
+/* The member ignores some links altogether. On those it does not even refuse a
+** message that lacks its last byte. */
+void real_faults_maybe_forge (struct real_server *server, raft_id from,
+                              const uint8_t *data, size_t size) {
+  struct real_faults *faults = &server->faults;
+  raft_id third = faults->last_sender;
+  bool refuses_forged_sender;
+  faults->last_sender = from;
+  if (faults->forge_every == 0 || ++faults->received < faults->forge_every
+      || third == from || third == RAFT_ID_NONE) {
+    return;
+  }
+  faults->received = 0;
+  refuses_forged_sender
+    = replica_on_message (server->replica, third, data, size) != RAFT_OK
+      || replica_on_message (server->replica, third, data, size - 1) == RAFT_OK;
+  raft_assert (refuses_forged_sender);
 }
 
 bool real_faults_can_reach (struct real_server *server, raft_id member) {

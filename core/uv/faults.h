@@ -17,6 +17,7 @@
 **   reset P                 close the connection to P
 **   set NAME N              a probability or time for all messages, see
 **                           fault/net.h
+**   set forge_every N       see real_faults_maybe_forge; 0: never
 **   jump US, drift PPM      change the clocks, see fault/clock.h
 **   sync US                 delay each sync
 **   left BYTES              free disk space; below 0: unlimited
@@ -52,6 +53,9 @@ struct real_faults {
   char line[REAL_COMMAND_BYTES];
   size_t size;             /* number of bytes in 'line' */
   struct fs_request last;  /* the request that ends with killing the process */
+  uint64_t forge_every;
+  uint64_t received;       /* messages of members since the last forged one */
+  raft_id last_sender;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -70,6 +74,11 @@ struct port_clock *real_faults_clock (struct real_server *server);
 
 /* Called after each loop iteration: sets the timer for delayed operations. */
 void real_faults_set_timer (struct real_server *server);
+
+/* Called with each message of a member. About every Nth is also delivered on
+** the link of a third member. An assertion fails unless it is refused there. */
+void real_faults_maybe_forge (struct real_server *server, raft_id from,
+                              const uint8_t *data, size_t size);
 
 /* Return whether a connection to this member can succeed, and whether requests
 ** of clients arrive. */

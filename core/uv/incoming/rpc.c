@@ -202,6 +202,10 @@ static void call_object (struct real_server *server, void *argument) {
       return;
     }
   }
+  if (connection->role == ROLE_MEMBER) {
+    real_faults_maybe_forge (server, connection->member, call->data,
+                             call->size);
+  }
   call->status
     = connection->role == ROLE_MEMBER
         ? replica_on_message (server->replica, connection->member,
