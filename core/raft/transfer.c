@@ -62,6 +62,14 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
   raft->has_reported_staying = true;
 }
 
+/* Returns how long an impaired leader waits for reports of the same problem.
+** Slow links add nothing if a majority has already stored an entry that this
+** member has not: their disks are faster. */
+static raft_time transfer_patience_us (const struct raft *raft) {
+  return raft->commit > raft->log.stable ? raft->options.election_us
+                                         : raft_election_us (raft);
+}
+
 /* Transfers leadership because this member is impaired. After a failed
 ** attempt, commands are accepted for check_quorum_us before the next one. */
 static void transfer_when_unfit (struct raft *raft) {
@@ -80,7 +88,7 @@ static void transfer_when_unfit (struct raft *raft) {
   if (raft->problem_since == 0) {
     raft->problem_since = raft->now;
   }
-  if (raft->now - raft->problem_since < raft_election_us (raft)
+  if (raft->now - raft->problem_since < transfer_patience_us (raft)
       || raft->commit < raft->term_start || transfer_is_too_soon (raft)
       || (raft->transfer_deadline != 0
           && raft->now < raft->transfer_deadline

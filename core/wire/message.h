@@ -12,10 +12,10 @@
 **   PRE_VOTE, VOTE         last_index, last_term, transfer (optional)
 **   …_RESULT of these      granted
 **   APPEND                 previous_index, previous_term, commit, round,
-**                          lease_us, entries
+**                          lease_us, entries, idle (omitted when false)
 **   APPEND_RESULT          rejected, stalled, match_index, rejected_index,
-**                          hint_index, hint_term, round, disk_full (omitted
-**                          when false)
+**                          hint_index, hint_term, round, disk_full, idle (these
+**                          two are omitted from the end when false)
 **   TIMEOUT_NOW            none
 **   READ, READ_RESULT      context, index (0 in READ)
 **   RESULT_HASH            index, hash, trail (optional)

@@ -38,6 +38,22 @@ describe("timeouts", function ()
     end }
   end)
 
+  -- Both followers notice the end of the leader at the same moment.
+  it("avoid a split vote when pre-votes cross within 50 ms", function ()
+    holds { sim_options = { delay_min_us = 25000, delay_max_us = 25000 },
+      run = function (cluster)
+        for _ = 1, 3 do
+          write(cluster)
+          cluster:sleep "2s"
+          local leader = cluster:leader()
+          local term = cluster:status(leader).term
+          cluster:kill(leader)
+          assert.equal(term + 1, cluster:status(cluster:await_leader()).term)
+          cluster:restart(leader)
+        end
+      end }
+  end)
+
   it("elect the only member that reaches a majority", function ()
     holds { members = 5, sim_options = far {}, run = function (cluster)
       for id = 1, 3 do
@@ -115,6 +131,17 @@ describe("timeouts", function ()
 end)
 
 describe("the successor", function ()
+  it("takes over from a stalled disk as soon on slow links", function ()
+    holds { sim_options = far {}, run = function (cluster)
+      write(cluster)
+      local leader = cluster:leader()
+      cluster:disk(leader, { slow = "5s" })
+      cluster:client():start("propose", { "add", "x", 1 })
+      cluster:await("replica%.stall", leader)
+      cluster:await("raft%.transfer", leader, "400ms")
+    end }
+  end)
+
   for _, verb in ipairs { "kill", "transfer" } do
     it("has the faster disk after a " .. verb, function ()
       holds { run = function (cluster)
