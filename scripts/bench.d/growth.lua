@@ -45,45 +45,68 @@ local function encode(value)
   return select(2, assert(core.encode(value)))
 end
 
--- The sockets take turns. Each put is one write of a socket, and has no
--- session.
-local function put_through(sockets, command)
-  local request = encode { 0, 1, "propose", { command } }
-  local answer = encode { 1, 1, core.null, command[3] }
-  local count, ends = 0, Cluster.now() + SECONDS
+local COMMAND = { "set", "key", ("x"):rep(load.BYTES - 3) }
+
+-- The sockets take turns, and each sends 'burst' puts in one write. The puts
+-- have no session.
+local function put_through(sockets, burst)
+  local request = encode({ 0, 1, "propose", { COMMAND } }):rep(burst)
+  local answer = encode({ 1, 1, core.null, COMMAND[3] }):rep(burst)
+  local writes, ends = 0, Cluster.now() + SECONDS
+  local senders = math.floor(OUTSTANDING / burst)
   while Cluster.now() < ends do
-    for i = count, count + OUTSTANDING - 1 do
+    for i = writes, writes + senders - 1 do
       assert(sockets[i % #sockets + 1]:send(request))
     end
-    for i = count, count + OUTSTANDING - 1 do
+    for i = writes, writes + senders - 1 do
       assert(sockets[i % #sockets + 1]:receive(#answer) == answer,
         "a put failed")
     end
-    count = count + OUTSTANDING
+    writes = writes + senders
   end
-  return count
+  return writes * burst
+end
+
+local function connect(address)
+  local socket = assert(require("socket").connect(address:match("(.+):(%d+)")))
+  socket:setoption("tcp-nodelay", true)
+  socket:settimeout(10)
+  -- A member closes connections that never send a request.
+  assert(socket:send(encode { 0, 1, "query", { { "size" }, "stale" } }))
+  assert(socket:receive(#encode { 1, 1, core.null, 1 }))
+  return socket
+end
+
+-- Puts on one connection share the leader's reads and writes, and puts on
+-- different connections cannot. So only rows with equal bursts are comparable.
+-- Each row has a new cluster, so that all begin with an empty log.
+local function measure_clients(count, burst)
+  local cluster = start(("clients%d-%d"):format(count, burst), 3,
+    '{"connections":11000}')
+  local sockets = {}
+  assert(cluster.watcher:propose(COMMAND))
+  for i = 1, count do
+    sockets[i] = connect(cluster.addresses[cluster:leader()])
+  end
+  print_cost(cluster, count .. " clients", function()
+    return put_through(sockets, burst)
+  end)
+  cluster:stop()
+  for _, socket in ipairs(sockets) do
+    socket:close()
+  end
 end
 
 function parts.clients()
   assert(shell.run("scripts/setup bench > /dev/null"))
-  local cluster = start("clients", 3, '{"connections":11000}')
-  local host, port = cluster.addresses[cluster:leader()]:match("(.+):(%d+)")
-  local sockets, command = {}, { "set", "key", ("x"):rep(load.BYTES - 3) }
-  assert(cluster.watcher:propose(command))
+  print(("one client after another sends %d puts:"):format(OUTSTANDING))
   for _, count in ipairs { 1, 100, 1000, 10000 } do
-    for i = #sockets + 1, count do
-      sockets[i] = assert(require("socket").connect(host, port))
-      sockets[i]:setoption("tcp-nodelay", true)
-      sockets[i]:settimeout(10)
-      -- A member closes connections that never send a request.
-      assert(sockets[i]:send(encode { 0, 1, "query", { { "size" }, "stale" } }))
-      assert(sockets[i]:receive(#encode { 1, 1, core.null, 1 }))
-    end
-    print_cost(cluster, count .. " clients", function()
-      return put_through(sockets, command)
-    end)
+    measure_clients(count, OUTSTANDING)
   end
-  cluster:stop()
+  print(("%d clients at a time send one put each:"):format(OUTSTANDING))
+  for _, count in ipairs { OUTSTANDING, 1000, 10000 } do
+    measure_clients(count, 1)
+  end
 end
 
 function parts.restart()
