@@ -35,7 +35,7 @@ describe("large results", function ()
   before_each(function ()
     cluster = Cluster.new { count = 1, member = GIVEN }
     cluster:start_all()
-    cluster:leader()
+    cluster:ready()
   end)
   after_each(function () cluster:close() end)
 

@@ -29,17 +29,14 @@ describe("a backup", function ()
   local old, client, file, saved
 
   lazy_setup(function ()
-    old = Cluster.new { member = { machine = "raft.kv" } }
+    old = Cluster.new { steady = true, member = { machine = "raft.kv" } }
     old:start_all()
-    old:leader()
+    old:ready()
     client, file = old:client {}, old.dir .. "/state.backup"
     for i = 1, 3 do
       assert(client:propose { "set", "large" .. i, LARGE })
     end
     local follower = old:leader() % 3 + 1
-    old:wait("version 1", function ()
-      return (old:status(follower) or {}).machine_version == 1
-    end)
     assert(client:propose { "set", "x", "before" })
     saved = select(2, assert(backup.save { file = file,
       to = { old.host .. ":1", old.addresses[follower] } }))
@@ -70,7 +67,7 @@ describe("a backup", function ()
     local name = ("/snapshot-%016.0f"):format(saved.index)
     assert.is_nil(read(new:dir_of(1) .. name):find(old.addresses[1], 1, true))
     new:start_all()
-    local _, status = new:leader()
+    local _, status = new:ready()
     assert.same({ "spec-restored", 0 },
       { status.cluster_name, status.sessions })
     assert.are_not.equal(saved.cluster, status.cluster_id)

@@ -6,6 +6,9 @@ local Cluster = require "spec.real.cluster"
 
 local SCRIPT = [[
   luaraft="%s" dir=%s to=%s:7101
+  mkdir $dir/t
+  mount -t tmpfs tmpfs $dir/t # other specs wait for the real disk
+  dir=$dir/t
   truncate -s 300M $dir/image
   mkfs.btrfs -q $dir/image > /dev/null
   mkdir $dir/m
@@ -15,9 +18,9 @@ local SCRIPT = [[
   $luaraft propose --to $to --timeout 20s '["add","x",1]'
   %s
   for size in 64k 4k; do
-    dd if=/dev/urandom of=$dir/m/$size bs=$size 2> /dev/null || echo full
+    dd if=/dev/zero of=$dir/m/$size bs=$size 2> /dev/null || echo full
   done
-  sync
+  sync -f $dir/m
   %s
   kill $pid
   wait $pid
@@ -54,7 +57,7 @@ describe("a member on a full copy-on-write disk #once", function ()
     local out = run("btrfs subvolume snapshot $dir/m $dir/m/copy > /dev/null",
       [[
       propose() {
-        $luaraft propose --to $to --timeout 2s "$1" 2>&1
+        $luaraft propose --to $to --timeout ${2:-2s} "$1" 2>&1
       }
       # Some blocks may still have space, and one command finds the disk full.
       tries=0
@@ -64,9 +67,9 @@ describe("a member on a full copy-on-write disk #once", function ()
       done
       $luaraft query --to $to --timeout 20s '["get","x"]'
       rm $dir/m/64k $dir/m/4k
-      sync
+      sync -f $dir/m
       tries=0
-      until propose '["add","x",1]' > $dir/last || [ $tries = 100 ]; do
+      until propose '["add","x",1]' 60s > $dir/last || [ $tries = 100 ]; do
         tries=$((tries + 1))
         sleep 0.1
       done

@@ -18,13 +18,18 @@ return Clock
 local HEAD = [[
 return raft.scenario { nodes = 2, machine = "clock.lua",
 run = function(cluster)
-  cluster:await_leader()
+  ready(cluster)
   local client, before = cluster:client { deadline = "20s" }
   local function each(fn)
     fn(1)
     fn(2)
   end
+  -- A member has read its faults when it answers on a later connection.
+  local function await_faults(id)
+    assert(cluster:wait_until(function() return cluster:status(id).term end))
+  end
   local function takes(us)
+    each(await_faults)
     local from = cluster:now()
     client:propose "x"
     local took = cluster:now() - from
@@ -43,6 +48,7 @@ local FAULTS = {
   takes(200000)]] },
   { "messages are lost", [[
   cluster:network { loss = "100%" }
+  each(await_faults)
   assert(not cluster:client { deadline = "500ms" }:try("propose", "x"))]] },
   { "disks are slow", [[
   each(function(id) cluster:disk(id, { slow = "200ms" }) end)
@@ -56,6 +62,7 @@ local FAULTS = {
   assert(code == "disk_full", code)]] },
   { "clocks jump, and are as wrong when their members start again", [[
   each(function(id) cluster:clock(id, { jump = "300s" }) end)
+  each(await_faults)
   local jumped = client:propose "x"
   assert(jumped - before >= 300e6)
   local from = cluster:now()

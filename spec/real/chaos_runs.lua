@@ -7,6 +7,7 @@
 -- Rule:   whoever makes one closes it; close() removes the folder.
 
 local Cluster = require "spec.real.cluster"
+local core = require "raft.core"
 
 local Runs = {}
 Runs.__index = Runs
@@ -26,9 +27,24 @@ function Runs:write(name, text)
   return path
 end
 
+-- For scenarios: ready(cluster) waits until all members have version 1 and each
+-- has stored that it knows the others. It returns the leader. It takes no line
+-- of its own, because specs check the line numbers in messages.
+local READY = ([[
+local function ready(cluster)
+  local handle = require("raft.support.user_line").unwrap(cluster).handle
+  for _, id in ipairs(cluster:members()) do
+    assert(cluster:wait_until(function()
+      return cluster:status(id).machine_version == 1
+        and (handle.nodes < 3 or handle:may_lose(id))
+    end))
+  end
+  return cluster:await_leader()
+end ]]):gsub("%s+", " ")
+
 --- Writes a scenario. @return its path
 function Runs:scenario(name, text)
-  return self:write(name, "local raft = require \"raft\"\n" .. text)
+  return self:write(name, READY .. "local raft = require \"raft\"\n" .. text)
 end
 
 -- The shell line of a run; its members' folders are in this one.
@@ -53,7 +69,7 @@ function Runs:start(arguments)
   local base = self.dir .. "/run"
   Cluster.sh(("( ( %s ) > %s.out 2>&1 < /dev/null & p=$!; echo $p > %s.pid;"
     .. " wait $p; echo $? > %s.code ) > /dev/null 2>&1 &\n"
-    .. "while [ ! -s %s.pid ]; do :; done"):format(
+    .. "while [ ! -s %s.pid ]; do sleep 0.01; done"):format(
       line_of(self, arguments), base, base, base, base))
   return self:read "run.pid":match "%d+"
 end
@@ -61,9 +77,9 @@ end
 --- Waits for the end of what was begun. @return its exit code, what it said
 function Runs:finish()
   local code = Runs.wait("the command to end", function ()
-    return self:read "run.code"
+    return tonumber(self:read "run.code" or "") -- it is empty at first
   end)
-  return tonumber(code), self:read "run.out"
+  return code, self:read "run.out"
 end
 
 --- Looks again and again until fn gives something.
@@ -74,7 +90,7 @@ function Runs.wait(what, fn)
     if result then
       return result
     end
-    Cluster.sh "sleep 0.05"
+    core.poll({}, {}, 50000)
   until Cluster.now() > ends
   error("waited 60 s for " .. what, 0)
 end

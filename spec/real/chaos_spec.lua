@@ -41,7 +41,7 @@ describe("luaraft chaos #once", function ()
   it("takes the vote of a member and gives it back", function ()
     local path = runs:scenario("votes", [[
 return raft.scenario { nodes = 3, run = function(cluster)
-  cluster:await_leader()
+  ready(cluster)
   local one = raft.nemesis.membership { target = 3, every = "10ms",
                                         lasts = "1s" }
   cluster:spawn(one.run, one, cluster, nil, 1)
@@ -51,8 +51,8 @@ return raft.scenario { nodes = 3, run = function(cluster)
     local ok, now = members:members()
     return ok and now.members[3].voter
   end
-  assert(cluster:wait_until(function() return votes() == false end, "10s"))
-  assert(cluster:wait_until(function() return votes() == true end, "10s"))
+  assert(cluster:wait_until(function() return votes() == false end))
+  assert(cluster:wait_until(function() return votes() == true end))
 end }]])
     local code, said = runs:run(path)
     assert.equal(0, code, said)
@@ -73,12 +73,12 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:settle()
   local leader = cluster:await_leader()
   cluster:partition({ leader }, cluster:others(leader))
-  local only = cluster:client(leader, { only = true, deadline = "1s" })
-  local ok, _, code = only:try("query", { "get", "x" })
+  local only = cluster:client(leader, { only = true })
+  local ok, _, code = only:try("query", { "get", "x" }, { deadline = "1s" })
   assert(not ok, code)
   assert(only:query({ "get", "x" }, { read = "stale" }) == 1)
   ok, _, code = only:try("query", { "get", "x" }, { read = "stale",
-    max_age = "50ms" })
+    max_age = "50ms", deadline = "3s" })
   assert(not ok and code == "too_stale", code)
   client:propose { "set", "x", 2 }
   assert(client:query({ "get", "x" }, { read = "follower" }) == 2)
@@ -119,7 +119,7 @@ end }
   function ()
     local code, said = runs:run(runs:scenario("rot", [[
 return raft.scenario { nodes = 3, run = function(cluster)
-  local leader, client = cluster:await_leader(), cluster:client()
+  local leader, client = ready(cluster), cluster:client()
   for i = 1, 5 do
     client:propose { "set", "x", i }
   end
@@ -144,7 +144,7 @@ end }
   function ()
     local code, said = runs:run(runs:scenario("wipe", [[
 return raft.scenario { nodes = 5, run = function(cluster)
-  local leader, client = cluster:await_leader(), cluster:client()
+  local leader, client = ready(cluster), cluster:client()
   for i = 1, 5 do
     client:propose { "set", "x", i }
   end
@@ -325,7 +325,7 @@ end }
     local path = runs:scenario("one", [[
 return raft.scenario { members = 3, run = function(cluster)
   cluster:client():propose { "set", "x", 1 }
-  cluster:kill(cluster:leader())
+  cluster:kill(cluster:await_leader())
   error "on purpose"
 end }]])
     local code, said = runs:run(path .. " --json --seed 7 2> /dev/null")

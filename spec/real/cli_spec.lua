@@ -21,9 +21,9 @@ describe("luaraft with real members #once", function()
   end
 
   lazy_setup(function()
-    cluster = Cluster.new { member = { machine = "raft.kv" } }
+    cluster = Cluster.new { steady = true, member = { machine = "raft.kv" } }
     cluster:start_all()
-    cluster:leader()
+    cluster:ready()
   end)
 
   lazy_teardown(function()
@@ -98,14 +98,15 @@ describe("luaraft with real members #once", function()
 
   it("no answer in time: the outcome is unknown, code 3", function()
     local slow = Cluster.new { count = 1,
-      member = { machine = "spec/real/machines/busy.lua", sandbox = false } }
+      member = { machine = "spec/real/machines/held.lua", sandbox = false,
+        options = "/dev/null" } }
     finally(function()
       slow:close()
     end)
     slow:start_all()
-    slow:leader()
+    slow:ready()
     local code, out, err = luaraft(
-      [[propose --timeout 500ms --to %s '["spin",2]']], slow.addresses[1])
+      [[propose --timeout 3s --to %s '"hold"']], slow.addresses[1])
     assert.same({ 3, "" }, { code, out })
     assert.truthy(err:find("^luaraft propose: [^\n]*unknown %(timeout%)\n$"),
       err)

@@ -11,9 +11,10 @@ describe("a client of three real members", function()
   local cluster, client
 
   before_each(function()
-    cluster = Cluster.new { member = { machine = "raft.kv" } }
+    cluster = Cluster.new { member = { machine = "raft.kv",
+      check_quorum = "1h" } } -- a leader without a majority takes commands
     cluster:start_all()
-    cluster:leader()
+    cluster:ready()
     client = cluster:client()
   end)
 
@@ -101,7 +102,7 @@ describe("a client of three real members", function()
         end
       end
       local ok, message, code = client:propose({ "set", "u", 1 },
-        { deadline = "300ms" })
+        { deadline = "1s" })
       assert.is_nil(ok)
       assert.equal("timeout", code)
       assert.truthy(message:find("unknown", 1, true))

@@ -7,8 +7,12 @@
 --         process and removes the folder, whatever became of them.
 -- Rule:   nothing sleeps: a wait turns a client's loop and looks again, and
 --         has an end.
+-- Rule:   a leader and an acknowledged write need only a majority. A spec that
+--         looks at a certain member calls ready() first. A spec that needs one
+--         leader throughout makes its cluster with steady = true.
 
 local raft = require "raft"
+local shell = require "raft.support.shell"
 
 local Cluster = {}
 Cluster.__index = Cluster
@@ -81,11 +85,15 @@ Cluster.COMMAND = LUA .. " scripts/luaraft"
 --- Directories of members, none of them started.
 -- @param given { count = 3, host = where they listen, by default an address of
 -- their own, member = options of raft.node for all of them, tls = true,
--- modules = "build/bugs/lua-5.4": of which build the processes are }
+-- modules = "build/bugs/lua-5.4": of which build the processes are,
+-- steady = true: member 1 leads, however long this computer stands still, until
+-- it ends or transfers its leadership }
 function Cluster.new(given)
   local self = setmetatable({
     dir = Cluster.folder(), host = given.host or Cluster.host(),
     count = given.count or 3,
+    steady_count = given.steady and (given.count or 3) or 0,
+    signals = {}, -- of a member: the last signal that its process was sent
     member = given.member or {}, addresses = {}, pids = {}, lives = {},
     exits = {}, -- of a member: where the end of its process is told
     environment = given.modules
@@ -119,11 +127,14 @@ function Cluster:log_of(id)
   return read_all(self.dir .. "/" .. id .. ".log")
 end
 
---- A client of all members. @param given { deadline = "5s", session = true }
+--- A client of all members. @param given { deadline = "60s", session = true }
 function Cluster:client(given)
   local all = { tls = self.member.tls }
   for key, value in pairs(given or {}) do
     all[key] = value
+  end
+  if not all.deadline and not all.timeout then
+    all.timeout = WAIT .. "s"
   end
   for id, at in ipairs(self.addresses) do
     all[id] = at
@@ -136,29 +147,30 @@ end
 --- Starts the process of a member. @param pipe "| head -n 1": where its log
 -- goes instead of its file @param more further options of raft.node
 function Cluster:start(id, pipe, more)
+  if self.signals[id] == "KILL" then
+    self:wait_end(id) -- the killed process may still hold the lock
+  end
   local options = { dir = self:dir_of(id) }
+  if id <= self.steady_count then
+    options.check_quorum = "1h"
+    options.election_spread = id == 1 and "10ms" or "1h"
+  end
   for key, value in pairs(more or {}) do
     options[key] = value
   end
   for key, value in pairs(self.member) do
     options[key] = value
   end
-  local path = ("%s/%d.options"):format(self.dir, id)
-  local file = assert(io.open(path, "w"))
-  file:write(source(options))
-  file:close()
   local base = ("%s/%d"):format(self.dir, id)
   local exit = ("%s.exit-%d"):format(base, #self.lives)
-  local command = ("%ssh -c 'echo $$ > %s.pid; "
-    .. "exec env --default-signal=HUP %s spec/real/member.lua "
-    .. '"$(cat %s)"\''):format(self.environment, base, LUA, path)
-  local code, pid = Cluster.sh(("rm -f %s.pid\n"
-    .. "( exec >> %s.log 2>&1 < /dev/null\n"
-    .. "  { %s; echo $? > %s; } 2>&1 %s ) &\n"
-    .. "while [ ! -s %s.pid ]; do :; done; cat %s.pid"):format(base, base,
-      command, exit, pipe or "", base, base))
-  assert(code == 0, pid)
-  self.pids[id] = pid:match "%d+"
+  local command = ("%ssh -c 'echo $$ >&3; exec 3>&- env --default-signal=HUP"
+    .. " %s spec/real/member.lua \"$0\"' %s"):format(self.environment, LUA,
+    shell.quoted(source(options)))
+  local starter = assert(io.popen(("( exec 3>&1 >> %s.log 2>&1 < /dev/null\n"
+    .. "  { %s; echo $? > %s; } 2>&1 %s ) &"):format(base, command, exit,
+    pipe or "")))
+  self.pids[id], self.signals[id] = assert(starter:read "*l"), nil
+  starter:close()
   self.lives[#self.lives + 1] = { pid = self.pids[id], exit = exit }
   self.exits[id] = exit
 end
@@ -193,11 +205,16 @@ local function has_ended(pid)
   return state == nil or state == "X"
     or state == "Z" and status:match "Threads:%s+(%d+)" == "1"
 end
+Cluster.has_ended = has_ended
 
 --- Sends a signal; "KILL" is the default.
 function Cluster:kill(id, signal)
   if self.pids[id] then
-    Cluster.sh(("kill -%s %s"):format(signal or "KILL", self.pids[id]))
+    self.signals[id] = signal or "KILL"
+    if id == 1 then
+      self.steady_count = 0 -- another member may get the newest log
+    end
+    Cluster.sh(("kill -%s %s"):format(self.signals[id], self.pids[id]))
   end
 end
 
@@ -229,7 +246,7 @@ function Cluster:greet(id, as)
     role = "member", protocol = 1, features = 0, group = 0,
     cluster = status.cluster, member = as, incarnation = 77,
     machine_hash = 0, vm = status.vm, bulk = false }))
-  assert(probe.socket_receive(socket, 5000):find("hello", 1, true))
+  assert(probe.socket_receive(socket, WAIT * 1000):find("hello", 1, true))
   return socket
 end
 
@@ -259,9 +276,14 @@ function Cluster:logs()
   return table.concat(lines, "\n")
 end
 
---- What a member says of itself; nil when it does not answer.
+--- What a member says of itself; nil when it does not answer. A member that
+-- runs and was sent no signal may answer late.
 function Cluster:status(id, given)
-  local ok, status = self.watcher:status(id, given)
+  local ends, ok, status, code = now() + WAIT
+  repeat
+    ok, status, code = self.watcher:status(id, given)
+  until code ~= "timeout" or self.signals[id] or not self:is_running(id)
+    or now() > ends
   return ok and status or nil
 end
 
@@ -286,6 +308,49 @@ function Cluster:leader()
     end
   end)
   return id, found
+end
+
+--- Whether a status shows a leader, a machine version, and a log that ends at
+-- 'last' and is applied. Code that fits in no entry never gets a version.
+function Cluster.has_caught_up(status, last)
+  local has_version = status.machine_version >= 1
+    or (status.machine_version_pending or ""):find "limit entry_bytes"
+  return status.leader ~= 0 and has_version
+    and status.last == last and status.applied == last
+end
+
+--- Waits until the running members are connected and have applied everything,
+-- including what a new cluster writes by itself.
+-- @return the id of the leader, its status
+function Cluster:ready()
+  local leader = self:wait("all members to catch up", function ()
+    local rows, found = {}, nil
+    for id in pairs(self.pids) do
+      local status = self:status(id)
+      if not status then
+        return nil
+      end
+      rows[#rows + 1] = status
+      found = status.role == "leader" and status or found
+    end
+    for _, status in ipairs(rows) do
+      if not found or not Cluster.has_caught_up(status, found.last)
+         or status.term ~= found.term or status.links_up < #rows - 1 then
+        return nil
+      end
+    end
+    return found
+  end)
+  return leader.id, leader
+end
+
+--- Closes the only client with a session. The end of a session is an entry, for
+-- which a client does not wait: this waits until all have applied it.
+function Cluster:close_last(client)
+  client:close()
+  self:wait("the session to end", function ()
+    return select(2, self:ready()).sessions == 0
+  end)
 end
 
 --- Waits until all members have applied everything. @return their statuses,

@@ -36,7 +36,7 @@ describe("core/uv, counted", function ()
   it("answers of one turn leave in one write", function ()
     local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     cluster:start_all()
-    cluster:leader()
+    cluster:ready()
     local socket = assert(probe.socket_connect(cluster.host, PORT))
     local fewest = math.huge
     for _ = 1, 5 do -- requests may come in parts, but not always
@@ -58,7 +58,7 @@ describe("core/uv, counted", function ()
     local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     finally(function () cluster:close() end)
     cluster:start_all()
-    cluster:leader()
+    cluster:ready()
     local client = cluster:client()
     local function turns()
       local sum = 0
@@ -71,12 +71,13 @@ describe("core/uv, counted", function ()
       assert(client:propose { "set", "key", "value" })
     end
     put() -- and what a session takes
-    local before = turns()
+    local before, began = turns(), Cluster.now()
     for _ = 1, 3 * COUNT do
       put()
     end
     local each = (turns() - before) / (3 * COUNT)
+    local timers = (Cluster.now() - began) / 0.05 / (3 * COUNT) -- heartbeats
     client:close()
-    assert.is_true(each > 2.9 and each < 3.4, each) -- more now and then
+    assert.is_true(each > 2.9 and each < 3.4 + timers, each)
   end)
 end)

@@ -18,6 +18,7 @@ describe("real: a member that computes something else", function ()
       cluster.environment = id == WRONG and "RAFT_SPEC_PLANTED=1 " or ""
       cluster:start(id)
     end
+    cluster:ready()
     local client, index = cluster:client { deadline = "30s" }, nil
     for command = 1, 300 do
       local _, result = assert(client:propose(command))

@@ -18,7 +18,7 @@ describe("a process that runs a member", function ()
   local function start(member, pipe)
     cluster = Cluster.new { count = 1, member = member }
     cluster:start(1, pipe)
-    cluster:leader()
+    cluster:ready()
   end
 
   -- From now on the machine is in a call that does not return.
@@ -26,7 +26,7 @@ describe("a process that runs a member", function ()
     start { machine = "spec/real/machines/busy.lua", sandbox = false,
       limits = { close_us = close_us } }
     local index = cluster:settle()[1].last + 1
-    local client = cluster:client { session = false, deadline = "1s" }
+    local client = cluster:client { session = false }
     client:propose({ "spin", 3600 }, function () end)
     cluster:wait("the command to be committed", function ()
       local status = cluster:status(1)

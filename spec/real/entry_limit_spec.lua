@@ -39,10 +39,10 @@ describe("a command at the limit of an entry", function ()
 
   it("goes through to every log, and one byte more is refused with both "
     .. "sizes", function ()
-    cluster = Cluster.new { count = 3, member = { machine = "raft.kv",
+    cluster = Cluster.new { steady = true, member = { machine = "raft.kv",
       limits = { entry_bytes = "4KiB", append_bytes = "4KiB" } } }
     cluster:start_all()
-    local leader = cluster:leader()
+    local leader = cluster:ready()
     local client = cluster:client()
     assert(client:propose { "set", "k", "before" })
     local last = cluster:status(leader).last
@@ -57,7 +57,7 @@ describe("a command at the limit of an entry", function ()
     for _, one in ipairs { { PAST, WORDS }, { AT } } do
       assert(probe.socket_send(socket, encoded { 0, 7, "propose",
         { one[1] } }))
-      local text = assert(probe.socket_receive(socket, 5000))
+      local text = assert(probe.socket_receive(socket, 60000))
       assert.equal(one[2] ~= nil, text:find("expected a value of at most", 1,
         true) ~= nil)
       assert.truthy(text:find(one[2] or "\148\1\7\192", 1, true))
@@ -69,9 +69,9 @@ describe("a command at the limit of an entry", function ()
     for id = 1, 3 do
       cluster:kill(id)
       cluster:wait_end(id)
-    end
+          end
     cluster:start_all()
-    cluster:leader()
+    cluster:ready()
     local rows = cluster:settle()
     assert.equal(rows[1].state_hash, rows[2].state_hash)
     assert.equal(rows[1].state_hash, rows[3].state_hash)

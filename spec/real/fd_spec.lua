@@ -35,7 +35,7 @@ describe("node:fd", function ()
     function ()
       local leads, polled = false, 0
       while not leads do
-        assert.is_true(probe.is_readable(node:fd(), 5000))
+        assert.is_true(probe.is_readable(node:fd(), 60000))
         local before = told
         assert(node:step())
         assert.is_true(told > before)
@@ -54,7 +54,7 @@ describe("node:fd", function ()
   it("#tsan is readable for ever when the member has ended", function ()
     node.handle:stop()
     repeat
-      assert.is_true(probe.is_readable(node:fd(), 5000))
+      assert.is_true(probe.is_readable(node:fd(), 60000))
     until not node:step()
     assert.is_true(probe.is_readable(node:fd(), 0))
   end)
@@ -66,7 +66,7 @@ describe("client:fd", function ()
     local client = assert(raft.client { host_of() .. ":7101",
       session = false, deadline = "10s" })
     client:send_query { "get", "x" }
-    assert.is_true(probe.is_readable(client:fd(), 5000))
+    assert.is_true(probe.is_readable(client:fd(), 60000))
     client:close()
   end)
 end)

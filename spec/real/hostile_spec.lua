@@ -31,7 +31,7 @@ describe("a live port", function ()
     cluster = Cluster.new { count = 1, member = given }
     cluster.environment = environment or cluster.environment
     cluster:start_all()
-    cluster:leader()
+    cluster:ready()
   end
 
   local function memory_kib()
@@ -104,7 +104,7 @@ describe("a live port", function ()
     for i = 1, 100 do
       sockets[i] = assert(probe.socket_connect(cluster.host, PORT))
       assert(probe.socket_send(sockets[i], ASK))
-      probe.socket_receive(sockets[i], 5000)
+      probe.socket_receive(sockets[i], 60000)
     end
     local ok, members = raft.admin(cluster:dir_of(1)):members()
     assert.is_true(ok, members)
@@ -153,7 +153,7 @@ describe("a live port", function ()
     local socket = assert(probe.socket_connect(cluster.host, PORT))
     sockets[#sockets + 1] = socket
     assert(probe.socket_send(socket, ASK))
-    assert.truthy(probe.socket_receive(socket, 5000))
+    assert.truthy(probe.socket_receive(socket, 60000))
     assert.is_true((raft.admin(cluster:dir_of(1)):members()))
   end)
 
@@ -179,7 +179,7 @@ describe("a live port", function ()
     -- [2, "hello", [{ role = "member", protocol = 1, … }]], no cluster
     assert(probe.socket_send(socket, "\147\2\165hello\145\130\164role"
       .. "\166member\168protocol\1"))
-    local got = probe.socket_receive(socket, 5000)
+    local got = probe.socket_receive(socket, 60000)
     probe.socket_close(socket)
     assert.equal("", got)
   end)

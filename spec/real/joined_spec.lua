@@ -54,7 +54,7 @@ describe("a member that joins a cluster", function ()
     assert(nodes.a2:step())
     client = raft.client { third, deadline = "30s" }
     assert.same({ true, 2 }, { client:query({ "get", "x" },
-      { read = "stale" }) })
+      { read = "follower" }) })
     client:close()
   end)
 end)

@@ -17,15 +17,14 @@ describe("luaraft members #once", function ()
     return { all[first], all[last] }
   end
 
-  -- Who leads once all are there: one that comes late on a busy computer may
-  -- cost the first leader its majority.
-  local function new(count, limits, election_timeout)
-    cluster = Cluster.new { count = count, member = { machine = "raft.kv",
-      limits = limits, election_timeout = election_timeout } }
+  -- Returns the leader, which stays unless the spec gives options of members.
+  local function new(count, given)
+    local member = given or {}
+    member.machine = "raft.kv"
+    cluster = Cluster.new { count = count, member = member, steady = not given }
     cluster:start_all()
     finally(function () cluster:close() end)
-    cluster:settle()
-    return cluster:leader()
+    return cluster:ready()
   end
 
   local function at(id)
@@ -77,7 +76,7 @@ describe("luaraft members #once", function ()
   end
 
   local function write(ids, value)
-    local addresses = {}
+    local addresses = { timeout = "60s" }
     for i, id in ipairs(ids) do
       addresses[i] = at(id)
     end
@@ -148,7 +147,7 @@ describe("luaraft members #once", function ()
   end)
 
   it("hands over leadership, asked to or ending", function ()
-    local leader = new(3)
+    local leader = new(3, { election_timeout = "1s" })
     local heir = leader % 3 + 1
     cluster:wait("the heir to follow", function ()
       local now = seen(leader)
@@ -185,7 +184,8 @@ describe("luaraft members #once", function ()
   end)
 
   it("hands over to who should lead", function ()
-    local leader = new(3, { priority_settle_us = "500ms" })
+    local leader = new(3, { limits = { priority_settle_us = "500ms" },
+      election_timeout = "1s" })
     local heir = leader % 3 + 1
     local code, _, err
     cluster:wait("what a new leader changes itself to be done", function ()
@@ -209,9 +209,10 @@ describe("luaraft members #once", function ()
       .. "voters, got one of member 9 (invalid)\n" }, { code, err })
   end)
 
-  -- A frozen one answers nobody, and the leader has not noticed yet.
+  -- A frozen one answers nobody, and the leader has not noticed yet: the long
+  -- election timeout gives the command time to start.
   it("goes on leading when the heir does not take over in time", function ()
-    local leader = new(3, nil, "1s") -- time for the command to start
+    local leader = new(3, { election_timeout = "2s" })
     local heir = leader % 3 + 1
     local id, before = cluster:leader()
     cluster:kill(heir, "STOP")
@@ -301,7 +302,7 @@ describe("luaraft members #once", function ()
       local _, _, code, detail = raft.admin(
         cluster:dir_of(leader % 3 + 1)):set { voters = { 1, 2 } }
       assert.same({ "not_leader", leader }, { code, detail.leader })
-      Cluster.sh(("{ %s members --dir %s --timeout 2s --voters 1,2,3,5=%s; }"
+      Cluster.sh(("{ %s members --dir %s --timeout 60s --voters 1,2,3,5=%s; }"
         .. " > %s/busy 2>&1 &"):format(Cluster.COMMAND,
           cluster:dir_of(leader), at(5), cluster.dir))
       cluster:wait("the change to begin", function ()
@@ -345,7 +346,7 @@ describe("luaraft members #once", function ()
         "join --id 4 --dir %s/again --to %s", cluster.dir, at(leader))))
     assert.equal(1, (Cluster.sh("test -e " .. cluster.dir .. "/again")))
     -- Number 5 is not there, and so it never catches up.
-    Cluster.sh(("{ %s members --dir %s --timeout 2s --voters 1,2,3,5=%s; }"
+    Cluster.sh(("{ %s members --dir %s --timeout 60s --voters 1,2,3,5=%s; }"
       .. " > %s/busy 2>&1 &"):format(Cluster.COMMAND,
         cluster:dir_of(leader), at(5), cluster.dir))
     cluster:wait("the change to begin", function ()

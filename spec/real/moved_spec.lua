@@ -16,23 +16,32 @@ local MOVE = [[
     done
   }
   to() { echo "$1:7101,$1:7102,$1:7103"; }
+  # Adds 1, and waits until every member has applied that.
+  add() {
+    $luaraft propose --to $(to $1) --timeout 60s '["add","x",1]'
+    for id in 1 2 3; do
+      $luaraft query --to $1:710$id --timeout 60s --read follower \
+        '["get","x"]' > /dev/null
+    done
+  }
   for id in 1 2 3; do
     $luaraft init --id $id --dir $dir/$id --members $(members $old) > /dev/null
   done
   serve
-  $luaraft propose --to $(to $old) --timeout 20s '["add","x",1]'
+  add $old
   kill $pids; wait $pids
 
   serve --addresses $(members $new)
-  $luaraft propose --to $(to $new) --timeout 20s '["add","x",1]'
+  add $new
   leader=$($luaraft members --dir $dir/1 |
     sed -n 's/^\([0-9]*\) .*leader$/\1/p')
   $luaraft members --dir $dir/$leader --voters $(members $new) > /dev/null
   echo "stored $?"
+  add $new
   kill $pids; wait $pids
 
   serve
-  $luaraft propose --to $(to $new) --timeout 20s '["add","x",1]'
+  add $new
   kill $pids; wait $pids]]
 
 describe("a cluster that moves to other addresses #once", function ()
@@ -41,6 +50,6 @@ describe("a cluster that moves to other addresses #once", function ()
     finally(function () Cluster.sh("rm -r " .. dir) end)
     local code, out = Cluster.sh(MOVE:format(LUA, dir, Cluster.host(),
       Cluster.host()))
-    assert.same({ 0, "1\n2\nstored 0\n3\n" }, { code, out })
+    assert.same({ 0, "1\n2\nstored 0\n3\n4\n" }, { code, out })
   end)
 end)

@@ -60,8 +60,9 @@ end
     local code, said = runs:run(runs:scenario("cut", [[
 local count = require "count"
 return raft.scenario { nodes = 3, run = function(cluster)
-  local leader, client = cluster:await_leader(), cluster:client()
+  local leader, client = ready(cluster), cluster:client()
   client:propose { "set", "x", 1 }
+  cluster:settle()
   local hosts = require("raft.support.user_line").unwrap(cluster).handle.hosts
   local function established()
     return count(hosts, leader, "cat /proc/net/tcp",
@@ -71,8 +72,10 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:partition({ leader }, cluster:others(leader))
   client:propose { "set", "x", 2 }
   assert(established() >= 4, "half open")
-  assert(cluster:await_leader() ~= leader)
-  local only = cluster:client(leader, { only = true, deadline = "500ms" })
+  assert(cluster:wait_until(function()
+    return cluster:leader() and cluster:leader() ~= leader
+  end))
+  local only = cluster:client(leader, { only = true })
   assert(only:query({ "get", "x" }, { read = "stale" }) == 1)
   cluster:heal()
   cluster:settle()
@@ -81,7 +84,7 @@ return raft.scenario { nodes = 3, run = function(cluster)
   local cut = cluster:client(1, { only = true, deadline = "300ms" })
   assert(not cut:try("query", { "get", "x" }, { read = "stale" }))
   cluster:mend("clients", 1)
-  assert(cut:query({ "get", "x" }, { read = "stale", deadline = "3s" }) == 2)
+  assert(cut:query({ "get", "x" }, { read = "stale", deadline = "60s" }) == 2)
   print("tag " .. hosts.tag)
 end }
 ]]) .. " --namespaces")

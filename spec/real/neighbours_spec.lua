@@ -73,9 +73,9 @@ describe("a client from elsewhere #once", function ()
   local cluster, addresses, running
 
   lazy_setup(function ()
-    cluster = Cluster.new { member = { machine = "raft.kv" } }
+    cluster = Cluster.new { steady = true, member = { machine = "raft.kv" } }
     cluster:start_all()
-    local leader = cluster:leader()
+    local leader = cluster:ready()
     local gone = leader % 3 + 1
     cluster:kill(gone)
     cluster:wait_end(gone)

@@ -3,74 +3,10 @@
 -- The commands on the pages about members, a lost majority, reads, snapshots
 -- and machines do what they say, one after the other, in a folder of their own.
 
-local Cluster = require "spec.real.cluster"
+local page = require "spec.real.page"
 
-local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
-
--- Whoever types commands does not do it in the moment in which a member
--- starts: what wants a directory's member waits for its door.
-local SHIM = [[
-#!/bin/sh
-cd %s || exit 1
-verb=$1
-for word in "$@"; do
-  case "$word" in data/*)
-    set -- "$@" "%s/$word"
-    tries=0
-    until [ -S "%s/$word/admin.sock" ] || [ $tries -gt 400 ]; do
-      case $verb in serve|init|join|recover|backup|restore) break ;; esac
-      sleep 0.05; tries=$((tries + 1))
-    done ;;
-  *) set -- "$@" "$word" ;;
-  esac
-  shift
-done
-[ $verb != serve ] || { echo $$ >> "%s/pids"; exec >> "%s/log" 2>&1; }
-exec %s scripts/luaraft "$@"
-]]
-
-local function here()
-  local pipe = assert(io.popen "pwd")
-  local name = pipe:read "*l"
-  pipe:close()
-  return name
-end
-
-local function read(path)
-  local file = assert(io.open(path, "rb"))
-  local text = file:read "*a"
-  file:close()
-  return text
-end
-
-local function write(path, text)
-  local file = assert(io.open(path, "w"))
-  file:write(text)
-  file:close()
-end
-
--- The commands of a page, with an address that is free.
-local function commands_of(page)
-  local text = {}
-  for block in read(page):gmatch "\n```sh\n(.-\n)```" do
-    text[#text + 1] = block
-  end
-  assert(#text > 0, page)
-  return (table.concat(text):gsub("127%.%d+%.%d+%.%d+",
-    (Cluster.host():gsub("%%", "%%%%"))))
-end
-
-local function run(page)
-  local dir = Cluster.folder()
-  finally(function () Cluster.sh("rm -rf " .. dir) end)
-  assert.equal(0, (Cluster.sh("mkdir " .. dir .. "/bin")))
-  write(dir .. "/bin/luaraft", SHIM:format(here(), dir, dir, dir, dir,
-    LUA))
-  write(dir .. "/page", "set -e\n" .. commands_of(page))
-  local code, out = Cluster.sh(("chmod +x %s/bin/luaraft\ncd %s\n"
-    .. "PATH=%s/bin:$PATH timeout 60 bash -m page > out 2>&1\necho $? > code\n"
-    .. "kill $(cat pids) 2> /dev/null\ncat out"):format(dir, dir, dir))
-  return tonumber(read(dir .. "/code")), out, code
+local function run(path)
+  return page.run(table.concat(page.blocks(path)))
 end
 
 describe("the commands of #once", function ()

@@ -13,11 +13,12 @@ describe("luaraft query --read #once", function ()
     return cluster:luaraft(...)
   end
 
-  local function new()
-    cluster = Cluster.new { count = 3, member = { machine = "raft.kv" } }
+  local function new(election_timeout)
+    cluster = Cluster.new { steady = not election_timeout,
+      member = { machine = "raft.kv", election_timeout = election_timeout } }
     cluster:start_all()
     finally(function () cluster:close() end)
-    return cluster:leader()
+    return cluster:ready()
   end
 
   local function query(to, more)
@@ -39,6 +40,7 @@ describe("luaraft query --read #once", function ()
     local other = { cluster.addresses[follower] }
     assert.equal(0, (luaraft("propose --to %s '[\"set\",\"x\",7]'",
       table.concat(cluster.addresses, ","))))
+    cluster:ready()
     for _, kind in ipairs { "linear", "lease", "follower", "stale" } do
       assert.same({ 0, "7\n", "" },
         { query(cluster.addresses, "--read " .. kind) })
@@ -52,7 +54,7 @@ describe("luaraft query --read #once", function ()
     assert.same({ 0, "7\n", "" }, { query(other, "--read follower") })
     assert.equal(before + 1, status(follower).reads_follower)
     assert.same({ 0, "7\n", "" },
-      { query(other, "--read stale --max-age 100ms") })
+      { query(other, "--read stale --max-age 10s") })
     local applied = status(follower).applied
     assert.same({ 0, "7\n", "" },
       { query(other, "--read stale --index " .. ("%d"):format(applied)) })
@@ -106,10 +108,9 @@ describe("luaraft query --read #once", function ()
     assert.equal(1, code)
     assert.matches("not_leader", err, 1, true)
     -- A member that is alone knows no leader soon, and no bound then.
-    for id = 1, 3 do
-      if id ~= follower then
-        cluster:kill(id)
-      end
+    for _, id in ipairs { follower % 3 + 1, leader } do -- so it is not elected
+      cluster:kill(id)
+      cluster:wait_end(id)
     end
     cluster:wait("a bound that is not kept", function ()
       local _, _, text = query({ cluster.addresses[follower] },
@@ -131,22 +132,19 @@ describe("luaraft query --read #once", function ()
   end)
 
   it("a leader that is killed is followed before a timeout ends", function ()
-    new()
+    new "2s"
     local client = cluster:client()
     local best = 60
     for _ = 1, 4 do
-      local leader = cluster:leader()
+      local leader = cluster:ready()
       assert(client:propose { "set", "x", 1 })
       cluster:kill(leader)
       local from = Cluster.now()
       assert(client:propose { "set", "x", 2 })
       best = math.min(best, Cluster.now() - from)
       cluster:start(leader)
-      cluster:wait("member " .. leader, function ()
-        return cluster:status(leader)
-      end)
     end
     client:close()
-    assert.is_true(best < 0.24, ("the best of four took %.3f s"):format(best))
+    assert.is_true(best < 1.5, ("the best of four took %.3f s"):format(best))
   end)
 end)

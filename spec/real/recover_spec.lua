@@ -14,11 +14,11 @@ describe("luaraft recover #once", function ()
   end
 
   local function new(count, host)
-    cluster = Cluster.new { count = count, host = host, member = {
-      machine = "raft.kv", limits = { retained_entries = 2 } } }
+    cluster = Cluster.new { count = count, host = host, steady = true,
+      member = { machine = "raft.kv", limits = { retained_entries = 2 } } }
     cluster:start_all()
     finally(function () cluster:close() end)
-    return cluster:leader()
+    return cluster:ready()
   end
 
   local function stop(ids)
@@ -134,9 +134,10 @@ describe("luaraft recover #once", function ()
     assert.is_nil((cluster:status(lost[2]) or {}).leader_address)
     three_again(leader)
     assert.equal(10, (select(2, client:propose { "set", "key10", 11 })))
-    local ok, now = raft.admin(cluster:dir_of(4)):members()
-    assert.is_true(ok, now)
-    assert.equal(3, #now.members)
+    cluster:wait("member 4 to know all three", function ()
+      local ok, now = raft.admin(cluster:dir_of(4)):members()
+      return ok and #now.members == 3
+    end)
   end)
 
   it("is refused while one who is said to be lost answers", function ()

@@ -128,9 +128,11 @@ describe("luaraft init and serve", function ()
     refuses(1, "expected a loopback address such as 127.0.0.1, or insecure = "
       .. "true (serve --insecure), got 0.0.0.0:7199",
       "serve raft.kv --listen 0.0.0.0:7199 --dir", dir)
+    -- Other specs run meanwhile, at ports outside this range.
+    local anywhere = "0.0.0.0:" .. 10000 + math.random(9000)
     local node = assert(raft.node { dir = dir, machine = "raft.kv",
-      listen = "0.0.0.0:7198", insecure = true })
-    assert.equal("0.0.0.0:7198", node:address())
+      listen = anywhere, insecure = true })
+    assert.equal(anywhere, node:address())
     node:close()
   end)
 

@@ -38,14 +38,16 @@ describe("a real member with an older copy of its directory", function ()
   end
 
   it("ends, and no acknowledged write is lost", function ()
-    local leader = cluster:leader()
+    local leader = cluster:ready()
     local restored, other = leader % 3 + 1, (leader + 1) % 3 + 1
     set "old"
     cluster:settle()
     stop(restored)
     copy(restored)
     cluster:start(restored)
-    cluster:settle()
+    cluster:ready()
+    set "between" -- so the other follower has stored what the greeting said
+    cluster:ready()
     stop(other)
     set "new"
     stop(leader)
@@ -73,7 +75,7 @@ describe("a real member with an older copy of its directory", function ()
   end)
 
   it("can be replaced while the others serve", function ()
-    local leader = cluster:leader()
+    local leader = cluster:ready()
     local restored = leader % 3 + 1
     set "old"
     cluster:settle()

@@ -202,7 +202,8 @@ function late.decode(bytes)
 end
 return raft.scenario { driver = late, nodes = 2, run = function(cluster)
   local client = cluster:client { deadline = "10s" }
-  assert(client:try("propose", { "set", "x", 1 }, { deadline = "100ms" }))
+  assert(cluster:now() >= 500000, "the run began before the service listened")
+  client:propose { "set", "x", 1 }
   cluster:kill(2)
   cluster:restart(2)
   cluster:transfer(2)
@@ -235,7 +236,7 @@ return raft.scenario { nodes = 2, duration = "1s", concurrency = 2,
     get = "test {id} = 1 || exit 75; cd {dir} && cat $(basename {key})"
       .. " 2> /dev/null || true",
     set = "test {id} = 1 || exit 75; cd {dir} && echo {value} >"
-      .. " $(basename {key}).new && mv $(basename {key}).new"
+      .. " $(basename {key}).$$ && mv $(basename {key}).$$"
       .. " $(basename {key})",
   },
   workload = raft.workload.register { keys = 2, pause = "5ms" },

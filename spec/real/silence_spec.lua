@@ -24,11 +24,11 @@ describe("a real member", function ()
         probe.socket_close(listener)
       end)
       cluster:start(1)
-      local first = assert(probe.socket_accept(listener, 5000))
-      assert.matches("hello", probe.socket_receive(first, 5000))
-      assert.equal("", probe.socket_receive(first, 5000))
-      local second = assert(probe.socket_accept(listener, 5000))
-      assert.matches("hello", probe.socket_receive(second, 5000))
+      local first = assert(probe.socket_accept(listener, 60000))
+      assert.matches("hello", probe.socket_receive(first, 60000))
+      assert.equal("", probe.socket_receive(first, 60000))
+      local second = assert(probe.socket_accept(listener, 60000))
+      assert.matches("hello", probe.socket_receive(second, 60000))
       probe.socket_close(first)
       probe.socket_close(second)
     end)
@@ -46,7 +46,7 @@ describe("a real member", function ()
         return socket and probe.socket_close(socket) or socket ~= nil
       end
       for _ = 1, 8 do -- then a pause takes half a second at least
-        assert.is_true(hang_up(5000))
+        assert.is_true(hang_up(60000))
       end
       local in_time = 0
       for _ = 1, 5 do

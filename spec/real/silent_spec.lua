@@ -21,7 +21,7 @@ describe("a client of a server that never answers", function ()
   end)
 
   it("ends each call by its deadline, in all three faces", function ()
-    client = raft.client { host .. ":7101", deadline = "200ms" }
+    client = raft.client { host .. ":7101", deadline = "500ms" }
     local function silent(code, text, ok, message, got)
       assert.is_nil(ok)
       assert.equal(code, got)
@@ -47,7 +47,7 @@ describe("a client of a server that never answers", function ()
   end)
 
   it("without a session is in doubt of a proposal", function ()
-    client = raft.client { host .. ":7101", deadline = "150ms",
+    client = raft.client { host .. ":7101", deadline = "1s",
       session = false }
     local ok, message, code = client:propose { "set", "x", 1 }
     assert.same({ "timeout", "the deadline passed, the outcome is unknown" },

@@ -86,7 +86,7 @@ end
 local function run(cluster)
   local long = {}
   cluster:start_all()
-  local leader = cluster:leader()
+  local leader = cluster:ready()
   local away = leader % 3 + 1
   local client = cluster:client { deadline = "60s" }
   cluster:kill(away)

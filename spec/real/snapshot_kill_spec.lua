@@ -17,7 +17,7 @@ describe("real snapshots #once", function ()
       machine = "scripts/machines/pieces.lua", limits = limits } }
     finally(function () cluster:close() end)
     cluster:start_all()
-    return cluster:leader()
+    return cluster:ready()
   end
 
   local function fill(count)
@@ -25,7 +25,7 @@ describe("real snapshots #once", function ()
     for _ = 1, count do
       assert(client:propose { "fill", 16 })
     end
-    client:close()
+    cluster:close_last(client)
   end
 
   local function begin(id)
@@ -62,7 +62,7 @@ describe("real snapshots #once", function ()
   end
 
   it("one that is broken off by a kill leaves no trace", function ()
-    new(1, { retained_entries = 2, snapshot_rate = "8MiB" })
+    new(1, { retained_entries = 2, snapshot_rate = "3MiB" })
     fill(MIB)
     local before = cluster:settle()[1].state_hash
     begin(1)
@@ -80,7 +80,7 @@ describe("real snapshots #once", function ()
   end)
 
   it("reach a member whatever is killed on the way", function ()
-    local leader = new(3, { retained_entries = 2, snapshot_rate = "8MiB" })
+    local leader = new(3, { retained_entries = 2, snapshot_rate = "3MiB" })
     local away = leader % 3 + 1
     kill(away)
     fill(MIB)

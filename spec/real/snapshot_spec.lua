@@ -19,11 +19,11 @@ describe("luaraft snapshot #once", function ()
     limits = limits or {}
     limits.retained_entries = limits.retained_entries or 2
     limits.snapshot_bytes = limits.snapshot_bytes or "1GiB"
-    cluster = Cluster.new { count = count, member = {
+    cluster = Cluster.new { count = count, steady = true, member = {
       machine = machine or "raft.kv", limits = limits } }
     cluster:start_all()
     finally(function () cluster:close() end)
-    return cluster:leader()
+    return cluster:ready()
   end
 
   local function fill(count, word)
@@ -31,7 +31,7 @@ describe("luaraft snapshot #once", function ()
     for i = 1, count do
       assert(client:propose { "set", (word or "key") .. i, VALUE .. i })
     end
-    client:close()
+    cluster:close_last(client)
   end
 
   local function snapshot(id)
@@ -59,7 +59,7 @@ describe("luaraft snapshot #once", function ()
     assert.same({ 1, "", ("luaraft snapshot: no member runs in %s "
       .. "(unreachable)\n"):format(cluster:dir_of(1)) }, { snapshot(1) })
     cluster:start(1)
-    cluster:leader()
+    cluster:ready()
     local after = cluster:settle()[1]
     assert.equal(before.state_hash, after.state_hash)
     assert.equal(index, after.snapshot_index)

@@ -15,8 +15,8 @@ local FIRST = { { "CREATE TABLE count (n)" },
 describe("sqlite: real members", function ()
   local cluster
 
-  local function new(limits)
-    cluster = Cluster.new { member = {
+  local function new(limits, steady)
+    cluster = Cluster.new { steady = steady, member = {
       machine = "scripts/machines/sqlite.lua", sandbox = false,
       limits = limits } }
     finally(function () cluster:close() end)
@@ -38,6 +38,7 @@ describe("sqlite: real members", function ()
     for id = 1, 3 do
       start(id)
     end
+    cluster:ready()
   end
 
   -- What Debian's sqlite3 finds in the file of a member that has ended.
@@ -226,7 +227,7 @@ describe("sqlite: real members", function ()
 
   it("a new member gets the database as a snapshot, through the command",
     function ()
-      new { snapshot_bytes = 8192, retained_entries = 8 }
+      new({ snapshot_bytes = 8192, retained_entries = 8 }, true)
       start_all()
       local client = cluster:client { deadline = "60s" }
       assert(client:propose(FIRST))
@@ -238,8 +239,10 @@ describe("sqlite: real members", function ()
       end
       luaraft("join --id 4 --dir %s --to %s", dir, cluster.addresses[1])
       add(client, 1, 150)
-      local id, status = cluster:leader()
-      assert.is_true(status.log_base > 1, "the log was not compacted")
+      local id = cluster:wait("the log to be compacted", function ()
+        local leader, status = cluster:leader()
+        return status.log_base > 1 and leader
+      end)
       cluster.count = 4
       local at = cluster.host .. ":7104"
       start(4, { listen = at })
@@ -255,6 +258,11 @@ describe("sqlite: real members", function ()
       local _, seen = assert(newest:status(at))
       assert.is_true(seen.snapshot_index > 0)
       newest:close()
+      for other = 1, 3 do
+        cluster:wait("member " .. other .. " to have all", function ()
+          return cluster:status(other).applied >= seen.applied
+        end)
+      end
       end_all()
       for other = 1, 3 do
         assert.equal(dump(4), dump(other))

@@ -22,7 +22,7 @@ describe("a leader whose machine is stalled", function ()
   end
 
   local function new()
-    cluster = Cluster.new { member = { sandbox = false,
+    cluster = Cluster.new { steady = true, member = { sandbox = false,
       machine = "spec/real/machines/held.lua",
       limits = { apply_stall_us = "1s" } } }
     finally(function ()
@@ -32,7 +32,7 @@ describe("a leader whose machine is stalled", function ()
     for id = 1, 3 do
       cluster:start(id, nil, { options = cluster.dir .. "/held" .. id })
     end
-    return cluster:leader()
+    return cluster:ready()
   end
 
   it("hands over, and clients go on, once each", function ()
@@ -59,7 +59,6 @@ describe("a leader whose machine is stalled", function ()
 
   it("stays and says so when every other one is, too", function ()
     local leader, before = new()
-    cluster:settle() -- all have joined: they stall together
     hold { 1, 2, 3 }
     local client = cluster:client { deadline = "30s" }
     local call = client:send_propose "hold"

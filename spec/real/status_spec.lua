@@ -42,15 +42,20 @@ describe("what members say of themselves #once", function ()
   end
 
   lazy_setup(function ()
-    cluster = Cluster.new { member = { machine = "raft.kv",
+    cluster = Cluster.new { steady = true, member = { machine = "raft.kv",
       limits = LIMITS } }
     cluster:start_all()
-    leader = cluster:leader()
+    leader = cluster:ready()
     local client = cluster:client()
     for i = 1, 30 do
       assert(client:propose { "set", "x" .. i % 3, ("v"):rep(500) })
     end
-    client:close()
+    cluster:close_last(client)
+    for id = 1, 3 do
+      cluster:wait("a snapshot of member " .. id, function ()
+        return cluster:status(id).snapshot_index > 0
+      end)
+    end
   end)
 
   lazy_teardown(function ()
@@ -132,13 +137,9 @@ describe("what members say of themselves #once", function ()
 
   it("remembers the snapshot's size over a restart", function ()
     local id = leader % 3 + 1
-    local before = cluster:status(id)
     cluster:kill(id)
     cluster:start(id)
-    cluster:wait("the member is back", function ()
-      local row = cluster:status(id)
-      return row and row.commit >= before.commit
-    end)
+    cluster:ready()
     local row = cluster:status(id)
     assert.is_true(row.snapshot_bytes > 1000)
     assert.equal(0, row.leaderships)

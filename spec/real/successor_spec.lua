@@ -21,7 +21,7 @@ describe("a member that replays its log #once", function ()
       for id = 1, 3 do
         cluster:start(id, nil, { options = cluster.dir .. "/absent" })
       end
-      local leader = cluster:leader()
+      local leader = cluster:ready()
       local slow = leader == 1 and 2 or 1 -- the first choice among equals
       assert(client:propose "hold")
       cluster:kill(slow)

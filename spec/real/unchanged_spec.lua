@@ -21,7 +21,20 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
 
   local function start(id, machine)
     nodes[id] = assert(raft.node { dir = dir(id), listen = at(id),
-      machine = machine or "raft.kv" })
+      machine = machine or "raft.kv", election_timeout = "1s" })
+  end
+
+  -- Calls fn until it gives something, and turns the client's loop between.
+  local function wait(what, fn)
+    local ends = Cluster.now() + WAIT
+    repeat
+      local result = fn()
+      if result then
+        return result
+      end
+      client:step "5ms"
+    until Cluster.now() > ends
+    error(("waited %d s for %s"):format(WAIT, what), 0)
   end
 
   local function begin(count, machine)
@@ -34,6 +47,11 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
       start(id, machine)
     end
     client = assert(raft.client { at(1), at(2), at(3), deadline = "30s" })
+    for id = 1, count do
+      wait("version 1", function ()
+        return select(2, assert(nodes[id]:status())).machine_version == 1
+      end)
+    end
     assert(client:propose { "set", "x", 1 })
   end
 
@@ -48,19 +66,6 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     end
     Cluster.sh("rm -rf " .. folder)
   end)
-
-  -- Calls fn until it gives something, and turns the client's loop between.
-  local function wait(what, fn)
-    local ends = Cluster.now() + WAIT
-    repeat
-      local result = fn()
-      if result then
-        return result
-      end
-      client:step "5ms"
-    until Cluster.now() > ends
-    error(("waited %d s for %s"):format(WAIT, what), 0)
-  end
 
   local function leader_of(ids)
     return wait("a leader", function ()
@@ -126,7 +131,7 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
             .. " got 4", "invalid")
       end
       refused(heir, before, { raft.join { id = 4, dir = folder .. "/again",
-        to = { at(1), at(2) } } }, "ids are never used again: expected one"
+        to = { at(heir) } } }, "ids are never used again: expected one"
         .. " above 4, got 4", "invalid")
       assert.equal(1, (Cluster.sh("test -e " .. folder .. "/again")))
     end

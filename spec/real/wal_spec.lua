@@ -37,7 +37,7 @@ describe("luaraft wal #once", function ()
     for i = 1, 150 do
       assert(client:propose { "set", "x" .. i % 5, ("v"):rep(600) })
     end
-    client:close()
+    cluster:close_last(client)
   end)
 
   lazy_teardown(function ()
@@ -73,7 +73,7 @@ describe("luaraft wal #once", function ()
     while pending > 0 do
       client:step "100ms"
     end
-    client:close()
+    cluster:close_last(client)
   end)
 
   it("a log that was shortened begins behind its snapshot", function ()
@@ -105,7 +105,7 @@ describe("luaraft wal #once", function ()
       local file = io.open(oldest)
       return not file or file:close() and nil
     end)
-    client:close()
+    cluster:close_last(client)
     local last = select(2, raft.inspect(at)).log.last
     local values = {}
     -- The client's end closes its session, which is an entry, too.
@@ -116,6 +116,8 @@ describe("luaraft wal #once", function ()
   end)
 
   it("a damaged snapshot is told with file and offset", function ()
+    cluster:kill(1, "TERM") -- no file may change while it is copied
+    cluster:wait_end(1)
     local copy = cluster.dir .. "/copy"
     os.execute(("cp -r %s %s"):format(at, copy))
     local ok, found = raft.inspect(copy)

@@ -10,9 +10,10 @@ function Busy.new()
   return setmetatable({ rows = {}, count = 0 }, Busy)
 end
 
+-- Takes up to a second longer, however little of a processor it gets.
 local function spin(seconds)
-  local ends = os.clock() + seconds
-  repeat until os.clock() >= ends
+  local ends = os.time() + seconds
+  repeat until os.time() > ends
 end
 
 -- Many small tables, as a collector dislikes them: some 120 bytes each.

@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- await_served.lua - the pause between two commands of a page of the manual.
+--
+--   lua spec/real/await_served.lua LIST
+--
+-- A reader types the next command when the members have long caught up; a
+-- script does not. This program ends when the first members of each cluster
+-- have applied the same entries, and the members that joined later answer.
+-- LIST has a line "PID serve ARGUMENTS" per member, with an absolute --dir.
+
+local Cluster = require "spec.real.cluster"
+local core = require "raft.core"
+
+local NO_PARAMS = "\144"
+
+-- Returns the line of a running member that has not caught up.
+local function lagging()
+  local lasts = {}
+  for line in io.lines(arg[1]) do
+    if not Cluster.has_ended(line:match "^%d+") then
+      local status = core.ask(line:match "%-%-dir (%S+)", "status", NO_PARAMS,
+        10e6)
+      if not status then
+        return line
+      elseif not line:find "%-%-listen" then
+        lasts[status.cluster] = lasts[status.cluster] or status.last
+        if not Cluster.has_caught_up(status, lasts[status.cluster]) then
+          return line
+        end
+      end
+    end
+  end
+end
+
+local ends = Cluster.now() + 60
+for line in lagging do
+  assert(Cluster.now() < ends, "waited 60 s for process " .. line)
+  core.poll({}, {}, 10000)
+end

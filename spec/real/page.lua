@@ -1,0 +1,68 @@
+-- SPDX-License-Identifier: MIT
+--
+-- page.lua - runs the commands of a page of the manual with real members, in a
+-- directory of their own.
+
+local Cluster = require "spec.real.cluster"
+local workshop = require "spec.workshop"
+
+local page = {}
+
+-- The command luaraft. It runs in the checkout, where pages find machines, and
+-- is a program, so that the process of a job is the member itself.
+local SHIM = [[
+#!/bin/sh
+dir=$PWD
+cd "$CHECKOUT" || exit 1
+for word in "$@"; do
+  case $word in
+    data/* | *.prom) set -- "$@" "$dir/$word" ;;
+    *) set -- "$@" "$word" ;;
+  esac
+  shift
+done
+case $1 in
+  init | restore) ;;
+  serve) echo $$ "$@" >> "$dir/served"; exec >> "$dir/log" 2>&1 ;;
+  *) $LUA spec/real/await_served.lua "$dir/served" || exit 1 ;;
+esac
+[ $1 = propose ] || exec $LUA scripts/luaraft "$@"
+# The next command may kill members.
+$LUA scripts/luaraft "$@" && $LUA spec/real/await_served.lua "$dir/served"
+]]
+
+local RUN = [[
+export CHECKOUT=$PWD LUA=%s
+cd %s && chmod +x luaraft && : > served
+PATH=$PWD:$PATH timeout 180 bash -m -e -o pipefail page < /dev/null > out 2>&1
+code=$?
+kill -KILL $(cut -d ' ' -f 1 served) 2> /dev/null
+cat out
+(exit $code)]]
+
+--- Returns the blocks of commands of a page, with an address that is free.
+function page.blocks(path)
+  local file = assert(io.open(path, "rb"))
+  local blocks, host = {}, Cluster.host()
+  for block in file:read "*a":gmatch "\n```sh\n(.-\n)```" do
+    blocks[#blocks + 1] = block:gsub("127%.%d+%.%d+%.%d+", host)
+  end
+  file:close()
+  assert(#blocks > 0, path)
+  return blocks
+end
+
+--- Runs commands until one fails, and ends the members that they have started.
+-- @return the exit code, and what the commands have printed
+function page.run(commands)
+  local dir = Cluster.folder()
+  workshop.write(SHIM, dir .. "/luaraft")
+  -- The next command has to know of a member that starts in the background.
+  workshop.write(commands:gsub("(luaraft serve [^&]* &)\n",
+    '%1\nuntil grep -q "^$! " served; do sleep 0.01; done\n'), dir .. "/page")
+  local code, out = Cluster.sh(RUN:format(Cluster.COMMAND:match "%S+", dir))
+  Cluster.sh("rm -rf " .. dir)
+  return code, out
+end
+
+return page
