@@ -3,7 +3,7 @@
 ** status.c - what operators see of versions: keys of the status page, and the
 ** admin request 'version'.
 **
-**   version  [] -> { number, hash, index, code, vm, limits, semantics,
+**   version  [] -> { number, hash, index, code, vm, limits, semantics, code_max,
 **                    earlier = [{ number, index, hash }, …] } */
 
 #include <string.h>
@@ -100,6 +100,7 @@ void replica_admin_version (struct replica *replica,
     map_text (&map, "vm", current->value.vm);
   }
   map_number (&map, "semantics", replica_upgrade_semantics (replica));
+  map_number (&map, "code_max", replica_version_code_max (replica));
   map_add (&map, "limits", put_limits (replica, &map.values));
   map_add (&map, "earlier", put_earlier (replica, &map.values));
   replica_answer_end (replica, caller,

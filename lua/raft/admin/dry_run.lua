@@ -28,6 +28,10 @@ function dry_run.run(member, given)
     return nil, "the log has no version yet: luaraft status --long says why",
       "unsupported"
   end
+  local refusal, refusal_code = version.refusal(given, now)
+  if refusal then
+    return nil, refusal, refusal_code
+  end
   given.may_leave_sandbox = version.decode(now.code).sandbox == false
   if member.dir then
     return rehearsal.run(member.dir, given)

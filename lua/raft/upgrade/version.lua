@@ -26,6 +26,7 @@ local RETRY_US = 50 * 1000
 ---@field index integer? index of the entry with this version
 ---@field code string? an encoded raft.machine.Code
 ---@field semantics integer? the highest semantics number that all members know
+---@field code_max integer? the most bytes of code that an entry holds
 ---@field earlier table[]? the versions before the version in force
 
 ---@param value any
@@ -101,6 +102,26 @@ local function check_shared(given, code)
     return "expected options that all members share, got local ones: give"
       .. " those to serve; the machine's local_options says which they are"
   end
+end
+
+--- For a dry run: why the leader would refuse an upgrade without trying it.
+---@param given table the options of admin:upgrade, checked
+---@param now raft.upgrade.InForce
+---@return string? message
+---@return string? error_code
+function version.refusal(given, now)
+  local code, message = version.collect(given, now)
+  if not code then
+    return message, "machine"
+  elseif #code > now.code_max then
+    return ("expected code of at most %.0f bytes (the limit entry_bytes), got"
+      .. " %d; the largest files: %s"):format(now.code_max, #code,
+      largest_files(code)), "too_large"
+  elseif code ~= now.code and (given.replaces or now.number) ~= now.number then
+    return ("expected to replace version %.0f, but version %.0f is in force")
+      :format(given.replaces, now.number), "conflict"
+  end
+  return nil
 end
 
 --- Proposes code, and waits for the outcome.

@@ -62,6 +62,8 @@ describe("a real member", function ()
     assert.equal(2, (cluster:luaraft("upgrade %s --dir %s --commands 5", path,
       dir)))
     assert_refused("conflict", "1", { machine = path, replaces = 2 })
+    assert_refused("conflict", "1",
+      { machine = path, replaces = 2, dry_run = true })
     assert_refused("machine", "version 1 stays", { timeout = "100ms",
       machine = ledger.write(cluster, 2, "while true do end") })
     assert_refused("machine", "ledger.lua:17: ",
@@ -70,6 +72,8 @@ describe("a real member", function ()
       assert_refused("too_large", "largest files: ledger.lua",
         { machine = ledger.write(cluster, 2, (" "):rep(size)) })
     end
+    assert_refused("too_large", "largest files: ledger.lua",
+      { machine = ledger.write(cluster, 2, (" "):rep(2 ^ 20)), dry_run = true })
     local answer = propose "b"
     assert.same({ 1, 2 }, { answer[2], answer[4] })
   end)
