@@ -112,7 +112,7 @@ void binding_node_read_options (lua_State *L, int index,
   options->is_controlled = field_boolean (&table, "is_controlled");
   options->replaces_state = field_boolean (&table, "replace_state");
   options->mixed_vm = field_boolean (&table, "mixed_vm");
-  options->format = field_number (&table, "format", 2, 2);
+  options->format = field_number (&table, "format", 0, 2);
   options->heartbeat_us
     = field_number (&table, "heartbeat", 0, RAFT_TIME_MAX / 4);
   options->election_us

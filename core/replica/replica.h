@@ -67,7 +67,9 @@ struct replica_options {
                                    result hash; 0: 256 */
   struct wire_version version;  /* protocol 0: that of this build */
   bool replaces_state;          /* start from a leader's snapshot */
-  bool requires_tls;            /* all other members must use TLS */
+  /* No member can run an older build: all must use TLS, or the operator says
+  ** so. A new cluster then does not wait for absent members to greet. */
+  bool assumes_format_2;
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;

@@ -455,9 +455,10 @@ static void fill_options (struct real_server *server,
   options->idle_after_us = given->idle_after_us;
   options->limits = given->limits;
   options->replaces_state = given->replaces_state;
-  options->requires_tls = given->tls != NULL && !given->tls_allow_plain;
+  options->assumes_format_2
+    = given->format == 2 || (given->tls != NULL && !given->tls_allow_plain);
   options->mixed_vm = given->mixed_vm;
-  options->version = wire_version_of_format (given->format);
+  options->version = wire_version_of_format (given->format == 1 ? 1 : 2);
   options->owner = server;
   options->opened = on_opened;
   options->stopped = on_stopped;

@@ -39,7 +39,8 @@ struct real_server_options {
   bool is_controlled;      /* read fault commands from standard input */
   bool mixed_vm;
   bool replaces_state;
-  uint64_t format;         /* the newest stored format to announce: 1 or 2 */
+  /* 1 or 2: the stored format. 0: format 2, once all members announce it. */
+  uint64_t format;
   raft_time heartbeat_us;  /* 0: the engine's default */
   raft_time election_us;
   raft_time election_spread_us;

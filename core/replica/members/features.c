@@ -16,7 +16,8 @@
 **
 ** Rule: a member that has not greeted since this process started has announced
 **       nothing. So no feature is proposed that a member may lack. The one
-**       exception is a new cluster that requires TLS: see assumed_features.
+**       exception is a new cluster without older builds: see
+**       assumed_features.
 ** Rule: the feature AGREE itself, which is needed to decode such entries, is
 **       not agreed on: all members must have announced it before. Neither are
 **       features that concern two members only, such as a kind of message.
@@ -43,7 +44,8 @@ bool replica_has_applied_own_term (const struct replica *replica) {
 ** commands, nothing is assumed: the absent member may run with --format 1 to
 ** keep a downgrade possible. */
 static uint64_t assumed_features (const struct replica *replica) {
-  return replica->options.requires_tls && replica_last_command (replica) == 0
+  return replica->options.assumes_format_2
+             && replica_last_command (replica) == 0
              && replica_has_applied_own_term (replica)
            ? WIRE_FEATURE_AGREE | WIRE_FEATURE_FORMAT_2
            : 0;

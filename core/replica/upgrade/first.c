@@ -7,7 +7,9 @@
 **            ◄─ no version: and what is in the way ────
 **
 ** Rule: the leader writes version 1 when format 2 is in use and every member
-**       has announced the leader's own code in this term.
+**       has announced the leader's own code in this term. In a new cluster
+**       without older builds, a majority is enough: no member can have applied
+**       a command with other code.
 ** Rule: a member that knows no version applies nothing until it leads, or its
 **       leader has none either. Its file may have changed while it was away,
 **       and the log may have a version further on. */
@@ -22,6 +24,9 @@
 ** the first command of a cluster for that: version 1 before any command has
 ** the newest semantics, and needs no snapshot. */
 #define EXPECT_US RAFT_SECOND
+/* The same if a majority is enough. A leader will hear one, so this limit
+** matters only if version 1 cannot be written. */
+#define EXPECT_MAJORITY_US (10 * RAFT_SECOND)
 
 static bool knows_versions (const struct replica *replica) {
   return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0;
@@ -33,6 +38,11 @@ static bool has_no_version (const struct replica *replica) {
   return replica->upgrade->versions.current.number == 0
          && replica->upgrade->first.index == 0
          && replica_snapshot_awaited (replica) == 0;
+}
+
+static bool is_majority_enough (const struct replica *replica) {
+  return replica->options.assumes_format_2
+         && replica_last_command (replica) == 0;
 }
 
 /* ---- the entry in the log ---------------------------------------------- */
@@ -155,13 +165,24 @@ static int check_members (const struct replica *replica,
       return raft_fail (why, RAFT_EUNSUPPORTED, "member %llu has %s than "
                         "member %llu", id, difference (&own, report), self);
     }
-    if (report == NULL && id != self) {
+    if (report == NULL && id != self && !is_majority_enough (replica)) {
       status = raft_fail (why, replica->now < first->since + EXPECT_US
                                  ? RAFT_EBUSY : RAFT_EUNSUPPORTED,
                           "member %llu has not been heard", id);
     }
   }
   return status;
+}
+
+static bool has_heard_majority (const struct replica *replica) {
+  const struct raft_id_set *voters = replica_voters (replica);
+  uint32_t count = 0;
+  for (uint32_t i = 0; i < voters->count; i++) {
+    count += voters->ids[i] == replica->identity.member
+             || replica_reports_find (replica, &replica->upgrade->first.reports,
+                                      voters->ids[i]) != NULL;
+  }
+  return count > voters->count / 2;
 }
 
 int replica_first_obstacle (const struct replica *replica,
@@ -195,6 +216,10 @@ int replica_first_obstacle (const struct replica *replica,
     return raft_fail (why, RAFT_EUNSUPPORTED, "results of the members differ");
   }
   status = check_members (replica, why);
+  if (status == RAFT_OK && is_majority_enough (replica)
+      && !has_heard_majority (replica)) {
+    status = raft_fail (why, RAFT_EBUSY, "no majority has been heard yet");
+  }
   if (status == RAFT_OK
       && (replica_features (replica) & WIRE_FEATURE_FORMAT_2) == 0) {
     status = raft_fail (why, RAFT_EBUSY, "format 2 is not agreed on yet");
@@ -237,6 +262,9 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 /* Clients expect to wait for a few election timeouts, but not for more. */
 static raft_time hold_end (const struct replica *replica) {
   raft_time hold = 3 * replica->options.election_us;
+  if (is_majority_enough (replica)) {
+    return replica->upgrade->first.since + EXPECT_MAJORITY_US;
+  }
   return replica->upgrade->first.since
          + (hold != 0 && hold < EXPECT_US ? hold : EXPECT_US);
 }

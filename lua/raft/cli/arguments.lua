@@ -64,7 +64,8 @@ local function add_serve(parser)
   command:flag("--insecure", "Allow an address that other computers can"
     .. " reach, although there is no authentication.")
   command:option("--format", "1 keeps the cluster at stored format 1, which"
-    .. " older builds can read. Default: 2.")
+    .. " older builds can read; 2 starts a new cluster in format 2 even if"
+    .. " members are absent. Default: 2, once all members have connected.")
     :args(1):argname("N"):convert(named("--format", one_of { "1", "2" }))
   command:option("--http", "A further address to listen at, for HTTP only.")
     :args(1):argname("HOST:PORT"):convert(named("--http", one_address))

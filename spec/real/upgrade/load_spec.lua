@@ -127,6 +127,24 @@ describe("a follower", function ()
   end)
 end)
 
+describe("a new cluster without older builds", function ()
+  it("has version 1 before its last member starts", function ()
+    local cluster = Cluster.new {}
+    finally(function () cluster:close() end)
+    for id = 1, 2 do
+      cluster:start(id, nil, { machine = "raft.kv", format = 2 })
+    end
+    local client = cluster:client { timeout = "60s" }
+    local _, message = client:propose { "set", "x" }
+    assert(client:propose { "set", "x", 1 })
+    client:close()
+    assert.matches("expected a value", message)
+    cluster:start(3, nil, { machine = ledger.write(cluster, 1) })
+    local rows = cluster:settle()
+    assert.equal(rows[1].state_hash, rows[3].state_hash)
+  end)
+end)
+
 describe("a forwarded upgrade #full", function ()
   it("has an unknown outcome if the leader is lost", function ()
     local cluster = Cluster.new {}
