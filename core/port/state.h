@@ -25,8 +25,9 @@ enum machine_progress {
 };
 
 /* What MACHINE_DIGEST returns. A view other than the hash is appended to
-** 'bytes' as one value, and never halts the machine; 'message' then names the
-** place in the code to look at. RAFT_EAPPLY_FAILED: there is no such view. */
+** 'bytes' as one value; 'message' then names the place in the code to look at.
+** No view halts the machine. RAFT_EAPPLY_FAILED: there is no such view, or the
+** machine has reached a limit while it made the view. */
 enum machine_view {
   MACHINE_VIEW_HASH,
   /* The result of digest(), or else of snapshot(). 'message' points to
@@ -45,6 +46,9 @@ struct machine_state_request {
   enum machine_view view;         /* DIGEST */
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */
+  /* Set by the last PULL with weak evidence: the hash that the state has after
+  ** one restore, and keeps after another. 0: there is no such hash. */
+  uint64_t restored_hash;
   bool is_forked;                 /* set by SNAPSHOT */
   /* Set by a PULL that fails: the child process was lost. The next snapshot is
   ** taken without forking. */

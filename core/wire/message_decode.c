@@ -508,6 +508,9 @@ static int read_body (struct message_reader *reader) {
   message->kind = (enum raft_message_kind)kind;
   status = read_fields (reader, kind, count);
   expected = body_fields (kind);
+  if (kind == WIRE_MESSAGE_STATE_HASH) {
+    expected += reader->message->state_hash.restored != 0;
+  }
   if ((kind == RAFT_MESSAGE_VOTE || kind == RAFT_MESSAGE_APPEND_RESULT
        || kind == WIRE_MESSAGE_RESULT_HASH)
       && count == expected + 1) {

@@ -2,7 +2,9 @@
 **
 ** state_hash.h - the message with which members compare their states:
 **
-**   [70, term, index, hash, code, evidence, differs] */
+**   [70, term, index, hash, code, evidence, differs, restored]
+**
+** 'restored' is left out if it is 0. */
 
 #ifndef RAFT_WIRE_STATE_HASH_H
 #define RAFT_WIRE_STATE_HASH_H
@@ -20,6 +22,7 @@ struct wire_state_hash {
   uint64_t code;     /* hash of the machine's code */
   uint64_t evidence; /* enum machine_evidence */
   bool differs;      /* the receiver's state differed when last compared */
+  uint64_t restored; /* restored_hash of port/state.h */
 };
 
 RAFT_HIDDEN_BEGIN

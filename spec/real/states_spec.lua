@@ -164,5 +164,12 @@ describe("real: states of members", function()
       assert.is_true(cluster:is_running(third))
       return await(third, "a status", type).snapshots_taken > taken + 2
     end)
+
+    ask(second, "drift") -- this difference remains after a restore
+    write_until("the member that has drifted to stop", function()
+      return not cluster:is_running(second)
+    end)
+    assert.matches("differs from that of a majority", cluster:log_of(second))
+    assert.is_true(cluster:is_running(third))
   end)
 end)

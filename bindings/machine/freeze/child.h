@@ -16,6 +16,7 @@ struct child_result {
   int status;
   enum machine_evidence evidence;
   uint64_t hash;
+  uint64_t restored_hash; /* see port/state.h */
   char message[256];
 };
 

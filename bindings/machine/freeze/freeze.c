@@ -6,7 +6,9 @@
 ** from snapshot(), which is weak evidence: a machine may save equal states in
 ** different ways, for example if restore() drops deleted items. A child
 ** process can test that, since it may destroy its state: if it restores the
-** snapshot and then saves the same value again, the evidence is strong. */
+** snapshot and then saves the same value again, the evidence is strong. If it
+** saves another value, which a second restore keeps, members can compare the
+** hashes of these values. */
 
 #include "bindings/machine/freeze/freeze.h"
 
@@ -15,6 +17,7 @@
 
 #include "bindings/machine/freeze/child.h"
 #include "bindings/machine/freeze/copy.h"
+#include "bindings/value/value.h"
 
 /* A smaller Lua state is copied in about the time that a fork takes. */
 #define FORK_BYTES ((uint64_t)1024 * 1024)
@@ -28,6 +31,7 @@ struct machine_frozen {
   struct raft_buffer ready;     /* bytes for the next pieces */
   size_t ready_at;
   uint64_t hash;
+  uint64_t restored_hash;
   enum machine_evidence evidence;
 };
 
@@ -100,8 +104,12 @@ static void body_digest (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Restores self->image into a new instance, and hashes its snapshot. */
+/* Restores self->image into a new instance, and hashes its snapshot. If that
+** snapshot differs, it replaces self->image. */
 static void body_round_trip (lua_State *L, struct machine_job *job) {
+  struct lua_machine *self = job->self;
+  uint64_t before = self->frozen->hash;
+  struct raft_detail detail = { "" };
   lua_pushvalue (L, MACHINE_SLOT_NEW);
   lua_call (L, 0, 1);
   lua_replace (L, MACHINE_SLOT_INSTANCE);
@@ -111,6 +119,17 @@ static void body_round_trip (lua_State *L, struct machine_job *job) {
   }
   lua_call (L, 1, 1);
   hash_top (L, job);
+  self->image.size = 1; /* keeps MACHINE_IMAGE_VALUE */
+  if (self->frozen->hash != before
+      && binding_value_encode (L, lua_gettop (L), &self->image, &detail)
+           != RAFT_OK) {
+    (void)luaL_error (L, "%s", detail.text);
+  }
+}
+
+static void body_second_round_trip (lua_State *L, struct machine_job *job) {
+  (void)lua_gc (L, LUA_GCCOLLECT, 0); /* frees the first restored instance */
+  body_round_trip (L, job);
 }
 
 /* Appends the next string of the function that snapshot() returned. */
@@ -235,6 +254,22 @@ static int send_pieces (struct machine_child *child, struct machine_job *job) {
   return status;
 }
 
+static void try_restoring (struct machine_job *job,
+                           struct child_result *result) {
+  const struct machine_frozen *frozen = job->self->frozen;
+  uint64_t restored;
+  if (!machine_optional_call (job, body_round_trip)) {
+    return;
+  }
+  restored = frozen->hash;
+  if (restored == result->hash) {
+    result->evidence = MACHINE_EVIDENCE_STRONG;
+  } else if (machine_optional_call (job, body_second_round_trip)
+             && frozen->hash == restored) {
+    result->restored_hash = restored;
+  }
+}
+
 static void in_child (struct machine_child *child, void *argument,
                       struct child_result *result) {
   struct machine_job *job = argument;
@@ -254,10 +289,8 @@ static void in_child (struct machine_child *child, void *argument,
   result->evidence = frozen->evidence;
   machine_copy_free (&frozen->copy);
   self->limit += self->bytes; /* for a second instance */
-  if (frozen->evidence == MACHINE_EVIDENCE_WEAK
-      && machine_optional_call (job, body_round_trip)
-      && frozen->hash == result->hash) {
-    result->evidence = MACHINE_EVIDENCE_STRONG;
+  if (frozen->evidence == MACHINE_EVIDENCE_WEAK) {
+    try_restoring (job, result);
   }
 }
 
@@ -284,6 +317,7 @@ static void pull_from_child (struct lua_machine *self,
     request->status = result.status;
     memcpy (request->message, result.message, sizeof request->message);
     self->frozen->hash = result.hash;
+    self->frozen->restored_hash = result.restored_hash;
     self->frozen->evidence = result.evidence;
   } else {
     self->has_lost_child = true;
@@ -347,6 +381,7 @@ void machine_frozen_pull (struct lua_machine *self,
   if (self->frozen != NULL && request->bytes.size == 0
       && request->state.progress == MACHINE_AT_END) {
     request->hash = self->frozen->hash;
+    request->state.restored_hash = self->frozen->restored_hash;
     request->state.evidence = self->frozen->evidence;
     machine_snapshot_drop (self);
   }

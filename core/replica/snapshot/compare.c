@@ -7,8 +7,9 @@
 ** message nor a change of the leader loses a comparison.
 **
 ** Rule: a member stops only if a majority of the voters has one other hash,
-**       from the same code, and all these hashes and its own are strong
-**       evidence (port/state.h). Any other difference is only reported.
+**       from the same code, and all these hashes and its own are certain:
+**       strong evidence, or hashes of restored states (port/state.h). Any
+**       other difference is only reported.
 ** Rule: hashes are not stored. A member that differed and has restarted learns
 **       that from the others, and asks the leader for another mark: it then
 **       stops again, or the report ends. */
@@ -71,25 +72,44 @@ static const struct wire_state_hash *hash_at (
 
 /* ---- deciding ---------------------------------------------------------- */
 
-/* Whether a difference from this member's hash would prove different states. */
+/* The hash that does not depend on when the member restarted. */
+static uint64_t certain_hash (const struct wire_state_hash *hash) {
+  return hash->evidence == MACHINE_EVIDENCE_STRONG ? hash->hash
+                                                   : hash->restored;
+}
+
+static bool has_certain_hash (const struct wire_state_hash *hash) {
+  return hash->evidence == MACHINE_EVIDENCE_STRONG || hash->restored != 0;
+}
+
+/* Whether the two hashes prove that the states differ. */
 static bool is_proof (const struct wire_state_hash *own,
                       const struct wire_state_hash *other) {
-  return own->evidence == MACHINE_EVIDENCE_STRONG
-         && other->evidence == MACHINE_EVIDENCE_STRONG
+  return has_certain_hash (own) && has_certain_hash (other)
+         && certain_hash (own) != certain_hash (other)
          && own->code == other->code;
 }
 
-/* Whether a majority has 'hash' at the index of 'own'. */
+/* Whether 'one' counts as a vote for the state of 'wanted'. */
+static bool is_vote (const struct wire_state_hash *own,
+                     const struct wire_state_hash *one,
+                     const struct wire_state_hash *wanted) {
+  return wanted == own
+           ? one->hash == own->hash
+           : is_proof (own, one) && certain_hash (one) == certain_hash (wanted);
+}
+
+/* Whether a majority has the state of 'wanted' at the index of 'own'. */
 static bool has_majority (struct replica *replica,
-                          const struct wire_state_hash *own, uint64_t hash) {
+                          const struct wire_state_hash *own,
+                          const struct wire_state_hash *wanted) {
   const struct raft_id_set *voters = replica_voters (replica);
   uint32_t count = 0;
   for (uint32_t i = 0; i < voters->count; i++) {
     const struct wire_state_hash *one
       = voters->ids[i] == replica->identity.member
           ? own : hash_at (slot_of (replica, voters->ids[i]), own->index);
-    count += one != NULL && one->hash == hash
-             && (hash == own->hash || is_proof (own, one));
+    count += one != NULL && is_vote (own, one, wanted);
   }
   return count > voters->count / 2;
 }
@@ -110,7 +130,7 @@ static void compare_with (struct replica *replica,
                    is_proof (own, other));
   }
   if (member->differs && compare->outvoted == 0 && own->index > compare->agreed
-      && has_majority (replica, own, other->hash)) {
+      && has_majority (replica, own, other)) {
     compare->outvoted = own->index;
     compare->send_at = replica->now + STOP_US;
   }
@@ -122,7 +142,7 @@ static void decide (struct replica *replica, raft_index index) {
   if (own == NULL || compare->outvoted != 0) {
     return;
   }
-  if (index > compare->agreed && has_majority (replica, own, own->hash)) {
+  if (index > compare->agreed && has_majority (replica, own, own)) {
     compare->agreed = index;
   }
   for (size_t i = 0; i < COMPARE_MEMBERS; i++) {
@@ -212,10 +232,12 @@ void replica_on_state_hash (struct replica *replica, raft_id from,
 /* ---- this member ------------------------------------------------------- */
 
 void replica_compare_own (struct replica *replica, raft_index index,
-                          uint64_t hash, enum machine_evidence evidence) {
+                          uint64_t hash,
+                          const struct machine_state_request *state) {
   struct wire_state_hash own = { .index = index, .hash = hash,
                                  .code = replica_machine_hash (replica),
-                                 .evidence = evidence };
+                                 .evidence = state->evidence,
+                                 .restored = state->restored_hash };
   store (&replica->snapshots->compare.own, &own);
   decide (replica, index);
   send_to_all (replica);

@@ -61,7 +61,8 @@ void replica_mark_want (struct replica *replica);
 /* ---- compare.c -------------------------------------------------------- */
 /* The hash of this member's state after entry 'index' is known. */
 void replica_compare_own (struct replica *replica, raft_index index,
-                          uint64_t hash, enum machine_evidence evidence);
+                          uint64_t hash,
+                          const struct machine_state_request *state);
 /* The state was replaced by that of another member. */
 void replica_compare_reset (struct replica *replica);
 bool replica_process_compare (struct replica *replica);

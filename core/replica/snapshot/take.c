@@ -332,8 +332,7 @@ static void process_machine (struct replica *replica) {
     want_piece (replica);
   } else {
     if (state->is_compared && state->evidence != MACHINE_EVIDENCE_NONE) {
-      replica_compare_own (replica, take->index, take->request.hash,
-                           state->evidence);
+      replica_compare_own (replica, take->index, take->request.hash, state);
     }
     take->state = TAKE_NAMING;
     take->is_busy = true;
