@@ -18,7 +18,7 @@
 **   machine:close (); machine:reopen (), as machine_open
 **   core.machine_open (options, code, number): with a version, not the file
 **   machine:code () -> the encoded code that it runs; core.machine_hash (code)
-**   machine:prepare { code, number, index, time, random, closes_first }
+**   machine:prepare { code, number, index, time, random, closes_first, trial }
 **     -> hash of the old state; then machine:switch () or machine:discard ()
 **   core.machine_null () -> the same for the null machine, open
 **
@@ -347,10 +347,12 @@ static int machine_prepare (lua_State *L) {
   struct machine_handle *self = check (L);
   struct machine_entry entry = { 0 };
   struct field_table table = field_open (
-    L, 2, "version", "code number index time random closes_first cancelled ");
+    L, 2, "version",
+    "code number index time random closes_first cancelled trial ");
   int status;
   read_entry (L, &table, &entry);
   self->request.closes_first = field_boolean (&table, "closes_first");
+  self->request.is_trial = field_boolean (&table, "trial");
   self->request.is_cancelled = field_boolean (&table, "cancelled");
   lua_getfield (L, 2, "code");
   luaL_argcheck (L, lua_isstring (L, -1), 2, "expected a field 'code'");

@@ -40,7 +40,7 @@ static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
 static bool read_old (struct machine_upgrade *upgrade,
                       void (*body) (lua_State *, struct machine_job *)) {
   bool ok = call (upgrade, upgrade->from, body);
-  upgrade->from->halted = RAFT_OK;
+  machine_resume (upgrade->from);
   return ok;
 }
 
@@ -93,7 +93,8 @@ static void body_export (lua_State *L, struct machine_job *job) {
   status = binding_value_encode (L, lua_gettop (L), &upgrade->image, &detail);
   check_memory (L, job, status);
   if (status != RAFT_OK) {
-    (void)luaL_error (L, "the old state cannot be encoded: %s", detail.text);
+    (void)luaL_error (L, "the %s state cannot be encoded: %s",
+                      job->self == upgrade->from ? "old" : "new", detail.text);
   }
 }
 
@@ -216,16 +217,36 @@ static void body_import (lua_State *L, struct machine_job *job) {
   if (lua_isfunction (L, MACHINE_SLOT_CHECK)) {
     machine_body_check_metatables (L, job);
   }
-  if (self->options.instructions == 0) {
+  if (self->options.instructions == 0 && !upgrade_of (job)->is_check) {
     start_compiler (L);
   }
 }
 
-bool machine_upgrade_import (struct machine_upgrade *upgrade) {
+static bool call_with_image (struct machine_upgrade *upgrade,
+                             void (*body) (lua_State *, struct machine_job *)) {
   bool ok;
   upgrade->to->image = upgrade->image;
   raft_buffer_init (&upgrade->image, &raft_memory_plain);
-  ok = call (upgrade, upgrade->to, body_import);
+  ok = call (upgrade, upgrade->to, body);
   machine_snapshot_free (upgrade->to);
   return ok;
+}
+
+bool machine_upgrade_import (struct machine_upgrade *upgrade) {
+  return call_with_image (upgrade, body_import);
+}
+
+static void body_save (lua_State *L, struct machine_job *job) {
+  if (machine_push_method (L, "restore")
+      && machine_push_method (L, "snapshot")) {
+    body_export (L, job);
+  }
+}
+
+bool machine_upgrade_save (struct machine_upgrade *upgrade) {
+  return call (upgrade, upgrade->to, body_save);
+}
+
+bool machine_upgrade_restore (struct machine_upgrade *upgrade) {
+  return call_with_image (upgrade, machine_body_restore);
 }

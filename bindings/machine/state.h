@@ -107,6 +107,7 @@ struct machine_upgrade {
   struct lua_machine *to;
   struct raft_buffer image; /* the old state, as in a snapshot; may be empty */
   bool has_snapshot;        /* false: 'image' has the instance's fields */
+  bool is_check;            /* the new state is only tested, and then closed */
   raft_index held_index;    /* index of the old state, if it is kept in files */
 };
 
@@ -136,6 +137,11 @@ bool machine_upgrade_export (struct machine_upgrade *upgrade);
 bool machine_upgrade_hash (struct machine_upgrade *upgrade);
 /* Calls migrate() or restore() of the new state, and frees 'image'. */
 bool machine_upgrade_import (struct machine_upgrade *upgrade);
+/* Encodes the new state into 'image', which stays empty if the new code takes
+** no snapshots. */
+bool machine_upgrade_save (struct machine_upgrade *upgrade);
+/* Calls restore() of the new state, and frees 'image'. */
+bool machine_upgrade_restore (struct machine_upgrade *upgrade);
 
 /* Calls opened(), in a protected call. */
 struct machine_held machine_read_held (lua_State *L);
@@ -157,6 +163,10 @@ int machine_hash_text (lua_State *L);
 
 /* Halts the machine: later requests fail. The first reason is kept. */
 void machine_halt (struct lua_machine *self, int status, const char *why);
+
+/* Lets the machine continue after a halt in a call that only reads the state
+** (freeze/view.c). */
+void machine_resume (struct lua_machine *self);
 
 /* Halts the machine because memory has run out. */
 void machine_halt_memory (struct lua_machine *self);

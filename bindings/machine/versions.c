@@ -16,6 +16,9 @@
 
 #include "bindings/machine/state.h"
 
+/* An image up to this size is saved and restored within milliseconds. */
+#define SMALL_IMAGE_BYTES ((size_t)256 * 1024)
+
 struct versioned_machine {
   struct machine machine; /* first member */
   /* has its own copies of the strings, which the states borrow */
@@ -75,6 +78,50 @@ static bool export_files (struct machine_upgrade *upgrade) {
   return ok;
 }
 
+/* Without migrate(), the conversion itself calls restore(), so a large state is
+** spared the longer pause. Restoring would overwrite a machine's own files. */
+static bool needs_check (const struct machine_upgrade *upgrade) {
+  return upgrade->request->is_trial && !upgrade->to->has_files
+         && (upgrade->to->has_migrate
+             || upgrade->image.size <= SMALL_IMAGE_BYTES);
+}
+
+static bool reopen_next (struct machine_upgrade *upgrade) {
+  close_state (upgrade->to);
+  return open_state (upgrade->to, upgrade->request->version, upgrade->request);
+}
+
+static bool restores_itself (struct machine_upgrade *check) {
+  char *message = check->request->message;
+  size_t size;
+  if (machine_upgrade_save (check)
+      && (check->image.size == 0
+          || (reopen_next (check) && machine_upgrade_restore (check)))) {
+    return true;
+  }
+  size = strlen (message);
+  (void)snprintf (message + size, sizeof check->request->message - size,
+                  ", when the new code saves and restores its state");
+  return false;
+}
+
+/* Checks that a member could restart with the new version: converts a copy of
+** the image, takes a snapshot, and restores it in a new Lua state. That state
+** is dropped, because members that replay the upgrade make no check. */
+static bool check_restart (const struct machine_upgrade *upgrade) {
+  struct machine_upgrade check = *upgrade;
+  bool ok;
+  check.is_check = true;
+  raft_buffer_init (&check.image, &raft_memory_plain);
+  if (raft_buffer_append (&check.image, upgrade->image.data,
+                          upgrade->image.size) != RAFT_OK) {
+    return refuse (check.request, RAFT_ENOMEM, raft_error_text (RAFT_ENOMEM));
+  }
+  ok = machine_upgrade_import (&check) && restores_itself (&check);
+  raft_buffer_free (&check.image);
+  return ok && reopen_next (&check);
+}
+
 static bool convert (struct machine_upgrade *upgrade) {
   struct machine_request *request = upgrade->request;
   struct lua_machine *from = upgrade->from, *to = upgrade->to;
@@ -94,7 +141,8 @@ static bool convert (struct machine_upgrade *upgrade) {
   if (from->has_files && !to->has_files && !export_files (upgrade)) {
     return false;
   }
-  return machine_upgrade_import (upgrade);
+  return (!needs_check (upgrade) || check_restart (upgrade))
+         && machine_upgrade_import (upgrade);
 }
 
 /* The member's message already says that this is about the machine. */

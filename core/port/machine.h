@@ -121,6 +121,9 @@ struct machine_request {
   /* PREPARE: close the old state before the new one is built, or change the
   ** machine's own files. Undoing that takes OPEN and restoring a snapshot. */
   bool closes_first;
+  /* PREPARE: the upgrade can still be refused, so the machine may also check
+  ** that the new code restores its own snapshots. */
+  bool is_trial;
   /* PREPARE: set by the member's thread while the request is performed. The
   ** machine then gives up soon, also in an endless loop. */
   _Atomic bool is_cancelled;

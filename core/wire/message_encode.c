@@ -321,7 +321,8 @@ int wire_state_hash_encode (struct raft_buffer *out, uint64_t group,
                                hash->hash, hash->code, hash->evidence };
   int status = frame_begin (&frame, 0);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, WIRE_STATE_HASH_FIELDS + (hash->restored != 0)));
+    uint32_t count = WIRE_STATE_HASH_FIELDS + (hash->restored != 0);
+    put (wire_value_array (out, count));
     put_all (&frame, numbers, WIRE_STATE_HASH_FIELDS - 1);
     put (wire_value_boolean (out, hash->differs));
     if (hash->restored != 0) {

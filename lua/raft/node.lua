@@ -79,8 +79,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info" (default), "debug" or "wire"
 ---@field format integer? 1 keeps the cluster at stored format 1, which older
---- builds can read; 2: a new cluster does not wait for absent members to
---- announce format 2; default: format 2 once all members have announced it
+--- builds can read; 2: a new cluster does not wait for absent members
 ---@field replace_state boolean? discards the machine's state, and gets the
 --- leader's state
 ---@field mixed_vm boolean? allows members that run on different Lua versions

@@ -70,7 +70,7 @@ describe("a version", function()
 
   local function upgrade(machine, code, closes_first)
     local hash, message, why = machine:prepare { code = code, number = 2,
-      index = 9, time = 5, closes_first = closes_first }
+      index = 9, time = 5, closes_first = closes_first, trial = true }
     return hash and assert(machine:switch()), message, why
   end
 
@@ -156,6 +156,10 @@ describe("a version", function()
     { "apply_failed", "^new.lua:8: x", "function M.new() error 'x' end" },
     { "apply_failed", "no method 'restore'", "M.restore = nil" },
     { "apply_failed", "__gc", "function M.migrate() M.__gc = type end" },
+    { "apply_failed", "^new.lua:8: typo, when the new code saves and restores",
+      "M.migrate = M.restore function M.restore() error 'typo' end" },
+    { "apply_failed", "new state cannot be encoded",
+      "function M.snapshot() return { type } end" },
     { "no_memory", "its limit", "function M.migrate() ('x'):rep(2^24) end" },
     { "machine", "stack", "function M:migrate() return 1 + M:migrate() end" },
   } do
@@ -174,6 +178,29 @@ describe("a version", function()
       { memory = 2 ^ 22 })
     assert.equal("no_memory", (select(3, upgrade(machine, code_of ""))))
     assert.equal(2, apply(machine, "b"))
+  end)
+
+  it("leaves it usable if garbage of digest() fills the memory", function()
+    local machine = running([[
+      function M.digest() local t while true do t = { t } end end
+      M.snapshot = M.digest]], { memory = 2 ^ 21 })
+    local _, message, code = machine:digest()
+    assert.matches("its limit", message)
+    assert.equal("apply_failed", code)
+    assert.equal(2, apply(machine, ("b"):rep(1e5)))
+    assert.equal("no_memory", (select(3, upgrade(machine, code_of ""))))
+    assert.equal(3, apply(machine, ("c"):rep(1e5)))
+  end)
+
+  it("gets the same state in a trial and in a replay", function()
+    local machine = running()
+    assert(upgrade(machine, code_of [[
+      local calls = 0
+      function M:migrate() calls = calls + 1 self.list = calls end
+      function M.restore() calls = calls + 10 end]]))
+    assert.equal(1, query(machine))
+    assert(machine:prepare { number = 3,
+      code = code_of "M.migrate, M.restore = type, error" })
   end)
 
   it("leaves it usable after a conversion that is cancelled", function()

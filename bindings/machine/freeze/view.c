@@ -9,6 +9,24 @@
 #include "bindings/machine/freeze/copy.h"
 #include "bindings/machine/freeze/freeze.h"
 
+static void body_collect (lua_State *L, struct machine_job *job) {
+  (void)job;
+  (void)lua_gc (L, LUA_GCCOLLECT, 0);
+}
+
+/* Lua 5.1 and LuaJIT do not collect garbage when an allocation fails. The next
+** command would then lack the memory that the failed call has used. */
+void machine_resume (struct lua_machine *self) {
+  struct machine_job job = { .self = self };
+  uint64_t limit = self->limit;
+  if (self->halted == RAFT_ENOMEM) {
+    self->limit = UINT64_MAX;
+    (void)machine_protected_call (&job, body_collect);
+    self->limit = limit;
+  }
+  self->halted = RAFT_OK;
+}
+
 bool machine_optional_call (struct machine_job *job,
                             void (*body) (lua_State *, struct machine_job *)) {
   struct lua_machine *self = job->self;
@@ -18,7 +36,7 @@ bool machine_optional_call (struct machine_job *job,
   } else if (status != RAFT_OK) {
     (void)snprintf (job->request->message, sizeof job->request->message, "%s",
                     self->why);
-    self->halted = RAFT_OK;
+    machine_resume (self);
   }
   return status == RAFT_OK;
 }
@@ -87,15 +105,9 @@ void machine_view (struct lua_machine *self, struct machine_request *request) {
   enum machine_view view = request->state.view;
   size_t start = request->bytes.size;
   request->state.is_sandboxed = self->options.sandbox;
-  if (view == MACHINE_VIEW_HASH) {
-    request->status = machine_protected_call (&job, body_hash);
-    if (request->status == RAFT_EAPPLY_FAILED) {
-      machine_report_error (self, request);
-    } else if (request->status != RAFT_OK) {
-      machine_report_halt (self, request);
-    }
-  } else if (!machine_optional_call (
-               &job, view == MACHINE_VIEW_STATE ? body_state : body_fields)) {
+  if (!machine_optional_call (&job, view == MACHINE_VIEW_HASH ? body_hash
+                                    : view == MACHINE_VIEW_STATE ? body_state
+                                    : body_fields)) {
     request->status = RAFT_EAPPLY_FAILED;
   }
   if (request->status == RAFT_OK) {

@@ -78,6 +78,7 @@ static void prepare (struct replica *replica, bool closes_first) {
     proposed->value.code.size
   };
   convert->request.closes_first = closes_first;
+  convert->request.is_trial = convert->outcome == OUTCOME_OPEN;
   convert->is_closed = closes_first;
   submit (replica, MACHINE_PREPARE, CONVERT_PREPARED);
 }

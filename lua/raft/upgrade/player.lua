@@ -105,9 +105,10 @@ end
 --- Converts the state to other code.
 ---@param code string
 ---@param entry { index: integer, time: integer, random: string? }
-function Player:convert(code, entry)
+---@param is_trial boolean? with the checks that precede an activation
+function Player:convert(code, entry, is_trial)
   need(self.machine:prepare { code = code, index = entry.index,
-    number = (self.stored and self.stored.number or 1) + 1,
+    number = (self.stored and self.stored.number or 1) + 1, trial = is_trial,
     time = entry.time, random = entry.random, closes_first = true })
   need(self.machine:switch())
 end

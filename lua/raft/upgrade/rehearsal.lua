@@ -121,7 +121,7 @@ end
 ---@param report raft.upgrade.Report
 local function convert_last(one, code, report)
   local began = core.now()
-  one:convert(code, { index = one.index + 1, time = core.wall() })
+  one:convert(code, { index = one.index + 1, time = core.wall() }, true)
   report.pause_us = math.floor(core.now() - began)
   report.bytes = one.machine:status().bytes
   local ok, message, why = one.machine:snapshot()

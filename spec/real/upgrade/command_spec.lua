@@ -66,6 +66,8 @@ describe("a real member", function ()
       { machine = path, replaces = 2, dry_run = true })
     assert_refused("machine", "version 1 stays", { timeout = "100ms",
       machine = ledger.write(cluster, 2, "while true do end") })
+    assert_refused("machine", "stays: .* saves and restores its state",
+      { machine = ledger.write(cluster, 2, "FIELD = 'unknown to restore'") })
     assert_refused("machine", "ledger.lua:17: ",
       { machine = ledger.write(cluster, 2, ")") })
     for _, size in ipairs { 2 ^ 20, 2 ^ 23 } do
