@@ -260,7 +260,8 @@ function cli_status.status(console, client, given, failed)
     if given.json or not row.error then
       console.out(tell(row))
     end
-    if tell == status_line and (row.diverged or row.state_differs_from) then
+    if tell == status_line
+       and (row.diverged or row.state_differs_from or row.upgrade_trouble) then
       console.err(("trouble on member %.0f: %s\n"):format(row.id,
         trouble_text(row)))
     end

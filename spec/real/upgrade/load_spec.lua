@@ -143,6 +143,28 @@ describe("a new cluster without older builds", function ()
     local rows = cluster:settle()
     assert.equal(rows[1].state_hash, rows[3].state_hash)
   end)
+
+  it("names a member that lacks memory for a missed upgrade", function ()
+    local cluster = Cluster.new {}
+    finally(function () cluster:close() end)
+    local path = ledger.write(cluster, 1)
+    for id = 1, 2 do
+      cluster:start(id, nil, { machine = path, format = 2 })
+    end
+    ledger.await(cluster, 1)
+    assert(ledger.upgrade(cluster,
+      { machine = ledger.write(cluster, 2, "string.rep('x', 2^22)") }))
+    -- The member's last message can be lost with its connection.
+    cluster:wait("trouble in the status", function ()
+      cluster:start(3, nil, { memory = "2MiB" })
+      assert.equal(1, cluster:exit_code(3))
+      return select(3, cluster:luaraft("status --to %s",
+        cluster.addresses[cluster:leader()]))
+        :find "trouble on member %d: member 3 has stopped before the upgrade"
+    end)
+    cluster:start(3)
+    ledger.await(cluster, 2)
+  end)
 end)
 
 describe("a forwarded upgrade #full", function ()
