@@ -68,14 +68,18 @@ static int check_key (const struct replica *replica, struct wire_entry entry,
   const struct session_table *sessions = replica_sessions (replica);
   struct port_clock *clock = replica->options.clock;
   uint64_t limit = replica->options.limits.key_bytes;
+  raft_time wait_us;
   entry.time = clock->wall (clock);
-  return replica_keys_have_space (sessions, &entry, limit)
-           ? RAFT_OK
-           : raft_fail (why, RAFT_EOVERLOADED, "%llu idempotency keys fill "
-                        "the limit key_bytes of %llu: try again when some "
-                        "have expired",
-                        (unsigned long long)sessions->keys.count,
-                        (unsigned long long)limit);
+  if (replica_keys_have_space (sessions, &entry, limit)) {
+    return RAFT_OK;
+  }
+  wait_us = sessions->keys.oldest->expires - entry.time;
+  return raft_fail (why, RAFT_EOVERLOADED, "%llu idempotency keys fill the "
+                    "limit key_bytes of %llu: try again in %llu s, when the "
+                    "oldest expires; raise key_bytes or lower key_expire",
+                    (unsigned long long)sessions->keys.count,
+                    (unsigned long long)limit,
+                    (unsigned long long)((wait_us - 1) / RAFT_SECOND + 1));
 }
 
 int replica_sender_check (struct replica *replica, struct wire_entry *entry,

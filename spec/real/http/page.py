@@ -28,7 +28,7 @@ CONTRAST = """(() => {
 
 # On a busy computer, any answer may lack a member that was too slow.
 KEEP_COMPLETE = """Boolean(window.complete
-  ??= samples.find(view => view.members.every(m => m.status)))"""
+  ??= samples.findLast(view => view.members.every(m => m.status)))"""
 
 # Shows that answer with troubles, and markup wherever text can be.
 TROUBLES = """{
