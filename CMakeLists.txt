@@ -82,6 +82,7 @@ set (wire_sources
   core/wire/refusal.c
   core/wire/rpc.c
   core/wire/scan.c
+  core/wire/skip.c
   core/wire/state_hash.c
   core/wire/upgrade.c
   core/wire/value.c

@@ -688,6 +688,7 @@ build = {
         "core/wire/refusal.c",
         "core/wire/rpc.c",
         "core/wire/scan.c",
+        "core/wire/skip.c",
         "core/wire/state_hash.c",
         "core/wire/upgrade.c",
         "core/wire/value.c",

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** canonical.c - checks that bytes are a valid value, and optionally that it is
-** in canonical form ('strict').
+** canonical.c - checks that bytes are a valid value in canonical form.
 **
 ** Open containers are kept in an array instead of using recursion, so that
 ** received data cannot exhaust the C stack. */
@@ -23,7 +22,6 @@ struct check_level {
 
 struct check {
   struct wire_cursor cursor;
-  bool strict;
   uint32_t depth;
   struct check_level levels[WIRE_VALUE_DEPTH];
   size_t start;           /* offset of the current value */
@@ -137,15 +135,14 @@ static int check_key (struct check *check, struct check_level *level,
       && value->type != WIRE_STRING) {
     return check_fail (check, "a key that is neither string nor integer");
   }
-  if (check->strict && level->has_key
-      && key_order (&level->key, value) >= 0) {
+  if (level->has_key && key_order (&level->key, value) >= 0) {
     return check_fail (check, "unsorted or duplicate keys");
   }
   if (value->type == WIRE_INTEGER
       && value->integer == (int64_t)level->dense + 1) {
     level->dense++;
   }
-  if (check->strict && level->dense == level->pairs) {
+  if (level->dense == level->pairs) {
     return check_fail (check, "a map with the keys of an array");
   }
   level->key = *value;
@@ -184,7 +181,7 @@ static int check_step (struct check *check) {
     level->missing--;
     status = is_key ? check_key (check, level, &value) : RAFT_OK;
   }
-  if (status == RAFT_OK && check->strict) {
+  if (status == RAFT_OK) {
     status = check_form (check, &value);
   }
   if (status == RAFT_OK
@@ -209,14 +206,13 @@ static int check_whole (struct check *check) {
   return status;
 }
 
-static int check_run (const void *data, size_t size, bool strict,
-                      struct raft_detail *detail) {
+int wire_value_check_canonical (const void *data, size_t size,
+                                struct raft_detail *detail) {
   struct check check;
   int status;
   check.cursor.data = data;
   check.cursor.size = size;
   check.cursor.at = 0;
-  check.strict = strict;
   check.depth = 0;
   check.start = 0;
   check.rule = "";
@@ -226,14 +222,4 @@ static int check_run (const void *data, size_t size, bool strict,
                      (unsigned long long)check.start, check.rule);
   }
   return status;
-}
-
-int wire_value_check_canonical (const void *data, size_t size,
-                                struct raft_detail *detail) {
-  return check_run (data, size, true, detail);
-}
-
-int wire_value_check_valid (const void *data, size_t size,
-                            struct raft_detail *detail) {
-  return check_run (data, size, false, detail);
 }

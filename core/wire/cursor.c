@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "wire/head.h"
 
 static uint64_t load_two (const uint8_t *at) {
   return (uint64_t)at[0] << 8 | at[1];
@@ -188,50 +187,6 @@ int wire_cursor_next (struct wire_cursor *cursor, struct wire_value *value) {
     cursor->at = start;
   }
   return status;
-}
-
-/* Skips the header of one value, and its bytes if it is not a container. For a
-** container, sets *inside to the number of its values. */
-static int cursor_pass (struct wire_cursor *cursor, uint64_t *inside) {
-  uint8_t byte = cursor->data[cursor->at];
-  const struct wire_head *head = &wire_heads[byte];
-  uint64_t length = byte & head->mask;
-  cursor->at++;
-  if (head->kind == WIRE_HEAD_PLAIN) {
-    return RAFT_OK;
-  }
-  if (head->kind == WIRE_HEAD_BAD || head->kind == WIRE_HEAD_EXT) {
-    return RAFT_EMALFORMED;
-  }
-  if (head->length_size > 0
-      && cursor_number (cursor, head->length_size, &length) != RAFT_OK) {
-    return RAFT_EMALFORMED;
-  }
-  *inside = head->kind == WIRE_HEAD_VALUES ? length * head->count : 0;
-  if (head->kind == WIRE_HEAD_BYTES) {
-    length += head->count;
-    if (length > cursor->size - cursor->at) {
-      return RAFT_EMALFORMED;
-    }
-    cursor->at += (size_t)length;
-  }
-  return RAFT_OK;
-}
-
-int wire_cursor_skip (struct wire_cursor *cursor) {
-  struct wire_cursor ahead = *cursor;
-  uint64_t missing = 1; /* never exceeds the number of remaining bytes */
-  while (missing > 0) {
-    uint64_t inside = 0;
-    if (missing > ahead.size - ahead.at
-        || cursor_pass (&ahead, &inside) != RAFT_OK) {
-      return RAFT_EMALFORMED;
-    }
-    missing += inside;
-    missing--;
-  }
-  cursor->at = ahead.at;
-  return RAFT_OK;
 }
 
 /* ---- values of an expected type ----------------------------------------- */

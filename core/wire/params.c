@@ -127,13 +127,7 @@ static int propose_read (struct wire_cursor *cursor,
                       "sequence, first] and a checksum, got %u params",
                       (unsigned)count);
   }
-  status = wire_cursor_value (cursor, &read->command);
-  if (status == RAFT_OK) {
-    status = wire_value_check_valid (read->command.data, read->command.size,
-                                     detail);
-  } else {
-    (void)raft_fail (detail, status, "propose: the command is incomplete");
-  }
+  status = wire_cursor_valid (cursor, &read->command, detail);
   if (status != RAFT_OK) {
     return status;
   }

@@ -114,6 +114,9 @@ int wire_value_check_canonical (const void *data, size_t size,
 ** Errors: RAFT_EMALFORMED with the offset and the violated rule in *detail. */
 int wire_value_check_valid (const void *data, size_t size,
                             struct raft_detail *detail);
+/* Like wire_cursor_value, and makes the check above in the same pass. */
+int wire_cursor_valid (struct wire_cursor *cursor, struct wire_view *value,
+                       struct raft_detail *detail);
 
 RAFT_HIDDEN_END
 
