@@ -42,6 +42,8 @@ local track, type = calls.track, type
 ---@field finished integer how many calls of the batch have ended
 ---@field count integer how many calls have not ended
 ---@field refused table[] calls that the C client refused, with their results
+---@field waiters table<integer|raft.Call, thread[]> coroutines that wait for a
+--- call, by its number if it has one; later calls reuse the lists
 ---@field ready thread[] coroutines that can continue
 ---@field tasks table<thread, string> coroutines of client:go: "running" or
 --- "waiting"
@@ -152,6 +154,12 @@ end
 -- Checks 'self' and the last two arguments of a request, and returns the
 -- options and the callback. The options may be left out:
 -- client:propose(command, callback).
+---@param self raft.Client
+---@param method raft.client.Method
+---@param given any
+---@param callback any
+---@return table options
+---@return function? callback
 local function read_arguments(self, method, given, callback)
   if not is_open[self] then
     calls.check_self(self, Client, method.name, "client", 3)
@@ -323,7 +331,7 @@ function client.new(given, level)
   end
   local self = setmetatable({
     handle = handle, addresses = list, deadline = read.timeout,
-    calls = {}, count = 0, refused = {}, ready = {}, tasks = {},
+    calls = {}, count = 0, refused = {}, ready = {}, tasks = {}, waiters = {},
     task_count = 0, numbers = {}, results = {}, batch_size = 0, finished = 0,
   }, Client)
   is_open[self] = true

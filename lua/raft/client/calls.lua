@@ -22,7 +22,6 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field result any result of a call that succeeded; PENDING until the call
 --- ends
 ---@field failure table? the results of a call that failed, with their count 'n'
----@field tasks thread[]? coroutines that wait for the results
 local Call = {}
 Call.__index = Call
 
@@ -59,10 +58,13 @@ local function results_of(call)
   return true, call.result
 end
 
-local function wake_tasks(client, call)
-  local ready, tasks = client.ready, call.tasks
+-- Lets the coroutines of a list continue, and empties the list.
+---@param client raft.Client
+---@param tasks thread[]
+local function wake_tasks(client, tasks)
+  local ready = client.ready
   for i = 1, #tasks do
-    ready[#ready + 1] = tasks[i]
+    ready[#ready + 1], tasks[i] = tasks[i], nil
   end
 end
 
@@ -71,8 +73,10 @@ end
 local function finish(client, call, result)
   call.result = result
   client.count = client.count - 1
-  if call.tasks then
-    wake_tasks(client, call)
+  local tasks = client.waiters[call.number or call]
+  if tasks then
+    client.waiters[call.number or call] = nil
+    wake_tasks(client, tasks)
   end
   if call.callback then
     call.callback(results_of(call))
@@ -131,8 +135,9 @@ function Call:wait()
   local client = self.client
   local task = coroutine.running()
   if task and client.tasks[task] and self.result == PENDING then
-    self.tasks = self.tasks or {}
-    self.tasks[#self.tasks + 1] = task
+    local key = self.number or self
+    local tasks = client.waiters[key] or {}
+    client.waiters[key], tasks[#tasks + 1] = tasks, task
     while self.result == PENDING do
       client.tasks[task] = "waiting"
       coroutine.yield()
@@ -149,9 +154,10 @@ end
 
 -- Ends the remaining calls of the batch, which have all succeeded. A callback
 -- may raise, or run the event loop itself, so the client stores the position.
+---@param client raft.Client
 local function finish_batch(client)
   local pending, numbers, results = client.calls, client.numbers, client.results
-  local position = client.finished + 1
+  local waiters, position = client.waiters, client.finished + 1
   while position <= client.batch_size do
     local number, result = numbers[position], results[position]
     local call = pending[number]
@@ -161,8 +167,8 @@ local function finish_batch(client)
       pending[number] = false
       call.result = result
       client.count = client.count - 1
-      if call.tasks then
-        wake_tasks(client, call)
+      if waiters[number] then
+        wake_tasks(client, waiters[number])
       end
       local callback = call.callback
       if callback then
@@ -173,6 +179,7 @@ local function finish_batch(client)
   end
 end
 
+---@param client raft.Client
 ---@return boolean false when no call has ended, or the next one has failed
 local function take_batch(client)
   client.batch_size = client.handle:take_batch(client.numbers, client.results)
