@@ -13,7 +13,7 @@ describe("a client with many results at once", function()
   lazy_setup(function()
     cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     cluster:start(1)
-    cluster:leader()
+    cluster:ready()
     client = cluster:client()
     for i = 1, COUNT do
       assert(client:propose({ "set", "k" .. i, i }, { timeout = "60s" }))

@@ -184,6 +184,23 @@ describe("a client whose member ends in the middle of a command", function()
       end
       client:close()
     end)
+
+  -- LuaSocket ignores SIGPIPE in the process of the specs, so this client has a
+  -- process of its own. Its second write meets the reset that its first caused.
+  it("raises no signal when a command is larger than the socket", function()
+    local cluster = alone { machine = "raft.kv" }
+    local code, text = Cluster.sh(([[env --default-signal=PIPE %s -e '
+      local raft, given = require("raft"), { "%s", timeout = "60s" }
+      local client, watcher = raft.client(given), raft.client(given)
+      assert(client:propose { "set", "x", 1 })
+      os.execute("kill -KILL %s")
+      while watcher:status(1) do end
+      client:send_propose(("x"):rep(8000000))
+      client:step()
+      print("alive")']]):format(LUA, cluster.addresses[1], cluster.pids[1]))
+    cluster:kill(1)
+    assert.same({ 0, "alive\n" }, { code, text })
+  end)
 end)
 
 describe("a client inside a machine", function()
