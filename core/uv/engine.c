@@ -431,6 +431,7 @@ static void fill_options (struct real_server *server,
   add_extra (server, "apply_total_us", &server->apply.took.total, 0);
   add_extra (server, "disk_bytes", &server->disk.space.bytes, 0);
   add_extra (server, "disk_free_bytes", &server->disk.space.free_bytes, 0);
+  add_extra (server, "key_bytes_limit", &server->options.limits.key_bytes, 0);
   add_extra (server, "sockets", &server->connection_count, 0);
   add_extra (server, "sockets_refused", &server->connections_refused, 0);
   add_extra (server, "writes", &server->writes, 0);

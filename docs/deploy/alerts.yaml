@@ -48,6 +48,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "More than 5% of the commands to {{ $labels.cluster }} fail."
+      - alert: RaftKeysAlmostFull
+        # An idle member keeps expired keys until its next commands.
+        expr: >-
+          raft_idempotency_key_bytes / raft_idempotency_key_limit_bytes > 0.8
+          and changes(raft_idempotency_key_bytes[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} of {{ $labels.cluster }} may soon refuse new idempotency keys: raise the limit key_bytes or lower key_expire."
       - alert: RaftSyncSlow
         expr: histogram_quantile(0.99, rate(raft_sync_duration_seconds_bucket[5m])) > 0.25
         for: 10m

@@ -100,6 +100,8 @@ local PLAIN = {
   { "raft_idempotency_keys", "gauge", "keys", "Stored idempotency keys." },
   { "raft_idempotency_key_bytes", "gauge", "key_bytes",
     "Size of these keys and their results." },
+  { "raft_idempotency_key_limit_bytes", "gauge", "key_bytes_limit",
+    "The size at which new idempotency keys are refused." },
   { "raft_certificate_expiry_timestamp_seconds", "gauge", "certificate_expires",
     "When the member's certificate expires." },
   { "raft_authority_expiry_timestamp_seconds", "gauge", "authority_expires",

@@ -14,6 +14,8 @@ tests:
       - {series: 'raft_sync_duration_seconds_bucket{le="0.1"}', values: 0+10x20 200x30}
       - {series: 'raft_sync_duration_seconds_bucket{le="1"}', values: 0+10x50}
       - {series: 'raft_sync_duration_seconds_bucket{le="+Inf"}', values: 0+10x50}
+      - {series: 'raft_idempotency_key_bytes', values: 50x20 70+1x30}
+      - {series: 'raft_idempotency_key_limit_bytes', values: 100x50}
       - {series: 'raft_apply_stalled', values: 0x20 1x30}
       - {series: 'raft_sync_stalled', values: 0x50}
       - {series: 'raft_disk_free_bytes', values: 50x20 5x30}
@@ -33,6 +35,7 @@ tests:
           - {labels: '{alertname="RaftFollowerLags"}', value: 1}
           - {labels: '{alertname="RaftFollowerSilent"}', value: 1}
           - {labels: '{alertname="RaftCommandsFail"}', value: 1}
+          - {labels: '{alertname="RaftKeysAlmostFull"}', value: 1}
           - {labels: '{alertname="RaftSyncSlow"}', value: 1}
           - {labels: '{alertname="RaftStalled"}', value: 1}
           - {labels: '{alertname="RaftDiskAlmostFull"}', value: 1}
