@@ -236,6 +236,7 @@ set (sim_sources
   core/sim/client/workload.c
   core/sim/disk/disk.c
   core/sim/disk/file.c
+  core/sim/disk/image.c
   core/sim/disk/inspect.c
   core/sim/disk/names.c
   core/sim/disk/rot.c

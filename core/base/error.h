@@ -91,7 +91,7 @@ struct raft_detail {
 **   return raft_fail (detail, RAFT_ECORRUPT, "%s: ...", name);
 ** core/raft does not use it, since the engine produces no text. */
 int raft_fail (struct raft_detail *detail, int code, const char *format, ...)
-  __attribute__ ((format (printf, 3, 4)));
+  __attribute__ ((cold, format (printf, 3, 4)));
 
 RAFT_HIDDEN_END
 

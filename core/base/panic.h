@@ -46,7 +46,7 @@ void raft_guard_leave (struct raft_guard *guard);
 /* Reports a failed assertion to the guard of this thread, or aborts if there
 ** is none. Never returns. */
 void raft_panic (const char *expression, const char *file, int line)
-  __attribute__ ((noreturn));
+  __attribute__ ((cold, noreturn));
 
 RAFT_HIDDEN_END
 

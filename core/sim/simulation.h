@@ -116,7 +116,7 @@ uint32_t simulation_events_at (const struct simulation *sim, raft_time time);
 ** */
 void sim_violate (struct simulation *sim, const char *name,
                   const char *format, ...)
-  __attribute__ ((format (printf, 3, 4)));
+  __attribute__ ((cold, format (printf, 3, 4)));
 
 /* Runs 'call' so that a failed assertion in it becomes a violation named
 ** "assert". Needed for calls into members from outside the event loop. */

@@ -4,7 +4,6 @@
 
 #include "wal/record.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -14,8 +13,12 @@
 /* ---- names ------------------------------------------------------------- */
 
 void wal_segment_name (uint64_t number, char *name) {
-  (void)snprintf (name, WAL_NAME_BYTES, WAL_NAME_PREFIX "%0*llu",
-                  WAL_NAME_DIGITS, (unsigned long long)(number % 10000000000u));
+  char *digits = name + sizeof WAL_NAME_PREFIX - 1;
+  memcpy (name, WAL_NAME_PREFIX, sizeof WAL_NAME_PREFIX - 1);
+  for (size_t i = WAL_NAME_DIGITS; i > 0; i--, number /= 10) {
+    digits[i - 1] = (char)('0' + number % 10);
+  }
+  digits[WAL_NAME_DIGITS] = '\0';
 }
 
 uint64_t wal_segment_number (const char *name) {

@@ -201,6 +201,7 @@ static void reconnect_if_moved (struct replica *replica) {
     net->set_address (net, dialled->ids[i], NULL); /* reconnect */
     if (peer != NULL) {
       peer->link = LINK_SILENT; /* this member closed the link itself */
+      replica->members->peers.has_work = true;
     }
   }
 }
@@ -272,6 +273,8 @@ bool replica_process_members (struct replica *replica) {
   if (dialled->settled != replica->members->configuration_index) {
     dialled->settled = replica->members->configuration_index;
     disconnect_removed (replica);
+  } else if (dialled->removed_at == 0) {
+    return false; /* this configuration did not remove this member */
   }
   return leave_cluster (replica);
 }

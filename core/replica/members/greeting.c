@@ -346,6 +346,7 @@ void replica_on_link_up (struct replica *replica, raft_id member,
     peer = meet (replica, member, incarnation);
     if (peer != NULL && peer->incarnation == incarnation) {
       peer->link = LINK_UP;
+      replica->members->peers.has_work = true;
       peer->has_accepted = true;
       peer->has_position = false;
       replica_rejection_clear (&replica->members->rejections, member);
@@ -397,6 +398,7 @@ void replica_on_link_down (struct replica *replica, raft_id member,
                      0);
     }
     note_down (peer, why);
+    replica->members->peers.has_work = true;
   }
   replica_leave (replica);
 }
@@ -452,12 +454,17 @@ static bool report_link (struct replica *replica, struct replica_peer *peer) {
 bool replica_process_peers (struct replica *replica) {
   bool moved = false;
   uint32_t i;
+  if (!replica->members->peers.has_work) {
+    return false;
+  }
+  replica->members->peers.has_work = false;
   for (i = 0; i < replica->members->peers.count; i++) {
     struct replica_peer *peer = &replica->members->peers.list[i];
     if (peer->state != PEER_MET && peer->reported == peer->link
         && (peer->has_position || peer->link != LINK_UP)) {
       continue;
     }
+    replica->members->peers.has_work = true; /* until a pass finds none */
     if (replica->state == REPLICA_OPEN && peer->state == PEER_MET) {
       moved = write_peer (replica, peer) || moved;
     }

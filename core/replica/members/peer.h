@@ -43,6 +43,9 @@ struct replica_peer {
 struct replica_peers {
   struct replica_peer list[REPLICA_PEERS_MAX];
   uint32_t count;
+  /* False: replica_process_peers has nothing to do. Adding a peer or changing
+  ** its link sets it. */
+  bool has_work;
   uint64_t written;      /* durable writes of incarnations so far */
   /* Ticket of the pending write that restarts the log; 0: none. */
   uint64_t reset_ticket;

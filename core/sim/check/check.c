@@ -364,8 +364,8 @@ static void update_highest_id (struct sim_checks *checks,
 
 static void store_status (struct simulation *sim, struct check_member *own,
                           const struct raft_status *status) {
-  raft_copy_bytes (&own->configuration, status->configuration,
-                   sizeof own->configuration);
+  own->configuration.voters = status->configuration->voters;
+  own->configuration.outgoing = status->configuration->outgoing;
   own->role = status->role;
   own->term = status->term;
   own->vote = status->vote;

@@ -159,7 +159,8 @@ struct check_member {
   raft_id durable_vote;
   struct raft_status status; /* of the engine, when it was last checked */
   uint64_t step_count;       /* raft_step_count at that time */
-  struct raft_configuration configuration; /* before the current event */
+  /* before the current event; only 'voters' and 'outgoing' are set */
+  struct raft_configuration configuration;
   raft_index configuration_index;
   /* in this event: gave up leadership because it was removed */
   bool has_left_leadership;

@@ -178,8 +178,8 @@ static int do_read (struct sim_file *file, struct fs_request *request) {
   if (raft_buffer_reserve (bytes, (size_t)size) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
-  sim_file_read (&file->seen, request->offset, bytes->data + bytes->size,
-                 (size_t)size);
+  sim_image_read (&file->seen, request->offset, bytes->data + bytes->size,
+                  (size_t)size);
   bytes->size += (size_t)size;
   return RAFT_OK;
 }

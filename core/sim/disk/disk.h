@@ -27,7 +27,6 @@
 #include "port/fs.h"
 
 #define SIM_SECTOR_BYTES 512 /* survives a crash whole or not at all */
-#define SIM_CHUNK_BYTES 4096 /* unit of memory for the contents of files */
 
 /* Default segment size of logs on simulated disks. Opening a log reads whole
 ** segments, so small ones let members restart quickly; they also make segments

@@ -2,13 +2,11 @@
 **
 ** file.h - a file of the simulated disk.
 **
-**   seen     |chunk|chunk| 0 0 |chunk|        what a process reads
+**   seen     |sector|sector| 0 0 |sector|     what a process reads
 **   changes  (sector, bytes) (sector, bytes)  in order, since the last sync
-**   stored   |chunk| 0 0 | 0 0 |chunk|        what survives power loss
+**   stored   |sector| 0 0  | 0 0 |sector|     what survives power loss
 **
-** Chunks are shared between 'seen', 'stored' and copies of the disk; a shared
-** chunk is copied before it is written. Parts that were never written have no
-** chunk and read as zeros. */
+** All three share their sectors, also with copies of the disk (image.h). */
 
 #ifndef RAFT_SIM_DISK_FILE_H
 #define RAFT_SIM_DISK_FILE_H
@@ -16,18 +14,9 @@
 #include "base/buffer.h"
 #include "base/types.h"
 #include "sim/disk/disk.h"
+#include "sim/disk/image.h"
 
-struct sim_chunk;
 struct sim_change;
-
-/* The contents of a file. */
-struct sim_image {
-  /* NULL chunks, and those after 'count', are zeros */
-  struct sim_chunk **chunks;
-  size_t count;
-  size_t capacity;
-  uint64_t size;             /* size of the file, in bytes */
-};
 
 struct sim_file {
   uint32_t owners; /* references from names, name operations and handles */
@@ -57,8 +46,6 @@ void sim_file_write (struct sim_file *file, uint64_t offset,
                      const uint8_t *data, size_t size,
                      struct sim_keep_policy *policy);
 void sim_file_resize (struct sim_file *file, uint64_t size);
-void sim_file_read (const struct sim_image *image, uint64_t offset,
-                    uint8_t *data, size_t size);
 
 void sim_file_sync (struct sim_file *file);
 /* Makes the changes durable that 'policy' keeps, and drops the others. */

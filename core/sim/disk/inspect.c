@@ -16,7 +16,7 @@ int sim_disk_flip (struct sim_disk *disk, const char *name, uint64_t offset,
   if (file == NULL || offset >= file->seen.size) {
     return RAFT_ENOT_FOUND;
   }
-  sim_file_read (&file->seen, offset, &byte, 1);
+  sim_image_read (&file->seen, offset, &byte, 1);
   byte = (uint8_t)(byte ^ 1u << (bit & 7));
   sim_file_write (file, offset, &byte, 1, NULL);
   sim_file_settle (file);
@@ -93,7 +93,7 @@ int sim_disk_contents (const struct sim_disk *disk, const char *name,
   if (raft_buffer_reserve (out, (size_t)image->size) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
-  sim_file_read (image, 0, out->data + out->size, (size_t)image->size);
+  sim_image_read (image, 0, out->data + out->size, (size_t)image->size);
   out->size += (size_t)image->size;
   return RAFT_OK;
 }

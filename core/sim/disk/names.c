@@ -20,11 +20,16 @@ static void name_copy (char *to, const char *from) {
 /* The position of 'name', or where it would be inserted. */
 static size_t position_of (const struct sim_entries *entries,
                            const char *name) {
-  size_t at = 0;
-  while (at < entries->count && strcmp (entries->items[at].name, name) < 0) {
-    at++;
+  size_t low = 0, high = entries->count;
+  while (low < high) {
+    size_t middle = (low + high) / 2;
+    if (strcmp (entries->items[middle].name, name) < 0) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
   }
-  return at;
+  return low;
 }
 
 static bool is_at (const struct sim_entries *entries, size_t at,

@@ -37,7 +37,7 @@ struct sim_subject sim_subject_next (struct sim_decisions *decisions,
                                      uint32_t scope) {
   uint32_t *count;
   raft_assert (kind < SIM_SUBJECT_KINDS && scope < SIM_SCOPES_MAX);
-  count = &decisions->counts[(size_t)kind * SIM_SCOPES_MAX + scope];
+  count = &decisions->counts[(size_t)scope * SIM_SUBJECT_KINDS + kind];
   (*count)++;
   return sim_subject_of (kind, scope, *count);
 }
@@ -68,7 +68,9 @@ bool sim_decisions_are_replayed (const struct simulation *sim) {
   return sim->options.replay != NULL && sim->options.redraw == 0;
 }
 
-/* Reads a decision from the schedule, whatever the options are now. */
+/* Reads a decision from the schedule, whatever the options are now. If it were
+** inline, every random decision would pay for saving its registers. */
+__attribute__ ((noinline))
 static uint64_t replayed (struct simulation *sim, enum sim_decision_kind kind,
                           struct sim_subject subject) {
   uint64_t value

@@ -451,6 +451,9 @@ static size_t zeros_from (const uint8_t *data, size_t begin, size_t end) {
          && memcmp (data + end - WAL_SECTOR, zeros, WAL_SECTOR) == 0) {
     end -= WAL_SECTOR;
   }
+  while (end - begin >= 8 && memcmp (data + end - 8, zeros, 8) == 0) {
+    end -= 8;
+  }
   while (end > begin && data[end - 1] == 0) {
     end--;
   }

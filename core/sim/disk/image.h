@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: MIT
+**
+** image.h - the contents of a simulated file.
+**
+** Images share their sectors, and also their tables of sectors. Both are copied
+** before they are changed, so copying an image takes constant time. Sectors
+** that were never written are NULL, and read as zeros. */
+
+#ifndef RAFT_SIM_DISK_IMAGE_H
+#define RAFT_SIM_DISK_IMAGE_H
+
+#include "sim/disk/disk.h"
+
+struct sim_sector {
+  size_t owners;
+  uint8_t bytes[SIM_SECTOR_BYTES];
+};
+
+/* An image whose fields are all zero is empty. */
+struct sim_image {
+  struct sim_sector_table *table; /* NULL: no sector was written */
+  uint64_t size;                  /* size of the file, in bytes */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Both functions accept NULL. */
+struct sim_sector *sim_sector_retain (struct sim_sector *sector);
+void sim_sector_release (struct sim_sector *sector);
+
+void sim_image_free (struct sim_image *image);
+/* Replaces the contents and the size of 'to' with those of 'from'. */
+void sim_image_share (struct sim_image *to, const struct sim_image *from);
+
+/* Returns the sector with that number for writing. The image is its only
+** owner. */
+struct sim_sector *sim_image_edit (struct sim_image *image, uint64_t number);
+/* Replaces the sector with that number, and retains the new one. */
+void sim_image_put (struct sim_image *image, uint64_t number,
+                    struct sim_sector *sector);
+/* Sets the size. Bytes after it read as zeros if the image grows again. */
+void sim_image_resize (struct sim_image *image, uint64_t size);
+
+void sim_image_read (const struct sim_image *image, uint64_t offset,
+                     uint8_t *data, size_t size);
+/* Adds the size and the contents to 'hash', and returns the result. */
+uint64_t sim_image_hash (const struct sim_image *image, uint64_t hash);
+
+RAFT_HIDDEN_END
+
+#endif
