@@ -186,6 +186,15 @@ void *machine_heap_resize (struct machine_heap *heap, void *block,
   return moved;
 }
 
+void machine_heap_abandon (struct machine_heap *heap) {
+  while (heap->chunks != NULL
+         && heap->chunks->chunk_bytes == HEAP_LARGE_BYTES) {
+    struct heap_page *chunk = heap->chunks;
+    heap->chunks = chunk->next_chunk;
+    (void)madvise (chunk, HEAP_LARGE_BYTES, MADV_DONTNEED);
+  }
+}
+
 void machine_heap_clear (struct machine_heap *heap) {
   while (heap->chunks != NULL) {
     struct heap_page *chunk = heap->chunks;

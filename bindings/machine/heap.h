@@ -41,6 +41,10 @@ void *machine_heap_resize (struct machine_heap *heap, void *block,
 /* Returns all chunks to the system, after all blocks were freed. */
 void machine_heap_clear (struct machine_heap *heap);
 
+/* In a forked child: stops sharing the large chunks with the parent. Neither
+** the heap nor its blocks may be used afterwards. */
+void machine_heap_abandon (struct machine_heap *heap);
+
 RAFT_HIDDEN_END
 
 #endif

@@ -28,16 +28,16 @@ describe("a compact map", function()
     return assert(machine:apply { { command = code } })[1].value
   end
 
-  -- Returns the bytes of a snapshot, and runs 'code' before each part.
+  -- Returns the bytes of a snapshot, and runs 'code' before it reads them.
   local function take(code)
     local _, is_forked = assert(machine:snapshot(true))
-    local bytes = ""
+    local pieces = {}
+    assert.is_nil(run(code))
     repeat
-      assert.is_nil(run(code))
       local piece, progress = assert(machine:pull())
-      bytes = bytes .. piece
+      pieces[#pieces + 1] = piece ~= "" and piece or nil
     until piece == "" and progress == "end"
-    return bytes, is_forked
+    return table.concat(pieces), is_forked
   end
 
   before_each(function()
@@ -86,7 +86,7 @@ describe("a compact map", function()
       self.state[2], self.state[1].z = raft.null, ordered.compact { 1 }]]
     local expected = machine:view "state"
     local bytes, is_forked = take [[local text = ("y"):rep(4000)
-      if not map[1] then for n = 1, 600 do map[n], map[n + 600] = text end end]]
+      for n = 1, 600 do map[2 * n] = nil map[2 * n - 1] = text end]]
     assert.is_false(is_forked)
     assert.is_true("v" .. expected == bytes)
     assert(machine:snapshot(true) and machine:pull()) -- is abandoned
@@ -97,8 +97,20 @@ describe("a compact map", function()
   end)
 
   it("is saved by a child process beside a large table", function()
-    run "map.x, self.large = 1, ('x'):rep(2 ^ 20)"
+    machine:close()
+    machine = assert(workshop.open(MACHINE))
+    run [[local text = ("x"):rep(450)
+      for n = 1, 20000 do self[n] = text .. n end
+      for n = 1, 3000 do map[n] = text end]]
     assert.same({ "v" .. machine:view "state", true }, { take "map.x = 2" })
+  end)
+
+  it("is restored as a table if a new instance takes no snapshot", function()
+    run "map.x = 1"
+    local bytes = take ""
+    run "getmetatable(self).snapshot = function() error 'empty' end"
+    assert(machine:restore { bytes })
+    assert.same({ "table", 1 }, run "return { type(map), map.x }")
   end)
 
   it("halts the machine at its memory limit, also in pcall", function()

@@ -95,6 +95,26 @@ describe("a snapshot beside commands", function()
 end)
 
 describe("the child process of a snapshot", function()
+  for name, more in pairs {
+    ["a copy"] = "M.digest = M.snapshot",
+    ["a round trip"] = "",
+    pieces = [[M.digest = M.snapshot
+      function M:snapshot()
+        return function() return table.remove(self.state) end
+      end]],
+  } do
+    it("keeps as much of a large heap as it needs for " .. name, function()
+      local taken = take(open(more .. [[ function M.new()
+        local self, text = setmetatable({}, M), ("x"):rep(450)
+        for n = 1, 20000 do self[n] = text .. n end
+        self.state = { self[20000] }
+        return self
+      end]]))
+      assert.same({ true, "strong", "x20000" },
+        { taken.is_forked, taken.evidence, taken.bytes:sub(-6) })
+    end)
+  end
+
   it("is given up when it hangs", function()
     assert.equal("lost", probe.hung_child "time passes")
   end)

@@ -15,10 +15,12 @@ static lua_Integer chunks_left;
 #define aligned_alloc(alignment, size) \
   (chunks_left-- > 0 ? aligned_alloc (alignment, size) : NULL)
 #define machine_heap_resize scarce_heap_resize
+#define machine_heap_abandon scarce_heap_abandon
 #define machine_heap_clear scarce_heap_clear
 #include "bindings/machine/heap.c"
 #undef aligned_alloc
 #undef machine_heap_resize
+#undef machine_heap_abandon
 #undef machine_heap_clear
 
 void raft_probe_heap (lua_State *L);

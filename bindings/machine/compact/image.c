@@ -82,6 +82,10 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
     machine_push_image (L, self);
     return;
   }
-  lua_call (L, 1, 1);
+  /* A new instance may be unable to take a snapshot. The text of its error is
+  ** then a pattern without maps. */
+  if (lua_pcall (L, 1, 1, 0) == LUA_ERRMEM) {
+    machine_halt_memory (self);
+  }
   decode (L, &self->compact, bytes);
 }

@@ -37,6 +37,13 @@ static inline struct tree_node *tree_node_child (const struct tree_node *node,
   return node->is_leaf ? NULL : node->children[at];
 }
 
+/* Loads the cache lines of a node together, not one miss after another. */
+static inline void tree_node_prefetch (const struct tree_node *node) {
+  for (size_t at = 0; node != NULL && at < sizeof *node; at += 64) {
+    __builtin_prefetch ((const char *)node + at);
+  }
+}
+
 RAFT_HIDDEN_BEGIN
 
 /* Returns a node without records, or NULL. 'first' is its only child, or NULL

@@ -56,6 +56,7 @@ const struct tree_record *tree_find (const struct tree *tree,
   unsigned at = 0;
   while (node != NULL && !tree_node_search (node, key, &at)) {
     node = tree_node_child (node, at);
+    tree_node_prefetch (node);
   }
   return node != NULL ? node->records[at] : NULL;
 }
@@ -167,12 +168,15 @@ static bool put_record (struct tree *tree, struct tree_record *record,
     unsigned at = 0;
     if (node->count > 0
         && tree_node_search (node, tree_record_key (record), &at)) {
-      *old = tree_node_replace (node, at, record);
+      *old = node->records[at];
+      node->records[at] = record; /* the key and its hint are the same */
       return true;
     } else if (node->is_leaf) {
       tree_node_insert (node, at, record, NULL, NODE_RIGHT);
       return true;
-    } else if (node->children[at]->count < NODE_MAX) {
+    }
+    tree_node_prefetch (node->children[at]);
+    if (node->children[at]->count < NODE_MAX) {
       place = &node->children[at];
     } else if (!split (tree, node, at)) {
       break;

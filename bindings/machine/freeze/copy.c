@@ -114,7 +114,10 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
   copier->depth++;
   for (lua_pushnil (L); lua_next (L, -2) != 0; lua_pop (L, 1)) {
     uint64_t key = 0, value = 0;
-    int status = copy_key (copier, &key, &last);
+    int status;
+    /* The cache misses of key and value then overlap. */
+    __builtin_prefetch (lua_topointer (L, -1));
+    status = copy_key (copier, &key, &last);
     if (status == RAFT_OK) {
       status = copy_top (copier, &value);
     }

@@ -270,6 +270,16 @@ static void try_restoring (struct machine_job *job,
   }
 }
 
+/* The parent's garbage collector writes to every object, and so copies each
+** page that the child still shares. Most children need only their flat copy. */
+static void maybe_abandon_state (struct lua_machine *self) {
+  if (!self->has_pieces && self->frozen->copy.map_count == 0
+      && self->frozen->evidence != MACHINE_EVIDENCE_WEAK) {
+    self->L = NULL;
+    machine_heap_abandon (&self->heap);
+  }
+}
+
 static void in_child (struct machine_child *child, void *argument,
                       struct child_result *result) {
   struct machine_job *job = argument;
@@ -277,6 +287,7 @@ static void in_child (struct machine_child *child, void *argument,
   struct machine_frozen *frozen = self->frozen;
   int status = freeze_here (job);
   if (status == RAFT_OK) {
+    maybe_abandon_state (self);
     status = send_pieces (child, job);
   }
   if (status != RAFT_OK) {

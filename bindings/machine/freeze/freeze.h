@@ -5,7 +5,9 @@
 **   snapshot() returns   sandboxed, large, on Linux   otherwise
 **   a value              a child process encodes it   it is copied at once and
 **                                                     encoded in parts
-**   a function           a child process calls it     it is called in parts */
+**   a function           a child process calls it     it is called in parts
+**
+** Compact maps in a value are never copied, and do not make a state large. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
