@@ -244,6 +244,7 @@ struct fault_disk *fault_disk_new (struct port_fs *below,
     = raft_allocate_zeroed (&raft_memory_plain, sizeof *fault);
   if (fault != NULL) {
     fault->port.submit = submit;
+    fault->port.read_ahead_bytes = below->read_ahead_bytes;
     fault->below = below;
     fault->clock = clock;
     fault->left = FAULT_DISK_ENDLESS;

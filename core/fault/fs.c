@@ -420,6 +420,7 @@ struct fault_fs *fault_fs_new (struct port_fs *below) {
     = raft_allocate_zeroed (&raft_memory_plain, sizeof *fault);
   if (fault != NULL) {
     fault->port.submit = submit;
+    fault->port.read_ahead_bytes = below->read_ahead_bytes;
     fault->below = below;
   }
   return fault;

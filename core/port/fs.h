@@ -67,6 +67,8 @@ struct port_fs {
   /* Starts a request. 'request' must stay valid until its 'done'. Cannot
   ** fail. */
   void (*submit) (struct port_fs *fs, struct fs_request *request);
+  /* The most bytes that are worth reading before they are needed; may be 0. */
+  uint64_t read_ahead_bytes;
 };
 
 #endif

@@ -7,6 +7,8 @@
 #include "base/limit.h"
 #include "uv/disk.h"
 
+/* The loop checks this much of the log without a pause. */
+#define READ_AHEAD_BYTES (512 * RAFT_KIB)
 #define SHORT_WRITE_BYTES (256 * RAFT_KIB)
 
 static void submit (struct port_fs *port, struct fs_request *request) {
@@ -90,6 +92,7 @@ static void complete (void *owner, void *job) {
 
 int real_disk_start (struct real_disk *disk, uv_loop_t *loop) {
   disk->port.submit = submit;
+  disk->port.read_ahead_bytes = READ_AHEAD_BYTES;
   disk->worker.link = offsetof (struct fs_request, runtime_data);
   disk->worker.owner = disk;
   disk->worker.perform = perform;

@@ -67,6 +67,9 @@ struct wal_reader {
   bool is_busy;
   char name[WAL_NAME_BYTES]; /* name of the segment being opened */
   struct raft_buffer bytes;  /* uses raft_memory_plain: filled by the runtime */
+  uint64_t bytes_segment;    /* 'bytes' has batches of this segment; 0: none */
+  uint64_t bytes_offset;     /* where they begin in it */
+  bool is_sequential;        /* the load begins where the last one ended */
   struct fs_request request;
 };
 

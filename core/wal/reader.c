@@ -5,7 +5,11 @@
 ** Loads are served one after another. The last older segment that was read
 ** stays open. Each batch is read and verified as a whole before entries are
 ** copied from it, so damage that occurred after recovery is detected before
-** the entries are sent or applied. */
+** the entries are sent or applied.
+**
+** Up to port_fs.read_ahead_bytes of batches are read with one request. While
+** loads follow each other, the batches of the next load are read during the use
+** of the last. Only written batches are read, and those never change. */
 
 #include <string.h>
 
@@ -20,6 +24,7 @@
   (sizeof (struct raft_slice) + sizeof (struct raft_entry))
 
 static void serve (struct wal *wal);
+static void maybe_read_ahead (struct wal *wal, uint32_t count);
 
 void wal_reader_init (struct wal *wal) {
   raft_buffer_init (&wal->reader.bytes, &raft_memory_plain);
@@ -54,10 +59,11 @@ void wal_reader_free (struct wal *wal) {
 static void finish (struct wal *wal, int status) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
+  uint32_t count = status == RAFT_OK ? load->loaded : 0;
+  reader->bytes_segment = 0;
   reader->first = load->next;
   if (reader->first == NULL) {
     reader->last = NULL;
-    raft_buffer_free (&reader->bytes);
   }
   load->next = NULL;
   load->status = status;
@@ -66,6 +72,10 @@ static void finish (struct wal *wal, int status) {
   }
   load->done (load);
   serve (wal);
+  maybe_read_ahead (wal, count);
+  if (!reader->is_busy) {
+    raft_buffer_free (&reader->bytes);
+  }
 }
 
 static void finish_read (struct wal *wal, int status, const char *what) {
@@ -116,14 +126,15 @@ static bool store_entry (struct wal_load *load, uint32_t at,
 ** truncated within this batch. Returns the number of consecutive entries found
 ** from reader->next on, or 0 if one of them is invalid. */
 static uint32_t find_entries (struct wal *wal,
-                              const struct wal_batch_head *head) {
+                              const struct wal_batch_head *head,
+                              const uint8_t *data) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
   struct wal_walk walk;
   raft_index end = load->first + load->count;
   uint32_t count = 0;
   end = end < reader->reading_end ? end : reader->reading_end;
-  wal_walk_begin (&walk, head, reader->bytes.data);
+  wal_walk_begin (&walk, head, data);
   while (wal_walk_next (&walk)) {
     raft_index index = walk.record.a;
     if (walk.record.kind == WAL_ENTRY && index >= reader->next && index < end
@@ -179,7 +190,8 @@ static int copy_entries (struct wal *wal, uint32_t taken, size_t bytes) {
   return RAFT_OK;
 }
 
-static void on_batch (struct wal *wal) {
+/* Returns whether the load needs another batch. Otherwise it has ended. */
+static bool take_batch (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
   struct wal_bytes bytes;
@@ -188,33 +200,66 @@ static void on_batch (struct wal *wal) {
   uint32_t count;
   uint32_t taken;
   size_t size;
-  bytes.data = reader->bytes.data;
-  bytes.size = reader->bytes.size;
+  size_t before = (size_t)(reader->reading.offset - reader->bytes_offset);
+  bytes.data = reader->bytes.data + before;
+  bytes.size = reader->bytes.size - before;
   bytes.offset = reader->reading.offset;
   bytes.salt = reader->salt;
   if (!wal_batch_head_decode (&bytes, bytes.offset, &head)) {
     finish_read (wal, RAFT_ECORRUPT, "expected a batch");
-    return;
+    return false;
   }
   wrong = wal_batch_check (&bytes, bytes.offset, &head);
   if (wrong != NULL) {
     finish_read (wal, RAFT_ECORRUPT, wrong);
-    return;
+    return false;
   }
-  count = find_entries (wal, &head);
+  count = find_entries (wal, &head, bytes.data);
   if (count == 0) {
     finish_read (wal, RAFT_ECORRUPT, "unexpected entries");
-    return;
+    return false;
   }
   taken = count_fitting (wal, count, &size);
   if (taken > 0 && copy_entries (wal, taken, size) != RAFT_OK) {
     finish_read (wal, RAFT_ENOMEM, "out of memory for a batch");
-    return;
+    return false;
   }
   if (taken < count || load->loaded == load->count) {
     finish (wal, RAFT_OK);
-  } else {
-    serve (wal);
+    return false;
+  }
+  return true;
+}
+
+/* Sets 'reading' to the batch with the next entry, and returns its place in the
+** contents. Returns NULL if that entry is not in the log. */
+static const struct wal_place *locate_next (struct wal *wal) {
+  struct wal_reader *reader = &wal->reader;
+  const struct wal_place *place;
+  if (reader->next <= wal->contents.base_index
+      || reader->next > wal->contents.last_index) {
+    return NULL;
+  }
+  place = wal_contents_find (&wal->contents, reader->next,
+                             &reader->reading_end);
+  reader->reading = *place;
+  return place;
+}
+
+/* Whether the batch 'reading' is among the bytes that were read. */
+static bool is_buffered (const struct wal_reader *reader) {
+  return reader->reading.segment == reader->bytes_segment
+         && reader->reading.offset >= reader->bytes_offset
+         && reader->reading.offset + reader->reading.size
+              <= reader->bytes_offset + reader->bytes.size;
+}
+
+static void take_batches (struct wal *wal) {
+  while (take_batch (wal)) {
+    if (locate_next (wal) == NULL || !is_buffered (&wal->reader)) {
+      serve (wal);
+      return;
+    }
   }
 }
 
@@ -245,20 +290,38 @@ static bool is_good (struct wal *wal, const char *what) {
 static void on_read (struct fs_request *request) {
   struct wal *wal = request->owner;
   if (is_good (wal, "cannot be read")) {
-    on_batch (wal);
+    take_batches (wal);
   }
   wal_maybe_close (wal);
 }
 
-static void read_bytes (struct wal *wal, int64_t file, uint64_t offset,
-                        uint64_t size) {
+/* Prepares a read that appends to the reader's bytes. */
+static void prepare_read (struct wal *wal, int64_t file, uint64_t offset,
+                          uint64_t size) {
   struct wal_reader *reader = &wal->reader;
-  reader->bytes.size = 0;
   memset (&reader->request, 0, sizeof reader->request);
   reader->request.file = file;
   reader->request.offset = offset;
   reader->request.size = size;
   reader->request.bytes = &reader->bytes;
+}
+
+/* Prepares a read that replaces them. */
+static void read_bytes (struct wal *wal, int64_t file, uint64_t offset,
+                        uint64_t size) {
+  wal->reader.bytes.size = 0;
+  wal->reader.bytes_segment = 0;
+  prepare_read (wal, file, offset, size);
+}
+
+/* Prepares a read of this batch, and of later ones below the index 'end'. */
+static void read_span (struct wal *wal, const struct wal_segment *segment,
+                       const struct wal_place *place, raft_index end) {
+  read_bytes (wal, segment->file, place->offset,
+              wal_contents_span (&wal->contents, place, end,
+                                 wal->fs->read_ahead_bytes));
+  wal->reader.bytes_segment = place->segment;
+  wal->reader.bytes_offset = place->offset;
 }
 
 static void on_head (struct fs_request *request) {
@@ -311,12 +374,9 @@ static void on_older_closed (struct fs_request *request) {
 }
 
 /* Reads the batch with the next entry. Opens its segment first if necessary. */
-static void read_batch (struct wal *wal) {
+static void read_batch (struct wal *wal, const struct wal_place *place) {
   struct wal_reader *reader = &wal->reader;
-  const struct wal_place *place
-    = wal_contents_find (&wal->contents, reader->next, &reader->reading_end);
   const struct wal_segment *segment = &reader->opened;
-  reader->reading = *place;
   if (place->segment == wal->current.number) {
     segment = &wal->current;
   } else if (segment->number == 0) {
@@ -330,8 +390,49 @@ static void read_batch (struct wal *wal) {
     return;
   }
   reader->salt = segment->salt;
-  read_bytes (wal, segment->file, place->offset, place->size);
+  if (is_buffered (reader)) {
+    /* The read is empty. It keeps wal_read from calling 'done' itself. */
+    prepare_read (wal, segment->file, 0, 0);
+  } else {
+    read_span (wal, segment, place,
+               reader->first->first + reader->first->count);
+  }
   submit (wal, FS_READ, on_read);
+}
+
+/* ---- reading ahead ----------------------------------------------------- */
+
+/* After an error, a load that needs these batches reads them again. */
+static void on_read_ahead (struct fs_request *request) {
+  struct wal *wal = request->owner;
+  wal->reader.is_busy = false;
+  if (request->status != RAFT_OK) {
+    wal->reader.bytes_segment = 0;
+  }
+  serve (wal);
+  wal_remover_continue (wal); /* a removal may have waited for this read */
+  wal_maybe_close (wal);
+}
+
+/* Reads the next 'count' entries, if their segment is open. */
+static void maybe_read_ahead (struct wal *wal, uint32_t count) {
+  struct wal_reader *reader = &wal->reader;
+  const struct wal_segment *segment;
+  const struct wal_place *place;
+  if (count == 0 || !reader->is_sequential || reader->is_busy
+      || wal->is_closing) {
+    return;
+  }
+  place = locate_next (wal);
+  if (place == NULL || place->size > wal->fs->read_ahead_bytes) {
+    return;
+  }
+  segment = place->segment == wal->current.number ? &wal->current
+                                                  : &reader->opened;
+  if (segment->number == place->segment) {
+    read_span (wal, segment, place, reader->next + count);
+    submit (wal, FS_READ, on_read_ahead);
+  }
 }
 
 /* ---- loads ------------------------------------------------------------- */
@@ -376,14 +477,16 @@ static bool make_room (struct wal *wal) {
 static void serve (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
+  const struct wal_place *place;
   if (load == NULL || reader->is_busy || wal->is_ending) {
     return;
   }
   if (load->entries == NULL) {
+    reader->is_sequential = load->first == reader->next;
     reader->next = load->first;
   }
-  if (reader->next <= wal->contents.base_index
-      || reader->next > wal->contents.last_index) {
+  place = locate_next (wal);
+  if (place == NULL) {
     if (load->loaded > 0) {
       /* The remaining entries were truncated in the meantime. */
       finish (wal, RAFT_OK);
@@ -393,7 +496,7 @@ static void serve (struct wal *wal) {
   } else if (load->entries == NULL && !make_room (wal)) {
     refuse (wal, RAFT_ENOMEM, "out of memory for the entries");
   } else {
-    read_batch (wal);
+    read_batch (wal, place);
   }
 }
 

@@ -50,12 +50,14 @@ static int log_new (lua_State *L) {
   struct probe_disk *disk = probe_disk_check (L, 1);
   struct probe_log *self;
   struct test_log_options options;
+  uint64_t read_ahead = 0;
   memset (&options, 0, sizeof options);
   options.seed = 1;
   if (!lua_isnoneornil (L, 2)) {
     struct field_table table
       = field_open (L, 2, "options",
-                    "segment_bytes batch_bytes seed covered start ");
+                    "segment_bytes batch_bytes seed covered start read_ahead ");
+    read_ahead = field_number (&table, "read_ahead", 0, UINT32_MAX);
     options.covered = field_number (&table, "covered", 0, RAFT_INDEX_MAX);
     options.segment_bytes
       = field_number (&table, "segment_bytes", 0, UINT32_MAX);
@@ -71,6 +73,7 @@ static int log_new (lua_State *L) {
   self->disk = luaL_ref (L, LUA_REGISTRYINDEX);
   test_log_begin (&self->log, disk->disk, &options);
   self->log.options.fs = probe_disk_port (disk);
+  self->log.options.fs->read_ahead_bytes = read_ahead;
   self->is_begun = true;
   return 1;
 }

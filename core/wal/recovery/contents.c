@@ -329,6 +329,18 @@ const struct wal_place *wal_contents_find (
   return &contents->places[lo];
 }
 
+uint64_t wal_contents_span (const struct wal_contents *contents,
+                            const struct wal_place *place, raft_index end,
+                            uint64_t most) {
+  const struct wal_place *next = place + 1;
+  while (next < contents->places + contents->place_count
+         && next->segment == place->segment && next->first < end
+         && next->offset + next->size - place->offset <= most) {
+    next++;
+  }
+  return next[-1].offset + next[-1].size - place->offset;
+}
+
 const struct wal_configuration *wal_contents_configuration (
   const struct wal_contents *contents) {
   return contents->configuration_count > 0

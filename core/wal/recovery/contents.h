@@ -145,6 +145,13 @@ bool wal_contents_has_batch (const struct wal_contents *contents,
 const struct wal_place *wal_contents_find (
   const struct wal_contents *contents, raft_index index, raft_index *end);
 
+/* Returns the size of one read that begins with this batch and includes the
+** next batches of its segment, as long as they begin below the index 'end' and
+** the size is at most 'most'. 'place' is a result of wal_contents_find. */
+uint64_t wal_contents_span (const struct wal_contents *contents,
+                            const struct wal_place *place, raft_index end,
+                            uint64_t most);
+
 /* Keeps a copy of an entry of kind VERSION, if it is the first one.
 ** Errors: RAFT_ENOMEM. */
 int wal_contents_note_version (struct wal_contents *contents, raft_index index,
