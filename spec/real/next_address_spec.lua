@@ -6,14 +6,15 @@ local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
 
 describe("a member that greeted with another address", function ()
-  it("is tried there and at its configured address in turns", function ()
-    local cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
-    finally(function () cluster:close() end)
+  local cluster, hello
+
+  before_each(function ()
+    cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
     cluster:start(1)
     local status = cluster:wait("member 1", function ()
       return cluster:status(1)
     end)
-    local hello = probe.greeting_encode { role = "member", protocol = 1,
+    hello = probe.greeting_encode { role = "member", protocol = 1,
       features = 0, group = 0, cluster = status.cluster, member = 2,
       incarnation = 77, machine_hash = 0, vm = status.vm, bulk = false }
     -- One more pair at the end of the map in [2, "hello", [map]].
@@ -21,6 +22,27 @@ describe("a member that greeted with another address", function ()
     hello = hello:gsub("(hello\145)(.)", function (head, map)
       return head .. string.char(map:byte() + 1)
     end, 1) .. "\167address" .. string.char(160 + #other) .. other
+  end)
+
+  after_each(function () cluster:close() end)
+
+  it("is tried there although an attempt was in progress", function ()
+    local sockets = { old = probe.socket_listen(cluster.host, 7102),
+      new = probe.socket_listen(cluster.host, 7103) }
+    finally(function ()
+      for _, socket in pairs(sockets) do
+        probe.socket_close(socket)
+      end
+    end)
+    local attempt = assert(probe.socket_accept(sockets.old, 30000))
+    sockets.own = assert(probe.socket_connect(cluster.host, 7101))
+    assert(probe.socket_send(sockets.own, hello))
+    assert.matches("hello", probe.socket_receive(sockets.own, 30000))
+    probe.socket_close(attempt)
+    sockets.next = assert(probe.socket_accept(sockets.new, 30000), "no attempt")
+  end)
+
+  it("is tried there and at its configured address in turns", function ()
     local code, out = Cluster.sh(("env -u LD_PRELOAD python3 "
       .. "spec/fixture/two_listeners.py %s %s"):format(cluster.host,
         (hello:gsub(".", function (c) return ("%02x"):format(c:byte()) end))))

@@ -87,9 +87,11 @@ void real_link_connect_now (struct real_server *server, raft_id member,
   if (strcmp (address, link->address) == 0) {
     address = "";
   }
-  if (strcmp (address, link->greeted) != 0 && link->state == LINK_WAITING) {
+  if (strcmp (address, link->greeted) != 0) {
+    /* The member greets only once. If an attempt is in progress and fails, the
+    ** next one uses this address. */
     memcpy (link->greeted, address, strlen (address) + 1);
-    link->uses_greeted = address[0] != '\0';
+    link->uses_greeted = address[0] != '\0' && link->state == LINK_WAITING;
   }
   if (link->state == LINK_WAITING) {
     real_link_dial_soon (link);
