@@ -93,6 +93,7 @@ static int read_flag (struct message_reader *reader, const char *name,
 }
 
 #define VOTE_FIELDS 4 /* kind, term, last_index, last_term */
+#define APPEND_FIELDS 8
 #define APPEND_RESULT_FIELDS 9
 #define RESULT_HASH_FIELDS 4 /* kind, term, index, hash */
 
@@ -132,6 +133,14 @@ static int read_vote (struct message_reader *reader, uint32_t count) {
 }
 
 /* 'disk_full' was added later and is omitted when false. */
+static int read_idle (struct message_reader *reader, bool *idle) {
+  if ((reader->scratch->version.features & WIRE_FEATURE_IDLE) == 0) {
+    return raft_fail (reader->detail, RAFT_EMALFORMED,
+                      "message: this member does not know the field idle");
+  }
+  return read_flag (reader, "idle", idle);
+}
+
 static int read_append_result (struct message_reader *reader,
                                uint32_t count) {
   struct raft_message_append_result *result
@@ -151,6 +160,9 @@ static int read_append_result (struct message_reader *reader,
   }
   if (status == RAFT_OK && count > APPEND_RESULT_FIELDS) {
     status = read_flag (reader, "disk_full", &result->disk_full);
+  }
+  if (status == RAFT_OK && count > APPEND_RESULT_FIELDS + 1) {
+    status = read_idle (reader, &result->idle);
   }
   return status;
 }
@@ -394,7 +406,7 @@ static int read_entries (struct message_reader *reader) {
   return status;
 }
 
-static int read_append (struct message_reader *reader) {
+static int read_append (struct message_reader *reader, uint32_t count) {
   struct raft_message *message = &reader->message->message;
   struct raft_message_append *append = &message->as.append;
   const struct number_field fields[]
@@ -412,7 +424,13 @@ static int read_append (struct message_reader *reader) {
                         (unsigned long long)append->previous_index,
                         (unsigned long long)append->previous_term);
   }
-  return status != RAFT_OK ? status : read_entries (reader);
+  if (status == RAFT_OK) {
+    status = read_entries (reader);
+  }
+  if (status == RAFT_OK && count > APPEND_FIELDS) {
+    status = read_idle (reader, &append->idle);
+  }
+  return status;
 }
 
 static int read_read (struct message_reader *reader) {
@@ -437,7 +455,7 @@ static int read_fields (struct message_reader *reader, uint64_t kind,
       return read_flag (reader, "granted",
                         &message->as.vote_result.granted);
     case RAFT_MESSAGE_APPEND:
-      return read_append (reader);
+      return read_append (reader, count);
     case RAFT_MESSAGE_APPEND_RESULT:
       return read_append_result (reader, count);
     case RAFT_MESSAGE_TIMEOUT_NOW: return RAFT_OK;
@@ -470,8 +488,8 @@ static int read_fields (struct message_reader *reader, uint64_t kind,
 
 static uint32_t body_fields (uint64_t kind) {
   switch (kind) {
-    case WIRE_MESSAGE_PROBE:
-    case RAFT_MESSAGE_APPEND: return 8;
+    case WIRE_MESSAGE_PROBE: return 8;
+    case RAFT_MESSAGE_APPEND: return APPEND_FIELDS;
     case RAFT_MESSAGE_APPEND_RESULT: return APPEND_RESULT_FIELDS;
     case RAFT_MESSAGE_PRE_VOTE_RESULT:
     case RAFT_MESSAGE_VOTE_RESULT: return 3;
@@ -484,6 +502,14 @@ static uint32_t body_fields (uint64_t kind) {
     case WIRE_MESSAGE_SNAPSHOT_REQUEST: return 3;
     default: return VOTE_FIELDS;
   }
+}
+
+static uint32_t optional_fields (uint64_t kind) {
+  if (kind == RAFT_MESSAGE_APPEND_RESULT) {
+    return 2;
+  }
+  return kind == RAFT_MESSAGE_VOTE || kind == RAFT_MESSAGE_APPEND
+         || kind == WIRE_MESSAGE_RESULT_HASH;
 }
 
 static int read_body (struct message_reader *reader) {
@@ -511,9 +537,7 @@ static int read_body (struct message_reader *reader) {
   if (kind == WIRE_MESSAGE_STATE_HASH) {
     expected += reader->message->state_hash.restored != 0;
   }
-  if ((kind == RAFT_MESSAGE_VOTE || kind == RAFT_MESSAGE_APPEND_RESULT
-       || kind == WIRE_MESSAGE_RESULT_HASH)
-      && count == expected + 1) {
+  if (count > expected && count <= expected + optional_fields (kind)) {
     expected = count;
   }
   if (status == RAFT_OK

@@ -119,6 +119,9 @@ static void put_append (struct message_frame *frame,
   for (i = 0; i < append->entry_count; i++) {
     put (wire_value_binary (frame->out, entries[i].data, entries[i].size));
   }
+  if (append->idle) {
+    put (wire_value_boolean (frame->out, true));
+  }
 }
 
 static void put_append_result (struct message_frame *frame,
@@ -130,8 +133,21 @@ static void put_append_result (struct message_frame *frame,
   put_number (frame, r->hint_index);
   put_number (frame, r->hint_term);
   put_number (frame, r->round);
-  if (r->disk_full) {
+  if (r->disk_full || r->idle) {
+    put (wire_value_boolean (frame->out, r->disk_full));
+  }
+  if (r->idle) {
     put (wire_value_boolean (frame->out, true));
+  }
+}
+
+static uint32_t count_optional (const struct raft_message *m) {
+  switch (m->kind) {
+    case RAFT_MESSAGE_VOTE: return m->as.vote.transfer;
+    case RAFT_MESSAGE_APPEND: return m->as.append.idle;
+    case RAFT_MESSAGE_APPEND_RESULT:
+      return m->as.append_result.idle ? 2 : m->as.append_result.disk_full;
+    default: return 0;
   }
 }
 
@@ -141,14 +157,10 @@ static void put_body (struct message_frame *frame,
   static const uint32_t counts[] = { 0, 4, 3, 4, 3, 8, 9, 2,
                                      /* Number of fields by message kind. */
                                      4, 4 };
-  bool is_transfer = message->kind == RAFT_MESSAGE_VOTE
-                  && message->as.vote.transfer;
-  bool is_full = message->kind == RAFT_MESSAGE_APPEND_RESULT
-                 && message->as.append_result.disk_full;
+  uint32_t optional = count_optional (message);
   raft_assert (message->kind >= RAFT_MESSAGE_PRE_VOTE
                && message->kind <= RAFT_MESSAGE_READ_RESULT);
-  put (wire_value_array (frame->out, counts[message->kind] + is_transfer
-                                     + is_full));
+  put (wire_value_array (frame->out, counts[message->kind] + optional));
   put_number (frame, message->kind);
   put_number (frame, message->term);
   switch (message->kind) {
@@ -156,7 +168,7 @@ static void put_body (struct message_frame *frame,
     case RAFT_MESSAGE_VOTE:
       put_number (frame, message->as.vote.last_index);
       put_number (frame, message->as.vote.last_term);
-      if (is_transfer) {
+      if (optional > 0) {
         put (wire_value_boolean (frame->out, true));
       }
       break;

@@ -9,7 +9,7 @@ local sim = require "raft.sim"
 -- Seeds of each profile, in the short form and in the long one.
 local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 bulk = { 4, 30 }, contested = { 10, 30 }, members = { 10, 30 },
-                priorities = { 10, 30 }, rots = { 20, 40 } }
+                priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 } }
 
 -- Marks that everything reaches by itself need no other profile.
 local BY_OTHERS = {
@@ -17,7 +17,7 @@ local BY_OTHERS = {
   session_expired = true, overloaded = true,
   sync_stall = true, session_unused = true,
   window_bytes = true,
-  stall_transfer = true, awaited = true,
+  stall_transfer = true, awaited = true, idle = true, idle_orphan = true,
 }
 
 -- From, to, cause. A role is left for a lower one, or for the next step of an
@@ -87,7 +87,7 @@ describe("sim: marks", function ()
 
   it("are all reached by the general profiles", function ()
     for _, name in ipairs { "tight", "bulk", "contested", "members",
-                            "priorities", "rots" } do
+                            "priorities", "rots", "idle" } do
       run(name, sums)
     end
     assert.equal("", missing(sums.marks, {}))

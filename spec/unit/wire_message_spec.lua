@@ -249,8 +249,9 @@ describe("wire_message: what no honest member sends", function ()
       ["stalled must be a boolean"] = "\153\6\6\195\1\1\1\1\1\1",
       ["disk_full must be a boolean"]
         = "\154\6\6\195\195\1\1\1\1\1\1",
-      ["expected 9 fields for kind 6, got 11"]
-        = "\155\6\6\195\195\1\1\1\1\1\195\195",
+      ["expected 9 fields for kind 6, got 12"]
+        = "\156\6\6\195\195\1\1\1\1\1\195\195\195",
+      ["idle must be a boolean"] = "\155\6\6\195\195\1\1\1\1\1\195\1",
       ["round must be a number below 2^53"]
         = "\153\6\6\195\195\1\1\1\1\207\0\32\0\0\0\0\0\0",
       ["a result hash without index or hash"] = "\148\64\6\0\1",

@@ -208,6 +208,12 @@ void sim_cover_status (struct simulation *sim, struct sim_member *member,
   if (status->role == RAFT_LEADER) {
     cover_leader (sim, member, status);
   }
+  if (sim->options.idle_after_us != 0
+      && raft_is_idle (replica_raft (member->replica))) {
+    cover_if (sim, SIM_COVERED_IDLE, status->role == RAFT_LEADER);
+    cover_if (sim, SIM_COVERED_IDLE_ORPHAN,
+              !sim_member_is_up (sim->members[status->leader]));
+  }
   if (sim->options.disk_full > 0 || *is_full) {
     bool was_full = *is_full;
     *is_full = replica_is_full (member->replica);

@@ -90,6 +90,8 @@
     "a leader transfers leadership because it is slow")                       \
   X(PRIORITY_TRANSFER, "priority_transfer",                                   \
     "a leader transfers leadership to a member of higher priority")           \
+  X(IDLE, "idle", "a leader sends one heartbeat per second")                  \
+  X(IDLE_ORPHAN, "idle_orphan", "the leader of an idle follower is down")     \
   X(JOINT, "joint", "a joint configuration is used")                          \
   X(LEARNER, "learner", "a configuration has a learner")                      \
   X(SNAPSHOT, "snapshot", "a member takes a snapshot")                        \

@@ -286,6 +286,15 @@ profiles.upgrades = changing {
   disk_failure = 1, machine_death = 1, rot = 1, wipe = 1, jump = 1,
 }
 
+--- Requests are rare, so that faults of all kinds meet idle members.
+profiles.idle = changing {
+  idle_after_us = 200 * MS, uses = 1, spares = 2, clients = 2, burst = 1,
+  operation_us = 4000 * MS, duration_us = 40000 * MS, calm_us = 12000 * MS,
+  fault_us = 1500 * MS, fault_length_us = 3000 * MS, change = 1, transfer = 2,
+  deaf = 1, bridge = 1, disk_full = 1, slow_network = 1, jump = 1, obey = 1,
+  crash = 10, pause = 4,
+}
+
 --- Other faults, limits and times for each seed (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
@@ -295,7 +304,7 @@ profiles.names = {
   "contested", "contested_five", "reads", "leases", "handovers",
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
-  "full_disks", "set_backs", "upgrades", "slow", "extremes",
+  "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle",
 }
 
 return profiles
