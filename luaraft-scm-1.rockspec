@@ -172,6 +172,7 @@ build = {
     ["raft.chaos.faults"] = "lua/raft/chaos/faults.lua",
     ["raft.chaos.hosts"] = "lua/raft/chaos/hosts.lua",
     ["raft.chaos.member"] = "lua/raft/chaos/member.lua",
+    ["raft.chaos.membership"] = "lua/raft/chaos/membership.lua",
     ["raft.chaos.process"] = "lua/raft/chaos/process.lua",
     ["raft.chaos.quiet_phase"] = "lua/raft/chaos/quiet_phase.lua",
     ["raft.chaos.records"] = "lua/raft/chaos/records.lua",

@@ -82,13 +82,16 @@ local IGNORED = { apply_us = true, bug = true, calm_us = true, checks = true,
   compare_from = true, sync_min_us = true, write_us = true }
 
 local REORDER_US, TAIL_US = 50000, 500000 -- defaults of the simulator
+local PRIORITIES = { 100, 200, 0, 100, 300 } -- by id, as in the simulator
 
 local function not_applicable(text)
   error({ not_applicable = text }, 0)
 end
 
 local function known_options()
-  local known = { format = true, set_back = true }
+  local known = { format = true, set_back = true, spares = true,
+    lease_us = true, lease_drift_ppm = true, priorities = true,
+    wrong_expected = true, forge_every = true }
   for name in pairs(OF_MEMBER) do
     known[name] = true
   end
@@ -132,6 +135,20 @@ local function member_of(given, machine, asked)
     end
   end
   return member
+end
+
+---@param given table options of the simulator
+---@return table? settings parameters of set_members; nil: there are none
+local function settings_of(given)
+  local settings = { lease_us = given.lease_us,
+    drift_ppm = given.lease_drift_ppm }
+  if (given.priorities or 0) > 0 then
+    settings.priorities = {}
+    for id = 1, given.members do
+      settings.priorities[id] = { id, PRIORITIES[(id - 1) % #PRIORITIES + 1] }
+    end
+  end
+  return next(settings) and settings
 end
 
 local function network_of(given)
@@ -183,8 +200,9 @@ end
 local function maker(asked, own)
   return function(given)
     local flat, machine = given.flat, given.machine
+    local nodes = flat.members + (flat.spares or 0)
     if asked.namespaces then
-      own.hosts = chaos_hosts.new { nodes = flat.members, dir = asked.dir }
+      own.hosts = chaos_hosts.new { nodes = nodes, dir = asked.dir }
     end
     if given.read.driver and asked.tls then
       not_applicable("other services do not take luaraft's certificates")
@@ -197,13 +215,14 @@ local function maker(asked, own)
       not_applicable('the machine "register" is the simulator\'s own')
     end
     check_options(flat)
-    local nodes = flat.members
     local handle = chaos_cluster.new {
       dir = asked.dir, nodes = nodes, seed = flat.seed,
       addresses = addresses_of(nodes, asked.port, own.hosts),
       hosts = own.hosts, tls = asked.tls,
       member = member_of(flat, machine, asked), modules = asked.modules,
       keeps_copies = (flat.set_back or 0) > 0,
+      founders = flat.members, settings = settings_of(flat),
+      tries_wrong_index = (flat.wrong_expected or 0) > 0,
       keep_traces = asked.keep_traces,
     }
     handle.progress = asked.progress
@@ -211,6 +230,7 @@ local function maker(asked, own)
     for _, name in ipairs(OF_NETWORK) do
       handle:set(name, initial[name])
     end
+    handle:set("forge_every", flat.forge_every or 0)
     initial.set_back = flat.set_back
     return handle, initial
   end

@@ -286,7 +286,7 @@ return raft.scenario { nodes = 1, run = function(cluster)
 end }
 ]])
     local option = runs:scenario("option", [[
-return raft.scenario { nodes = 1, options = { spares = 2 },
+return raft.scenario { nodes = 1, options = { older = 2 },
   run = function() end }
 ]])
     local code, said = runs:run(verb .. " " .. option)
@@ -294,7 +294,7 @@ return raft.scenario { nodes = 1, options = { spares = 2 },
     assert.truthy(said:find("not applicable: " .. verb .. ":3: real members"
       .. " have no machine that fails", 1, true), said)
     assert.truthy(said:find("not applicable: real members have no option"
-      .. " spares", 1, true), said)
+      .. " older", 1, true), said)
     nothing_is_left()
   end)
 

@@ -15,6 +15,8 @@ local SCENARIOS = {
   { "slow_disk", "disk", "restart" },
   { "clocks", "clock", "pause", "resume" },
   { "slow", "disk", "network", "clock" },
+  { "extremes", "slow_link", "crash", "kill", "clock", "network" },
+  { "members", "set_members", "crash", "cut" },
   { "bridge", "cut", "mend" },
   { "flaky_network", "network", "reset" },
   { "bank_under_partition", "cut", "mend" },

@@ -4,8 +4,9 @@
 --
 -- It has the methods of a simulation, so scenarios, nemeses and workloads
 -- are the same for both. Parts are in chaos/process.lua (one process),
--- calls.lua (clients), records.lua (logs), faults.lua, clock.lua and
--- quiet_phase.lua. After close() no process runs, however the run has ended.
+-- calls.lua (clients), records.lua (logs), faults.lua, clock.lua,
+-- membership.lua and quiet_phase.lua. After close() no process runs, however
+-- the run has ended.
 -- If a member ends by itself without a fault that explains it, that is a
 -- violation.
 
@@ -15,6 +16,7 @@ local chaos_process = require "raft.chaos.process"
 local core = require "raft.core"
 local random = require "raft.support.random"
 local faults = require "raft.chaos.faults"
+local membership = require "raft.chaos.membership"
 local node = require "raft.node"
 local quiet_phase = require "raft.chaos.quiet_phase"
 local real_clock = require "raft.chaos.clock"
@@ -34,9 +36,12 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field hosts Hosts?
 ---@field keeps_copies boolean?
 ---@field certificates ChaosCertificates?
+---@field founders integer how many members the first configuration has
+---@field settings table? parameters of set_members that are not committed yet
+---@field tries_wrong_index boolean?
 local RealCluster = {}
 
-for _, part in ipairs { real_clock, faults, quiet_phase } do
+for _, part in ipairs { real_clock, faults, membership, quiet_phase } do
   for name, method in pairs(part) do
     RealCluster[name] = method
   end
@@ -91,6 +96,7 @@ function RealCluster:check_members()
       check_end(self, member)
     end
   end
+  self:maybe_configure()
   self.violation = self.violation or self.records.violation
 end
 
@@ -165,6 +171,9 @@ end
 ---@param id integer
 function RealCluster:start(id)
   local member = self.members[id]
+  if id > self.founders and member.starts == 0 then
+    self:join(member)
+  end
   if self.keeps_copies and not member.process and not member.is_lost then
     self:copy_directory(id)
   end
@@ -189,8 +198,12 @@ function RealCluster:close()
 end
 
 local function make_directory(self, member)
+  local addresses = {}
+  for id = 1, self.founders do
+    addresses[id] = self.addresses[id]
+  end
   local ok, message = node.init { id = member.id, dir = member.dir,
-    name = "chaos", members = self.addresses,
+    name = "chaos", members = addresses,
     limits = member.options.limits }
   if not ok then
     error(("member %d: %s"):format(member.id, message), 0)
@@ -216,6 +229,9 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@class RealClusterOptions
 ---@field dir string
 ---@field nodes integer
+---@field founders integer? members with higher ids are spares
+---@field settings table? leases and priorities, as parameters of set_members
+---@field tries_wrong_index boolean? like the simulator's wrong_expected
 ---@field seed integer
 ---@field addresses string[]
 ---@field member table options of raft.node
@@ -235,6 +251,8 @@ function chaos_cluster.new(given)
     iteration_time = 0, keeps_copies = given.keeps_copies,
     generator = random.new(given.seed + 77), members = {}, counts = {},
     cuts = {}, slow_links = {}, hosts = given.hosts,
+    founders = given.founders or given.nodes, settings = given.settings,
+    tries_wrong_index = given.tries_wrong_index,
   }, { __index = RealCluster })
   for _, name in ipairs(COUNTS) do
     self.counts[name] = 0
@@ -249,7 +267,9 @@ function chaos_cluster.new(given)
       within = given.hosts and function(fn)
         return given.hosts:within(id, fn)
       end }
-    make_directory(self, self.members[id])
+    if id <= self.founders then
+      make_directory(self, self.members[id])
+    end
   end
   self.calls = calls.new { addresses = given.addresses, keep = 200000,
     tls = given.member.tls,

@@ -176,11 +176,6 @@ function RealCluster:transfer(leader, to)
   self.members[leader]:operate("transfer", { to })
 end
 
-function RealCluster:set_members(leader, voters, learners)
-  self.members[leader]:operate("set_members",
-    { { voters = voters, learners = learners or {} } })
-end
-
 function RealCluster:snapshot(id)
   self.members[id]:operate("snapshot", {})
 end
@@ -273,11 +268,12 @@ end
 ---@param id integer
 ---@return boolean
 function RealCluster:may_lose(id)
-  if self.members[id].is_lost or (lost_count(self) + 1) * 2 >= self.nodes then
+  if self.members[id].is_lost
+     or (lost_count(self) + 1) * 2 >= self.founders then
     return false
   end
   for _, other in ipairs(self.members) do
-    if other.id ~= id and not other.is_lost
+    if other.id ~= id and other.id <= self.founders and not other.is_lost
        and not chaos_disk.peers(other.dir)[id] then
       return false
     end

@@ -16,6 +16,7 @@ local output = require "raft.support.output"
 ---@field id integer
 ---@field dir string
 ---@field log string the file with its records
+---@field listen string? the address of a spare, which its log lacks at first
 ---@field state "down"|"opening"|"up"|"stopped"
 ---@field starts integer how often it was started
 ---@field set_faults table<string, string|false> commands sent at each start
@@ -78,7 +79,7 @@ function chaos_process.new(given)
 end
 
 local function write_options(self)
-  local given = { id = self.id, dir = self.dir }
+  local given = { id = self.id, dir = self.dir, listen = self.listen }
   for name, value in pairs(self.options) do
     given[name] = value
   end
@@ -235,13 +236,14 @@ function Process:status()
   return (core.ask(self.dir, "status", NOTHING, STATUS_US))
 end
 
---- Sends an admin request, without waiting for its completion.
+--- Sends an admin request, and waits a short time for its result.
 ---@param method string
 ---@param params any[]
+---@return any result nil: the request has failed, or has not completed yet
 function Process:operate(method, params)
   if self.state == "up" and not self.paused then
-    core.ask(self.dir, method, select(2, assert(core.encode(params))),
-      STATUS_US)
+    return (core.ask(self.dir, method, select(2, assert(core.encode(params))),
+      STATUS_US))
   end
 end
 

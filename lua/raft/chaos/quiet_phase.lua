@@ -51,9 +51,9 @@ end
 
 -- Returns whether the cluster has settled, and if not, the reason.
 local function check_agreement(self)
-  local first
+  local configured, first = self:configured(), nil
   for _, member in ipairs(self.members) do
-    if not member.is_lost then
+    if not member.is_lost and (not configured or configured[member.id]) then
       local status = member:status()
       local reason = disagreement_of(member, status, first)
       if status then
@@ -91,10 +91,10 @@ local function end_faults(self)
 end
 
 -- Restarts members that a late effect of a fault has stopped, unless they have
--- lost data.
+-- lost data or were removed.
 local function start_sound(self)
   for id, member in ipairs(self.members) do
-    if not member.is_lost then
+    if not member.is_lost and member.code ~= "removed" then
       self:start(id)
     end
   end

@@ -1,0 +1,100 @@
+-- SPDX-License-Identifier: MIT
+--
+-- membership.lua - the configuration of a cluster of real processes: spares,
+-- changes of members, leases and priorities.
+
+local core = require "raft.core"
+
+---@class RealCluster
+local RealCluster = {}
+
+local JOIN_US = 60 * 1000 * 1000 -- how long a spare waits for the first entry
+local POLL_US = 10 * 1000
+
+--- Creates the directory of a spare, as luaraft join does.
+---@param member MemberProcess
+function RealCluster:join(member)
+  local ends = self:now() + JOIN_US
+  member.listen = self.addresses[member.id]
+  repeat
+    local first = self.members[1]:operate("first_entry", {})
+    if first then
+      assert(core.node_join { dir = member.dir, id = member.id, first = first })
+      return
+    end
+    self:run_once(POLL_US)
+  until self:now() >= ends or self.violation or core.sim_interrupted()
+  error(("member %d cannot join: member 1 does not answer"):format(member.id),
+    0)
+end
+
+--- Requests the leases and priorities of the scenario, until a leader has
+--- committed them. Simulated clusters have them from the start.
+function RealCluster:maybe_configure()
+  local leader = self.settings and self:leader()
+  if leader and self.members[leader]:operate("set_members", { self.settings })
+  then
+    self.settings = nil
+  end
+end
+
+--- The members of the leader's latest configuration.
+---@return table<integer, true>? ids nil: no leader answers
+function RealCluster:configured()
+  local leader = self:leader()
+  local status = leader and self.members[leader]:status()
+  if not status then
+    return nil
+  end
+  local ids = {}
+  for _, member in ipairs(status.members) do
+    ids[member.id] = true
+  end
+  return ids
+end
+
+---@param self RealCluster
+---@param ids integer[]?
+---@return table[] pairs of id and address
+local function with_addresses(self, ids)
+  local list = {}
+  for i, id in ipairs(ids or {}) do
+    list[i] = { id, self.addresses[id] }
+  end
+  return list
+end
+
+--- Requests a change as an operator would who has seen an older configuration.
+--- The first one has index 1; no log reaches the index that is used then.
+---@param self RealCluster
+---@param leader MemberProcess
+---@param change table
+local function request_with_wrong_index(self, leader, change)
+  local status = leader:status()
+  if not status or status.configuration > status.commit then
+    return
+  end
+  local wrong = status.configuration > 1
+    and self.generator:number(status.configuration - 1) or 4000000000
+  if leader:operate("set_members", { { voters = change.voters,
+       learners = change.learners, expected = wrong } }) then
+    self:violate("configuration", ("member %d accepts a change of configuration"
+      .. " %.0f, but the latest is %.0f"):format(leader.id, wrong,
+        status.configuration))
+  end
+end
+
+--- Asks the leader for other members.
+---@param leader integer
+---@param voters integer[]
+---@param learners integer[]?
+function RealCluster:set_members(leader, voters, learners)
+  local change = { voters = with_addresses(self, voters),
+    learners = with_addresses(self, learners) }
+  if self.tries_wrong_index then
+    request_with_wrong_index(self, self.members[leader], change)
+  end
+  self.members[leader]:operate("set_members", { change })
+end
+
+return RealCluster
