@@ -8,13 +8,26 @@
 
 local object = {}
 
+-- Parses a line of nm -f sysv, which names the section. In position-independent
+-- code, a constant table of pointers is data that only the loader writes.
+local function sysv_symbol(line)
+  local name, kind, section = line:match("^(%S-)%s*|[^|]*|%s*(%a)%s*|.*|(.*)$")
+  if name and section:find("^%.data%.rel%.ro") then
+    kind = kind == "D" and "R" or "r"
+  end
+  return kind, name
+end
+
 --- Parses the output of nm: { { file = "core/raft/log.o", kind = "T",
 -- name = "raft_log_append" } }; the file is "" before the first is named.
 function object.symbols(listing)
   local found, current = {}, ""
   for line in listing:gmatch("[^\n]+") do
-    local file = line:match("^(%S+):$")
+    local file = line:match("^(%S+):$") or line:match("^Symbols from (%S+):$")
     local kind, name = line:match("^%s*%x*%s+(%a)%s+(%S+)$")
+    if not kind then
+      kind, name = sysv_symbol(line)
+    end
     if file then
       current = file
     elseif kind then

@@ -4,7 +4,7 @@ local number = require "raft.support.number"
 
 -- A program whose locale has a decimal comma, as it would use the toolkit.
 local PROGRAM = [[
-assert(os.setlocale "de_DE.UTF-8", "no such locale")
+assert(os.setlocale "de_DE", "no such locale")
 local json = require "raft.support.json"
 local history = require "raft.history"
 local number = require "raft.support.number"
@@ -41,7 +41,7 @@ describe("numbers as text", function ()
     local dir = os.tmpname()
     os.remove(dir)
     local made = os.execute(("mkdir %s && env -u LD_PRELOAD localedef"
-      .. " -i de_DE -f UTF-8 %s/de_DE.UTF-8 2> /dev/null"):format(dir, dir))
+      .. " -i de_DE -f ISO-8859-1 %s/de_DE 2> /dev/null"):format(dir, dir))
     if made ~= true and made ~= 0 then
       os.execute("rm -rf " .. dir)
       pending "the package locales is not installed"

@@ -135,6 +135,9 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
         if down[id] then world:start(id) end
       end
       check(world)
+      if not helper.full and seed >= 60 and led > 0 then
+        break
+      end
     end
     assert.is_true(led > 0, "it never led without a state")
   end)

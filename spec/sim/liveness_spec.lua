@@ -23,7 +23,7 @@ describe("sim: when a majority is healed, and the rest is", function ()
     it(heal .. ", clients are served", function ()
       local partial = 0
       for _, name in ipairs(PROFILES) do
-        for seed = 1, helper.full and 1000 or 4 do
+        for seed = 1, helper.full and 1000 or 2 do
           local result = run(name, seed, heal)
           assert(result.ok, result.violation
             and ("%s, seed %d: %s"):format(name, seed,

@@ -10,7 +10,8 @@ local ordered = require "raft.ordered"
 local scenario_file = require "raft.scenario.file"
 
 local FOLDER, LINES = "scripts/paper/", 60
-local SEEDS = helper.full and 20 or 8
+local SEEDS = helper.full and 20 or 8 -- at most, to find a failure
+local GOOD_SEEDS = helper.full and 20 or 3 -- on which a story must hold
 
 -- Name of a story -> { bug, check of the world that finds it; what is changed
 -- into what, and the words of the failure then }.
@@ -102,8 +103,8 @@ local function load_story(name)
 end
 
 -- The first failure of the seeds (with a check: by that one), or nil.
-local function fails(story, bug, check)
-  for seed = 1, SEEDS do
+local function fails(story, bug, check, seeds)
+  for seed = 1, seeds or SEEDS do
     local result = story:run { seed = seed, bug = bug }
     if not result.ok and (not check or check == result.violation.name) then
       return result.violation, seed
@@ -178,8 +179,8 @@ describe("the paper's stories", function()
         assert(not bug or text:find("--bug " .. bug, 1, true))
       end)
 
-    it(name .. " holds on seeds 1 to " .. SEEDS, function()
-      local violation, seed = fails(load_story(name))
+    it(name .. " holds on seeds 1 to " .. GOOD_SEEDS, function()
+      local violation, seed = fails(load_story(name), nil, nil, GOOD_SEEDS)
       assert(not violation, violation and ("seed %d: %s"):format(seed,
         violation.text))
     end)

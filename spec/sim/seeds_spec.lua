@@ -5,7 +5,8 @@
 local helper = require "spec.helper"
 local sim = require "raft.sim"
 
--- Seeds in the short form and in the long one.
+-- Seeds in the short form and in the long one. The short form ends after half
+-- of its seeds if everything in MUST has happened.
 local COUNTS = {
   quiet = { 5, 100 },
   messages = { 30, 1000 },
@@ -94,8 +95,17 @@ local function add(sums, result)
   end
 end
 
+local function has_all(name, sums)
+  for _, counter in ipairs(MUST[name]) do
+    if (sums[counter] or 0) == 0 then
+      return false
+    end
+  end
+  return true
+end
+
 local function run_seeds(name, from, count)
-  local sums = {}
+  local sums, ran = {}, 0
   for seed = from, from + count - 1 do
     local result = run(name, seed)
     if not result.ok then
@@ -104,9 +114,13 @@ local function run_seeds(name, from, count)
     end
     add(sums, result)
     add(sums, result.marks)
+    ran = ran + 1
+    if not helper.full and 2 * ran >= count and has_all(name, sums) then
+      break
+    end
   end
   print(("%-15s %5d seeds, %10d events, %7d writes, %7d reads"):format(name,
-    count, sums.events, sums.acknowledged, sums.reads_done))
+    ran, sums.events, sums.acknowledged, sums.reads_done))
   for _, counter in ipairs(MUST[name]) do
     assert(sums[counter], "no counter " .. counter)
     assert(sums[counter] > 0, counter .. " never happened")

@@ -350,6 +350,20 @@ describe("tidy: objects", function ()
       texts(object.state(object.symbols "0 b calls.0\n")))
   end)
 
+  it("tells constant tables from variables in a rock's objects", function ()
+    local path = os.tmpname()
+    local pipe = assert(io.popen(([[unset LD_PRELOAD
+      echo 'char *const names[] = { "a" }, *changing[] = { "b" };
+        int rand (void); int f (void) { return rand (); }' |
+      gcc -fPIC -x c -c -o %s - && nm -f sysv %s]]):format(path, path)))
+    local symbols = object.symbols((pipe:read "*a":gsub(path, "core/wal/a.o")))
+    pipe:close()
+    os.remove(path)
+    assert.same({ "a variable outside every struct: changing" },
+      texts(object.state(symbols)))
+    assert.same({ "core/wal must not call rand" }, texts(object.calls(symbols)))
+  end)
+
   it("finds calls into the world", function ()
     local function calls(room, name, more)
       return texts(object.calls(object.symbols("core/" .. room .. "/a.o:\n U "

@@ -1,0 +1,24 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The assertions of spec/shortcuts.lua decide as those of luassert do.
+
+local VALUES = { false, true, 0, "0", 0 / 0, {}, {}, { 1 }, { { 1 } },
+  { { 2 } } }
+
+describe("a shortcut of an assertion", function ()
+  for name in ("equal same is_true is_false is_nil truthy falsy"):gmatch "%S+"
+  do
+    it("agrees with assert." .. name, function ()
+      local function agrees(...)
+        return pcall(assert[name], ...) == pcall(assert.state()[name], ...)
+      end
+      assert(agrees())
+      for i = 0, #VALUES do -- 0 gives nil
+        assert(agrees(VALUES[i]), i)
+        for j = 0, #VALUES do
+          assert(agrees(VALUES[i], VALUES[j]), i .. ", " .. j)
+        end
+      end
+    end)
+  end
+end)
