@@ -28,6 +28,7 @@ static uint64_t majority_in (const struct raft *raft,
     for (uint32_t k = 0; k < raft->progress_count; k++) {
       if (raft->progress[k].id == voters->ids[i]) {
         reached[i] = field (&raft->progress[k]);
+        break;
       }
     }
   }

@@ -3,7 +3,7 @@
 ** invariant.c - conditions that always hold between two steps.
 **
 ** Each one has a name, so that a failure can be reported and searched for. The
-** simulator checks them after every event.
+** simulator checks them after every event that has stepped the engine.
 ** Sources: Paper Fig. 2 and 3; the idea is from the invariant class of
 ** LogCabin. */
 

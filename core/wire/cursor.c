@@ -227,17 +227,12 @@ int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count) {
 }
 
 /* The sender need not have chosen the shortest encoding, or an unsigned one. */
-int wire_cursor_unsigned (struct wire_cursor *cursor, uint64_t max,
-                          uint64_t *number) {
+int wire_cursor_wide_unsigned (struct wire_cursor *cursor, uint64_t max,
+                               uint64_t *number) {
   struct wire_cursor ahead = *cursor;
   unsigned head = cursor_head (&ahead);
   uint64_t read = 0;
   int status;
-  if (head <= 0x7f && head <= max) { /* most numbers are a single byte */
-    cursor->at = ahead.at;
-    *number = head;
-    return RAFT_OK;
-  }
   if (head >= 0xd0 && head <= 0xd3 && ahead.at < ahead.size
       && ahead.data[ahead.at] <= 0x7f) {
     head -= 4; /* an int that is not negative has the bytes of a uint */

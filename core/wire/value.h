@@ -95,12 +95,25 @@ int wire_cursor_skip (struct wire_cursor *cursor);
 ** Errors: RAFT_EMALFORMED: the next value has another type. */
 int wire_cursor_array (struct wire_cursor *cursor, uint32_t *count);
 int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count);
-int wire_cursor_unsigned (struct wire_cursor *cursor, uint64_t max,
-                          uint64_t *value); /* accepts 0 … max */
 int wire_cursor_boolean (struct wire_cursor *cursor, bool *value);
 int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *value);
 /* Returns the encoded bytes of the next complete value. */
 int wire_cursor_value (struct wire_cursor *cursor, struct wire_view *value);
+
+/* The part of wire_cursor_unsigned for numbers of more than one byte. */
+int wire_cursor_wide_unsigned (struct wire_cursor *cursor, uint64_t max,
+                               uint64_t *value);
+/* Reads a number from 0 to 'max'. Errors: RAFT_EMALFORMED. */
+static inline int wire_cursor_unsigned (struct wire_cursor *cursor,
+                                        uint64_t max, uint64_t *value) {
+  size_t at = cursor->at;
+  if (at >= cursor->size || cursor->data[at] > (max < 0x7f ? max : 0x7f)) {
+    return wire_cursor_wide_unsigned (cursor, max, value);
+  }
+  *value = cursor->data[at];
+  cursor->at = at + 1;
+  return RAFT_OK;
+}
 
 /* Checks that the bytes are exactly one value in canonical form.
 ** Errors: RAFT_EMALFORMED with the offset and the violated rule in *detail. */

@@ -182,6 +182,18 @@ static void try_rpc (struct wire_view view) {
   (void)wire_refusal_decode (rpc.params, &refusal);
 }
 
+/* Bytes with a valid envelope are also valid for the general decoder. */
+static void try_envelope (struct wire_view view) {
+  struct wire_envelope envelope;
+  struct wire_view params;
+  struct wire_rpc rpc;
+  if (wire_envelope_find (view.data, view.size, &params) == RAFT_OK
+      && wire_envelope_decode (params, &envelope) == RAFT_OK) {
+    raft_assert (wire_rpc_decode (view.data, view.size, &rpc) == RAFT_OK);
+    raft_assert (rpc.params.data == params.data);
+  }
+}
+
 int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   struct wire_view view;
   if (size == 0) {
@@ -194,7 +206,7 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
     case 1: try_configuration (view); try_versions (view); break;
     case 2: try_entry (view); try_run (view); break;
     case 3: try_body (view); break;
-    default: try_rpc (view);
+    default: try_rpc (view); try_envelope (view);
   }
   return 0;
 }

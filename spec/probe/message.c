@@ -233,6 +233,17 @@ static void push_decoded (lua_State *L, const struct wire_message *message) {
   lua_setfield (L, -2, "entry_bytes");
 }
 
+/* message_params (bytes) -> the params of a "raft" notification, or nothing */
+static int probe_message_params (lua_State *L) {
+  struct wire_view bytes = view_at (L, 1);
+  struct wire_view params;
+  if (wire_envelope_find (bytes.data, bytes.size, &params) != RAFT_OK) {
+    return 0;
+  }
+  lua_pushlstring (L, (const char *)params.data, params.size);
+  return 1;
+}
+
 /* message_decode (params, room) -> { group = , message = { … }, … } */
 static int probe_message_decode (lua_State *L) {
   struct wire_view params = view_at (L, 1);
@@ -423,6 +434,7 @@ static const luaL_Reg functions[] = {
   { "message_room", probe_message_room },
   { "message_room_calls", probe_message_room_calls },
   { "message_room_free", probe_message_room_free },
+  { "message_params", probe_message_params },
   { "message_decode", probe_message_decode },
   { "greeting_encode", probe_greeting_encode },
   { "greeting_decode", probe_greeting_decode },

@@ -62,13 +62,15 @@ static uint64_t announced_by (struct replica *replica, raft_id member) {
            : assumed_features (replica);
 }
 
-static uint64_t announced (struct replica *replica) {
+/* Returns the features that all members have announced, or 0 if they are all
+** among the 'known' ones. */
+static uint64_t announced (struct replica *replica, uint64_t known) {
   const struct wire_configuration *value = &replica->members->configuration;
   uint64_t all = replica->version.features;
-  for (uint32_t i = 0; i < value->member_count; i++) {
+  for (uint32_t i = 0; (all & ~known) != 0 && i < value->member_count; i++) {
     all &= announced_by (replica, value->members[i].id);
   }
-  return all;
+  return (all & ~known) != 0 ? all : 0;
 }
 
 uint64_t replica_features (const struct replica *replica) {
@@ -132,6 +134,10 @@ bool replica_process_features (struct replica *replica) {
   uint64_t base = WIRE_FEATURES_PAIRWISE;
   uint64_t wanted;
   uint64_t known = base | features->agreed;
+  if ((replica->version.features & ~known) == 0
+      && (features->agreed & ~replica->version.features) == 0) {
+    return false; /* this build has exactly the features that are in use */
+  }
   if (!has_all_features (replica) || replica->role != RAFT_LEADER
       || replica->now < features->again_at) {
     return false;
@@ -139,8 +145,8 @@ bool replica_process_features (struct replica *replica) {
   if (features->term == replica->term) {
     known |= features->proposed;
   }
-  wanted = announced (replica);
-  if ((wanted & WIRE_FEATURE_AGREE) == 0 || (wanted & ~known) == 0) {
+  wanted = announced (replica, known);
+  if ((wanted & WIRE_FEATURE_AGREE) == 0) {
     return false;
   }
   if (propose (replica, wanted & ~base) == RAFT_ENOMEM) {

@@ -101,7 +101,7 @@ struct sim_subject {
 
 struct sim_decisions {
   uint64_t salt;
-  uint32_t *counts; /* subjects so far, by kind and scope */
+  uint32_t *counts; /* subjects so far, by scope and kind */
 };
 
 RAFT_HIDDEN_BEGIN
