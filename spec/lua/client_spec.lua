@@ -231,7 +231,7 @@ describe("raft.client: without anybody there", function()
   it("refuses the 1025th call at once", function()
     local refused = {}
     for i = 1, 1025 do
-      client:propose(i, function(ok, message, code)
+      client:propose(i, { timeout = "600s" }, function(ok, message, code)
         assert.is_nil(ok)
         refused[message] = code
       end)
@@ -283,7 +283,7 @@ describe("raft.client: without anybody there", function()
   it("a callback that raises takes no other's end away", function()
     local told = 0
     for _ = 1, 1024 do
-      client:propose(1, function() end)
+      client:propose(1, { timeout = "600s" }, function() end)
     end
     for _ = 1, 3 do
       client:propose(2, function()
