@@ -2,7 +2,8 @@
 **
 ** encode.c - encoding a Lua value as canonical MessagePack.
 **
-** A table is traversed once to see whether it is an array. For a map, a second
+** Most commands are arrays of scalars, which take one traversal. Any other
+** table is traversed once to see whether it is an array. For a map, a second
 ** traversal collects its keys into a userdata, which is then sorted. The keys
 ** are also stored in a Lua table, so that they stay alive if a finalizer
 ** changes the map meanwhile. No memory leaks if Lua raises an error. The
@@ -289,6 +290,39 @@ static int encode_shaped (struct encoder *encoder, int table,
                          : encode_map (encoder, table, shape->count);
 }
 
+/* Whether the two values on top of the stack are the key 'position' and a
+** string, number or boolean. */
+static bool is_scalar_at (lua_State *L, size_t position) {
+  int type = lua_type (L, -1);
+  return (type == LUA_TSTRING || type == LUA_TNUMBER || type == LUA_TBOOLEAN)
+         && lua_type (L, -2) == LUA_TNUMBER
+         && lua_tonumber (L, -2) == (lua_Number)position;
+}
+
+/* Encodes a table if lua_next yields the keys 1 … n with scalars, and sets
+** *status. Otherwise returns false, and appends nothing. */
+static bool encode_scalars (struct encoder *encoder, int table, int *status) {
+  lua_State *L = encoder->L;
+  size_t count = (size_t)lua_rawlen (L, table);
+  size_t start = encoder->out->size, done = 0;
+  int top = lua_gettop (L);
+  if (count == 0 || count > INT32_MAX) {
+    return false;
+  }
+  *status = wire_value_array (encoder->out, (uint32_t)count);
+  lua_pushnil (L);
+  while (*status == RAFT_OK && lua_next (L, table) != 0) {
+    if (!is_scalar_at (L, ++done)) {
+      lua_settop (L, top);
+      encoder->out->size = start;
+      return false;
+    }
+    *status = encode_value (encoder, top + 2);
+    lua_pop (L, 1);
+  }
+  return true;
+}
+
 static int encode_table (struct encoder *encoder, int table) {
   const void *self = lua_topointer (encoder->L, table);
   struct table_shape shape = { 0, false };
@@ -303,6 +337,9 @@ static int encode_table (struct encoder *encoder, int table) {
     return encode_fail (encoder, "deeper than 64 tables", "");
   }
   luaL_checkstack (encoder->L, 8, "value");
+  if (encode_scalars (encoder, table, &status)) {
+    return status;
+  }
   status = find_shape (encoder, table, &shape);
   if (status == RAFT_OK) {
     encoder->tables[encoder->depth] = self;

@@ -60,8 +60,10 @@ void replica_session_table_free (struct session_table *table) {
 
 static uint64_t session_hash (uint64_t id) { return raft_mix (id); }
 
-static uint64_t record_hash (uint64_t session, uint64_t sequence) {
-  return raft_mix (raft_mix (session) + sequence);
+/* Consecutive commands get consecutive slots, in runs of 256. Lookups then
+** find their memory in the cache, and chains of a predictable length. */
+static inline uint64_t record_hash (uint64_t session, uint64_t sequence) {
+  return raft_mix (raft_mix (session) + sequence / 256) + sequence % 256;
 }
 
 static void *session_pool_new (struct session_table *table) {

@@ -68,6 +68,7 @@ describe("raft.decode", function ()
       ["9201"] = "at byte 0", ["0100"] = "at byte 1", ["a26"] = "at byte 0",
       ["81c001"] = "at byte 1", ["819001"] = "at byte 1",
       ["81cb3ff800000000000001"] = "at byte 1", ["9201c1"] = "at byte 2",
+      ["81910101"] = "at byte 1",
       [("91"):rep(64) .. "90"] = "at byte 64: more than 64 nested containers",
       [("81a161"):rep(65) .. "90"] = "more than 64 nested containers",
     } do
