@@ -107,6 +107,16 @@ function commands.init(raft, console, given)
   return cli.OK
 end
 
+---@param raft table the result of require "raft"
+---@param console raft.cli.Console
+---@param given table the options
+---@return integer exit_code
+function commands.move(raft, console, given)
+  local ok, message, code = raft.move { dir = given.dir,
+    addresses = members_by_id(given.addresses) }
+  return ok and cli.OK or failed(console, "move", message, code)
+end
+
 function commands.serve(raft, console, given, words)
   if (given.upgrade or given.repair) and not given.machine then
     console.err(("luaraft: serve: --%s needs the machine's file\n"):format(

@@ -26,6 +26,7 @@ local core = require "raft.core"
 ---@field inspect fun(dir: string, given: table?): true?, any, string?
 ---@field join fun(given: raft.join.Options): true?, string?, string?
 ---@field kv table a key-value store, to replicate or to build on
+---@field move fun(given: raft.move.Options): true?, string?, string?
 ---@field nemesis table faults for scenarios
 ---@field node fun(given: raft.node.Options): raft.Node?, string?, string?
 ---@field ordered table pairs, next and sort with the same order on all members
@@ -79,6 +80,7 @@ local FUNCTIONS = {
   init = { "raft.node", "init" },
   inspect = { "raft.inspect", "open" },
   join = { "raft.admin", "join" },
+  move = { "raft.node.moved", "move" },
   node = { "raft.node", "start" },
   recover = { "raft.recover", "recover" },
 }

@@ -11,6 +11,7 @@ local bug = require "raft.support.bug"
 local core = require "raft.core"
 local http = require "raft.node.http"
 local options = require "raft.support.options"
+local tasks = require "raft.node.tasks"
 
 local node = {}
 
@@ -18,7 +19,7 @@ local node = {}
 ---@class raft.Node
 ---@field handle raft.core.Node? nil: the node is closed
 ---@field on_log fun(record: raft.node.Record)?
----@field watch raft.upgrade.Watch? compares the machine file with the log
+---@field tasks raft.node.Task[]
 local Node = {}
 Node.__index = Node
 
@@ -159,8 +160,10 @@ function node.start(given)
   end
   local level = o.level or o.on_log and "info" or "none"
   local http_options, why = http.options(o)
-  if not http_options then
-    return nil, why, "invalid"
+  o.is_reported = o.on_log and LEVELS[level] >= LEVELS.warn
+  local list, problem = tasks.list(o)
+  if not http_options or not list then
+    return nil, why or problem, "invalid"
   end
   bug.set(o.bug, 1)
   local handle, message, code = core.node_start {
@@ -184,12 +187,8 @@ function node.start(given)
   if not handle then
     return nil, message, code
   end
-  local self = setmetatable({ handle = handle, on_log = o.on_log }, Node)
-  o.is_reported = o.on_log and LEVELS[level] >= LEVELS.warn
-  if o.machine and (o.upgrade or o.is_reported) then
-    self.watch = require("raft.upgrade.watch").new(o)
-  end
-  return self
+  return setmetatable({ handle = handle, on_log = o.on_log, tasks = list },
+    Node)
 end
 
 --- raft.init: makes the directory of a member, once, before its first start.
@@ -262,9 +261,7 @@ function Node:step(timeout)
     handle:wait(us)
   end
   take_records(self, handle)
-  if self.watch and self.handle and self.watch:step(handle) then
-    self.watch = nil
-  end
+  tasks.step(self.tasks, self.handle)
   if not self.handle then
     return nil, "the node is closed", "closed"
   end
@@ -319,7 +316,7 @@ function Node:run()
   handle:signals(true)
   local ok
   repeat
-    local why = handle:wait(self.watch and self.watch.pause_us)
+    local why = handle:wait(self.tasks[1] and self.tasks[1].pause_us)
     ok = self:step()
   until not ok or why == "signal"
   if not self.handle then

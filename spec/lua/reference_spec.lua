@@ -82,6 +82,7 @@ local THINGS = {
   ["raft.join"] = options(raft.join, "JOIN"),
   ["raft.backup.save"] = options(raft.backup.save, "SAVE"),
   ["raft.backup.restore"] = options(raft.backup.restore, "RESTORE"),
+  ["raft.move"] = options(raft.move, "MOVE"),
   ["raft.recover"] = options(raft.recover, "RECOVER"),
   ["raft.client"] = options(raft.client.new, "OPTIONS"),
   ["node:"] = functions(local_of(raft.node, "Node")),

@@ -3,6 +3,7 @@
 -- All members of a cluster get new addresses at the same time.
 
 local Cluster = require "spec.real.cluster"
+local raft = require "raft"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
@@ -45,7 +46,48 @@ local MOVE = [[
   kill $pids; wait $pids]]
 
 describe("a cluster that moves to other addresses #once", function ()
-  it("connects again, and stores the addresses", function ()
+  it("needs only luaraft move for each stopped member", function ()
+    local cluster, host = Cluster.new { member = { machine = "raft.kv" } },
+      Cluster.host()
+    local new = { host .. ":7101", host .. ":7102", host .. ":7103" }
+    local before = cluster:client { timeout = "60s" }
+    local after = assert(raft.client { new[1], new[2], new[3],
+      timeout = "60s" })
+    finally(function ()
+      before:close()
+      after:close()
+      cluster:close()
+    end)
+    local function refusal(addresses)
+      return select(2, raft.move { dir = cluster:dir_of(1),
+        addresses = addresses })
+    end
+    assert.matches("has no member 4", (refusal { [4] = new[1] }))
+    assert.matches("same address", (refusal { cluster.addresses[2] }))
+    cluster:start_all()
+    assert(before:propose { "add", "x", 1 })
+    cluster:wait("member 1", function () return cluster:status(1) end)
+    assert.equal("locked", (select(2, refusal(new))))
+    for id = 1, 3 do
+      cluster:kill(id)
+      cluster:wait_end(id)
+      assert.same({ 0, "", "" }, { cluster:luaraft("move --dir %s --addresses"
+        .. " 1=%s,2=%s,3=%s", cluster:dir_of(id), new[1], new[2], new[3]) })
+    end
+    for id = 1, 3 do
+      cluster:start(id)
+    end
+    cluster:wait("all members to have committed the addresses", function ()
+      return Cluster.sh(("ls %s/*/moved.json"):format(cluster.dir)) ~= 0
+    end)
+    assert.same({ true, 2 }, { after:propose { "add", "x", 1 } })
+    local _, status = assert(after:status(new[1]))
+    for id = 1, 3 do
+      assert.equal(new[id], status.members[id].address)
+    end
+  end)
+
+  it("also connects with serve --addresses #full", function ()
     local dir = Cluster.folder()
     finally(function () Cluster.sh("rm -r " .. dir) end)
     local code, out = Cluster.sh(MOVE:format(LUA, dir, Cluster.host(),

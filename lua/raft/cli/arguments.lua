@@ -42,6 +42,17 @@ local function add_init(parser)
     :args(1):argname("NAME"):convert(named("--name", parsers.cluster_name))
 end
 
+---@param parser table from argparse
+local function add_move(parser)
+  local command = parser:command("move",
+    "Tell a stopped member the new addresses of its cluster.")
+  command:option("--dir", "Directory of the member.")
+    :args(1):count(1):argname("DIR"):convert(named("--dir", directory))
+  command:option("--addresses", "New addresses: 1=host:port,2=host:port,...")
+    :args(1):count(1):argname("MEMBERS")
+    :convert(named("--addresses", address.members))
+end
+
 local function add_serve(parser)
   local command = parser:command("serve", "Run a member until a signal"
     .. " ends it.")
@@ -276,6 +287,7 @@ local function parser_of(version)
   require("raft.cli.cert").add(parser, read)
   require("raft.cli.wal").add(parser, read)
   require("raft.cli.backup").add(parser, read)
+  add_move(parser)
   require("raft.cli.recover").add(parser, read)
   require("raft.cli.bugs").add(parser, read)
   add_lint(parser)

@@ -83,7 +83,7 @@ local MAJORITY = [[
 These members are a majority, so nothing needs to be recovered: start them, and
 remove the missing members with luaraft members. All acknowledged writes are
 there, unless a directory was made again or is an older copy.
-If their addresses have changed, start them with luaraft serve --addresses.
+If their addresses have changed, run luaraft move for each of them first.
 ]]
 
 local function advice(found)

@@ -1,0 +1,157 @@
+-- SPDX-License-Identifier: MIT
+--
+-- moved.lua - new addresses for the members of a stopped cluster.
+--
+-- Addresses are part of the log, which only a leader may extend: entries added
+-- to each directory could differ at the same index and term. So raft.move
+-- writes the new addresses to a file beside the log. Members use them to meet,
+-- the leader commits them, and each member then removes its file.
+
+local configuration = require "raft.support.configuration"
+local core = require "raft.core"
+local json = require "raft.support.json"
+local options = require "raft.support.options"
+
+local moved = {}
+
+local FILE = "/moved.json"
+local PAUSE_US, ANSWER_US = 100 * 1000, 1000 * 1000
+
+---@alias raft.node.Move { id: integer, address: string, old: string }
+
+---@class raft.move.Options
+---@field dir string the directory of a member, which must not run
+---@field addresses string|table<integer, string> "1=host:port,2=host:port"
+
+local MOVE = {
+  addresses = { "members", required = true },
+  dir = { "path", required = true },
+}
+
+--- Adds the old addresses to the moves, and checks the result.
+---@param moves raft.node.Move[]
+---@param members table[] of the configuration in the log
+---@return string? problem
+local function complete(moves, members)
+  local address_of, id_at = {}, {}
+  for _, member in ipairs(members) do
+    address_of[member.id] = member.address
+  end
+  for _, move in ipairs(moves) do
+    move.old, address_of[move.id] = address_of[move.id], move.address
+    if not move.old then
+      return ("its log has no member %.0f"):format(move.id)
+    end
+  end
+  for _, member in ipairs(members) do
+    local at = address_of[member.id]
+    if id_at[at] then
+      return ("members %.0f and %.0f would have the same address, %s"):format(
+        id_at[at], member.id, at)
+    end
+    id_at[at] = member.id
+  end
+end
+
+--- raft.move: tells a stopped member where the members are from now on. It
+--- replaces an earlier move that the cluster has not committed.
+---@param given raft.move.Options
+---@return true?
+---@return string? message
+---@return string? code "locked": the member runs; also "invalid", "io", …
+function moved.move(given)
+  local o = options.check("raft.move", given, MOVE)
+  local found, message, code = core.directory_look { dir = o.dir }
+  if not found then
+    return nil, message, code
+  end
+  local problem = complete(o.addresses,
+    configuration.members(select(2, assert(core.decode(found.configuration)))))
+  if problem then
+    return nil, o.dir .. ": " .. problem, "invalid"
+  end
+  os.remove(o.dir .. FILE)
+  return core.file_store(o.dir .. FILE, json.encode(o.addresses) .. "\n", false)
+end
+
+---@param value any
+---@return boolean
+local function is_list_of_moves(value)
+  for _, move in ipairs(type(value) == "table" and value or {}) do
+    if type(move) ~= "table" or type(move.id) ~= "number"
+       or type(move.address) ~= "string" or type(move.old) ~= "string" then
+      return false
+    end
+  end
+  return type(value) == "table" and value[1] ~= nil
+end
+
+--- Reads the moves that wait in a directory.
+---@param dir string
+---@return raft.node.Move[]? moves nil: there are none, or they are unreadable
+---@return string? problem
+function moved.read(dir)
+  if not core.file_look(dir .. FILE) then
+    return nil
+  end
+  local file, message = io.open(dir .. FILE, "rb")
+  if not file then
+    return nil, message
+  end
+  local ok, moves = json.decode(file:read("*a") or "")
+  file:close()
+  if not ok or not is_list_of_moves(moves) then
+    return nil, dir .. FILE .. " is damaged: repeat luaraft move"
+  end
+  return moves
+end
+
+--- A move applies only while the log has its old address. So the file of a
+--- member that was down for long does not undo later changes.
+---@param moves raft.node.Move[]
+---@param status table
+---@return table? change parameters of set_members; nil: nothing is left to do
+local function change_for(moves, status)
+  local change, is_needed = { expected = status.configuration }, false
+  for _, member in ipairs(status.members) do
+    local at, role = member.address, member.voter and "voters" or "learners"
+    for _, move in ipairs(moves) do
+      if move.id == member.id and move.old == at and move.address ~= at then
+        at, is_needed = move.address, true
+      end
+    end
+    change[role] = change[role] or {}
+    table.insert(change[role], { member.id, at })
+  end
+  return is_needed and change or nil
+end
+
+--- Makes the task of a running member that gets its moves into the log. The
+--- leader refuses the request during another change; it is then repeated.
+---@param dir string
+---@param moves raft.node.Move[]
+---@return raft.node.Task
+function moved.task(dir, moves)
+  local task, due = { pause_us = PAUSE_US }, 0
+  function task.step(_, handle)
+    local status = core.now() >= due and handle:phase() == "open"
+      and handle:status()
+    if not status then
+      return false
+    end
+    due = core.now() + PAUSE_US
+    local change = change_for(moves, status)
+    if change and status.role == "leader" then
+      handle:order("set_members", select(2, assert(core.encode { change })),
+        ANSWER_US)
+    elseif not change and status.commit >= status.configuration
+           and status.leader ~= 0 then
+      os.remove(dir .. FILE)
+      return true
+    end
+    return false
+  end
+  return task
+end
+
+return moved

@@ -1,0 +1,47 @@
+-- SPDX-License-Identifier: MIT
+--
+-- tasks.lua - work that node:step does after the start of a member: storing new
+-- addresses, then comparing the machine's file with the log.
+
+local moved = require "raft.node.moved"
+
+local tasks = {}
+
+---@class raft.node.Task
+---@field pause_us number time until the next step is useful
+---@field step fun(self: any, handle: raft.core.Node): boolean true: it is done
+
+--- Lists the tasks of a member that is about to start.
+---@param o table the options of raft.node; gets the addresses of raft.move,
+--- unless it has others
+---@return raft.node.Task[]?
+---@return string? message
+function tasks.list(o)
+  local list = {}
+  if not o.addresses then
+    local moves, problem = moved.read(o.dir)
+    if problem then
+      return nil, problem
+    elseif moves then
+      o.addresses, list[1] = {}, moved.task(o.dir, moves)
+      for i, move in ipairs(moves) do
+        o.addresses[i] = { id = move.id, address = move.address }
+      end
+    end
+  end
+  if o.machine and (o.upgrade or o.is_reported) then
+    list[#list + 1] = require("raft.upgrade.watch").new(o)
+  end
+  return list
+end
+
+--- Takes a step of the first task, and removes the task when it is done.
+---@param list raft.node.Task[]
+---@param handle raft.core.Node? nil: the node is closed
+function tasks.step(list, handle)
+  if list[1] and handle and list[1]:step(handle) then
+    table.remove(list, 1)
+  end
+end
+
+return tasks
