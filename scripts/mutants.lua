@@ -103,7 +103,8 @@ local BY_SPEC = {
 local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
                 "leases", "handovers", "contested_five", "clock_31", "tight",
-                "priorities", "bulk", "rots", "set_backs", "upgrades" }
+                "priorities", "bulk", "rots", "set_backs", "upgrades",
+                "extremes" }
 
 -- Bug that is found rarely -> profile that finds it soonest.
 local HINTS = {
@@ -116,6 +117,9 @@ local HINTS = {
   lease_ignores_drift = "leases", lease_through_transfer = "handovers",
   transfer_for_ever = "handovers", install_stale = "members",
   awaited_cuts_log = "rots",
+  compact_too_far = "extremes", block_out_of_order = "extremes",
+  lease_of_old_round = "extremes", sender_unchecked = "extremes",
+  entry_time_forgotten = "extremes", outdated_change = "members",
   stale_vote = "contested", stable_by_index = "contested",
   read_old_round = "reads", read_without_round = "reads",
   change_before_noop = "members", joint_new_half = "members",
@@ -134,6 +138,7 @@ local HINTS = {
 -- Bug -> seed at which the search in that profile starts, because it has found
 -- the bug before. After a change of the traces it is as good as any other.
 local FIRST_SEEDS = {
+  block_out_of_order = 65, lease_of_old_round = 165,
   believe_page_cache = 209, learner_refuses = 610, lease_forgotten = 202,
   lease_ignores_drift = 82, position_without_start = 68, read_old_round = 438,
   refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 378,

@@ -86,6 +86,13 @@ local LONG = {
   { "read_without_round", ALONE }, { "truncate_always", CROWD },
 }
 
+-- Ready scenarios, and bugs that only their situations reach.
+local READY = {
+  extremes = { "compact_too_far", "block_out_of_order", "lease_of_old_round",
+    "lease_forgotten", "sender_unchecked", "entry_time_forgotten" },
+  members = { "outdated_change" },
+}
+
 local MOST = 10 * 60 -- seconds, until it is found
 
 local function is_found(runs, bug, nemesis, duration)
@@ -125,6 +132,25 @@ describe("luaraft chaos, in the build with bugs, #once", function ()
       local found, said = is_found(runs, row[1], row[2], "20s")
       assert.is_true(found, said)
     end)
+  end
+
+  for name, bugs in pairs(READY) do
+    local function run(flags)
+      local root = select(2, Cluster.sh "pwd"):gsub("%s+$", "")
+      return runs:run(("%s/scripts/chaos/%s.lua %s"):format(root, name, flags))
+    end
+
+    it_with_bugs("#full passes " .. name .. ".lua without a bug", function ()
+      assert.equal(0, run "")
+    end)
+
+    for _, bug in ipairs(bugs) do
+      it_with_bugs("#full finds " .. bug .. " by " .. name, function ()
+        local code, said = run("--time 3min --bug " .. bug)
+        assert.equal(1, code, said)
+        assert.matches(name .. ".lua: seed 1: ", said, 1, true)
+      end)
+    end
   end
 
   it_with_bugs("finds nothing where there is no bug", function ()
