@@ -165,7 +165,9 @@ end
 function code.describe(loader, options, is_renewed)
   local origin, sources = loader.origin, {}
   for name, text in next, loader.sources do
-    if is_renewed and (name == "raft.kv" or name == "")
+    -- A machine that was named raft.machine.kv_1 keeps that text.
+    if is_renewed
+       and (name == "raft.kv" or name == "" and origin.name == "kv.lua")
        and text == files.installed(files.KV_MODULES[1], loader.templates) then
       text = files.installed("raft.kv", loader.templates)
     end
