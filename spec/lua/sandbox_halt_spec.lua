@@ -226,7 +226,7 @@ describe("machine: memory", function()
 
   it("refuses a command at every limit, and never crashes", function()
     local halted, fine = 0, 0
-    for limit = 200000, 400000, 5000 do
+    for limit = 200000, 600000, 10000 do
       local machine = probe.machine_open {
         machine = "raft.kv", memory = limit,
       }
@@ -235,7 +235,7 @@ describe("machine: memory", function()
         index = index + 1
         local _
         _, _, code = machine:apply { {
-          index = index, command = { "set", "key" .. index, ("x"):rep(300) },
+          index = index, command = { "set", "key" .. index, ("x"):rep(600) },
         } }
       end
       if machine then
