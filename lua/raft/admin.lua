@@ -5,7 +5,8 @@
 --
 -- Admin requests go to a member on this computer, through a socket in its
 -- directory. So the file permissions of the directory decide who may administer
--- the member. Over the network they need a certificate of the role admin.
+-- the member. Over the network a request needs a certificate with the admin
+-- role.
 
 local admin_request = require "raft.admin.request"
 local bounds = require "raft.node.limits"
@@ -24,7 +25,8 @@ Admin.__index = Admin
 
 local ANSWER_TIMEOUT_US = 10 * 1000 * 1000
 local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
--- The leader abandons a change that makes no progress before this time.
+-- If a change makes no progress, the leader abandons it before this timeout
+-- expires.
 local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 
 ---@class raft.admin.Change
@@ -36,14 +38,14 @@ local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 ---@field expected integer? index of the configuration that the change is based
 --- on; if another configuration is current, the change is refused
 ---@field remove_several boolean? false refuses the removal of more than one
---- member, as the command does by default
+--- member, as `luaraft members` does by default
 ---@field lease string? how long a leader may answer reads without a round of
 --- heartbeats: "200ms"; "on" means 200 ms, "off" or "0ms" means never
 ---@field drift integer? by how much clocks may run too fast or too slow, in
 --- parts per million
 ---@field priorities string|table? "1=200,3=0" or { { 1, 200 }, { 3, 0 } }:
 --- leadership moves to the voter with the highest priority, 0 to 1000; members
---- that are not in the list keep theirs, which is 100 at first
+--- that are not in the list keep their priority, which is initially 100
 ---@field timeout string? how long to wait for the change
 
 local SET = {
@@ -62,7 +64,8 @@ local SET = {
 --- reused
 ---@field dir string a directory that is empty or does not exist
 ---@field to string[] addresses of members of the cluster
----@field tls string? a folder with the new member's certificate, or a client's
+---@field tls string? a folder with the certificate of the new member or of a
+--- client
 ---@field limits table<string, string|integer>? as for raft.node
 
 local JOIN = {
@@ -77,8 +80,8 @@ local ADDRESSES = { noun = "addresses", example = "host:port,host:port" }
 
 ---@class raft.admin.Options
 ---@field to string|string[] addresses of members; requests go to the leader
----@field tls string? a folder with a certificate of the role admin
----@field member integer? requests go to this member instead
+---@field tls string? a folder with a certificate that has the admin role
+---@field member integer? requests go to this member instead of the leader
 
 local REMOTE = {
   member = { "id" },
@@ -118,10 +121,10 @@ end
 ---@field members table[] { id = 1, address = "…", voter = true, learner =
 --- false, outgoing = false }; a leader adds the progress: match = 12, lag = 0
 ---@field changing boolean? leader only: a change is in progress
----@field catching_up table[]? leader only: new members that still receive the
---- log: { id = 4, round = 2, match = 5, target = 9 }
+---@field catching_up table[]? leader only: new members that are still receiving
+--- the log: { id = 4, round = 2, match = 5, target = 9 }
 
---- The current configuration of the cluster.
+--- Returns the current configuration of the cluster.
 ---@return true?
 ---@return raft.admin.Members|string members on failure: the error message
 ---@return string? code
@@ -129,7 +132,7 @@ function Admin:members()
   return ask(self, "members", {}, ANSWER_TIMEOUT_US)
 end
 
--- The ids of members that the wanted configuration no longer contains.
+-- Returns the ids of members that the wanted configuration no longer contains.
 local function removed_by(now, wanted)
   local is_named, removed = {}, {}
   for _, sets in ipairs { wanted.voters, wanted.learners or {} } do
@@ -145,9 +148,9 @@ local function removed_by(now, wanted)
   return removed
 end
 
--- Refuses a change that would remove several members: a typed list may be too
--- short by mistake. The leader itself answers requests
--- that it would refuse anyway, and repetitions of a change in progress.
+-- Refuses a change that would remove several members, because the operator may
+-- have left some out of the list by mistake. The check is skipped if the
+-- request will be refused anyway, or if it may repeat a change in progress.
 ---@return true?
 ---@return string? message
 ---@return string? code
@@ -168,8 +171,8 @@ local function check_removal(self, wanted)
 end
 
 --- Changes the configuration of the cluster and waits until the change has
--- ended. The member must be the leader. After a timeout the same call can be
--- repeated: it continues the change.
+-- ended. The member that receives the request must be the leader. After a
+-- timeout the same call can be repeated: it continues the change.
 ---@param given raft.admin.Change
 ---@return true?
 ---@return table|string? result { index = 9 }, the log entry with the new
@@ -205,7 +208,8 @@ function Admin:set(given)
     o.timeout or CHANGE_TIMEOUT_US)
 end
 
---- Transfers leadership to another member. The member must be the leader.
+--- Transfers leadership to another member. The member that receives the request
+-- must be the leader.
 ---@param id integer? the new leader; default: the leader chooses
 ---@return true?
 ---@return table|string result { leader = 2 }, or the error message
@@ -238,12 +242,14 @@ end
 
 ---@class raft.admin.Upgrade
 ---@field machine string a module name, or the path of a Lua file
----@field machine_options any? default: the options of the version in force
----@field sandbox boolean? default: the setting of the version in force
+---@field machine_options any? default: the options of the active version
+---@field sandbox boolean? default: the setting of the active version
 ---@field limits table? sessions, session_bytes and session_expire
----@field replaces integer? refused unless this version is in force
----@field close_first boolean? members free the old state before they convert
----@field timeout string? how long members may convert; default "60s"
+---@field replaces integer? the upgrade is refused unless this version is active
+---@field close_first boolean? members close the old machine before they convert
+--- its state
+---@field timeout string? how long members may take to convert their state;
+--- default "60s"
 ---@field dry_run boolean? changes nothing, and returns a raft.upgrade.Report
 ---@field commands integer? how many commands a dry run compares; default 500
 ---@field memory string|integer? limit for the machine of a dry run
@@ -284,8 +290,9 @@ function Admin:upgrade(given)
   return require("raft.upgrade.version").upgrade(request, o)
 end
 
--- Whether no member has ever had the id. A follower may lack the latest
--- configuration and answer wrongly; then the leader refuses to add the member.
+-- Checks that no member has ever had this id. A follower that lacks the latest
+-- configuration may miss a used id, but the leader will then refuse to add the
+-- member.
 ---@return true?
 ---@return string? message
 ---@return string? code

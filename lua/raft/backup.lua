@@ -3,8 +3,9 @@
 -- backup.lua - raft.backup: saves the state of a running cluster to a file,
 -- verifies such a file, and makes a new cluster from it. See docs/backup.md.
 --
--- A backup is a copy of a snapshot file (core/replica/snapshot/backup.c). It
--- gets its name only when it is complete, verified and durable.
+-- A backup is a copy of a snapshot file (core/replica/snapshot/backup.c). The
+-- copy is renamed to its final name only when it is complete, verified and
+-- durable.
 
 local bounds = require "raft.node.limits"
 local core = require "raft.core"
@@ -13,9 +14,10 @@ local output = require "raft.support.output"
 
 local backup = {}
 
--- Timeout of one answer; the first answer waits for a whole snapshot.
+-- The timeout for each answer. It is long because the member writes a whole
+-- snapshot before its first answer.
 local TIMEOUT_US = 60e6
--- Together, the attempts last longer than an election.
+-- The pause between retries and their number are chosen to outlast an election.
 local PAUSE_US, ROUNDS = 100e3, 50
 local NAME_BYTES = 63
 -- Error codes of temporary refusals: a later attempt may succeed.
@@ -35,7 +37,8 @@ local PASSING = { busy = true, not_leader = true, overloaded = true }
 ---@field dir string? the restored directory; after a restore, name, cluster and
 --- member describe the new cluster
 
--- Verifies a file; with 'init', also makes a directory from it.
+-- Verifies a backup file. If 'init' is given, also restores the backup into a
+-- new member directory.
 ---@param file string
 ---@param init table? as for core.node_init
 ---@return true?
@@ -153,8 +156,8 @@ local function summarize(members, messages)
   return table.concat(parts, "; ")
 end
 
--- Tries the members in order, and repeats the round while one of them may
--- succeed later.
+-- Asks each member in turn for a backup, and starts over as long as at least
+-- one of them fails with a temporary error.
 ---@param o table checked options
 ---@param path string
 ---@return true?
@@ -186,7 +189,8 @@ local function fetch_any(o, path)
   return nil, summarize(o.to, messages), codes[1]
 end
 
---- Saves a state with all commands that were acknowledged before the call.
+--- Saves a backup that includes all commands that were acknowledged before the
+-- call.
 ---@param given raft.backup.SaveOptions
 ---@return true?
 ---@return raft.backup.Info|string info on failure: the error message
@@ -224,8 +228,8 @@ end
 ---@field dir string the directory to make, which must not exist
 ---@field id integer one of 'members'
 ---@field members string|table<integer, string> members of the new cluster
----@field name string? name of the new cluster; default: the old one and
---- "-restored"
+---@field name string? name of the new cluster; default: the old name followed
+--- by "-restored"
 ---@field limits table? as for raft.node
 
 local RESTORE = {

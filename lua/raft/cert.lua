@@ -6,7 +6,7 @@
 --   assert(raft.cert.member { tls = "tls", id = 1, hosts = "a.example" })
 --   assert(raft.cert.client { tls = "tls", name = "nightly", role = "backup" })
 --
--- Keys get the mode 0600 and are never overwritten.
+-- Key files are created with mode 0600 and are never overwritten.
 
 local core = require "raft.core"
 local folder = require "raft.cert.folder"
@@ -95,7 +95,7 @@ end
 ---@class raft.cert.Authority
 ---@field tls string the folder; it is made if necessary
 ---@field name string? name of the cluster, as for raft.init; default "raft"
----@field valid string? for how long; default "3650d"
+---@field valid string? validity period; default "3650d"
 
 local AUTHORITY = { tls = TLS, name = { "string", default = "raft" },
   valid = { "string", default = "3650d" } }
@@ -150,7 +150,7 @@ end
 
 ---@class raft.cert.Client
 ---@field tls string the folder of the authority
----@field name string what machines see as entry.client
+---@field name string the client's name, which machines see as entry.client
 ---@field role string? "read", "write", "backup" or "admin"; not with 'renew'
 ---@field valid string? default "365d"
 ---@field renew boolean? replaces the certificate; key and role stay

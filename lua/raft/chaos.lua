@@ -19,24 +19,24 @@ local chaos = {}
 local FINAL = require("raft.workload.judge").FINAL
 local FIRST_PORT = 7100
 
--- Small segments, so that a log has more than one in a minute.
+-- Segments are small so that even a one-minute run fills more than one.
 local SEGMENT_BYTES = 512 * 1024
 
 ---@class ChaosOptions
 ---@field dir string an empty directory for the members
 ---@field seed integer?
----@field members integer? overrides the scenario's number
+---@field members integer? overrides the scenario's number of members
 ---@field duration string? duration of the workload, instead of the scenario's
 ---@field bug string? a known bug to switch on, such as "skip_sync"
----@field level string? records of members: "info" (the default), "debug" or
---- "wire"
+---@field level string? log level of the members: "info" (the default), "debug"
+--- or "wire"
 ---@field port integer? members listen at the ports after this one; default:
 --- 7100
----@field keep_traces integer? how many records are kept; default: 200000
+---@field keep_traces integer? how many trace records are kept; default: 200000
 ---@field namespaces boolean? true: each member has a network namespace; needs
 --- root
 ---@field tls boolean? members and clients use TLS, with changing certificates
----@field modules string? the package.cpath of members of another build
+---@field modules string? the package.cpath for members, to run another build
 ---@field watch function? see RunOptions of lua/raft/scenario.lua
 ---@field progress fun(result: SimResult)? called five times a second with what
 --- has happened so far
@@ -163,8 +163,7 @@ end
 
 -- ---- addresses ------------------------------------------------------------
 
--- Returns a random address of this computer, which no other program is likely
--- to use.
+-- Returns a random loopback address, which no other program is likely to use.
 local function draw_host()
   local file = io.open("/dev/urandom", "rb")
   local a, b, c = (file and file:read(3) or "abc"):byte(1, 3)

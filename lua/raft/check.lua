@@ -2,9 +2,9 @@
 --
 -- check.lua - decides whether a history is linearizable.
 --
--- A history is searched key by key. If no order explains the operations on one
--- key, the verdict is "not"; otherwise, if one search reached a limit, it is
--- "unknown".
+-- Each key is searched separately. The verdict is "not" if the operations on
+-- any key have no valid linearization. Otherwise it is "unknown" if any search
+-- reached a limit.
 
 local check_jepsen = require "raft.check.jepsen"
 local check_counterexample = require "raft.check.counterexample"
@@ -18,9 +18,11 @@ local messages = require "raft.support.messages"
 local check = {}
 
 ---@class CheckOptions
----@field model string|table|nil default: that of the history
----@field partition boolean? default: true: one search for each key
----@field counterexample boolean? default: true: finds the reason for "not"
+---@field model string|table|nil default: the history's model
+---@field partition boolean? whether each key is searched separately; default:
+--- true
+---@field counterexample boolean? whether to find a counterexample if the
+--- verdict is "not"; default: true
 ---@field states integer? limit of states for one search; default: 20000000
 ---@field bytes string? limit of memory for one search; default: "1GiB"
 ---@field time string? limit of processor time for all searches; default: none
@@ -36,8 +38,10 @@ local SCHEMA = {
 
 ---@class CheckResult
 ---@field linearizable boolean? nil: unknown
----@field verdict "linearizable"|"not"|"unknown" the same as a word
----@field reason "states"|"memory"|"time"|nil the limit, for "unknown"
+---@field verdict "linearizable"|"not"|"unknown" the field 'linearizable' as a
+--- string
+---@field reason "states"|"memory"|"time"|nil the limit that was reached, if the
+--- verdict is "unknown"
 ---@field states integer states visited by all searches
 ---@field peak_bytes integer
 ---@field key any the key to which the verdict "not" or "unknown" belongs
@@ -71,16 +75,16 @@ local function names()
   return list
 end
 
--- Finds a built-in model. Workloads write its name as an identifier:
--- cas_register.
+-- Finds a built-in model. Underscores count as hyphens, because workloads use
+-- names such as cas_register.
 local function built_in(name)
   local model = models[name:gsub("_", "-")]
   return type(model) == "table" and model or nil
 end
 
 --- Finds a model.
----@param given string|table?a name, the path of a Lua file, or a table
----  (check/user.lua)
+---@param given string|table? a name, the path of a Lua file, or a table
+--- (check/user.lua)
 ---@param history History? the history to check; nil: there is none yet
 ---@return table? model
 ---@return string? message
@@ -113,9 +117,9 @@ function check.known(given)
   return type(given) == "string" and built_in(given) or nil
 end
 
---- Checks a model before a history exists.
+--- Validates a model and its initial state, without needing a history.
 ---@param given string|table
----@param initial any the first state; nil: that of the model
+---@param initial any the initial state; default: the model's initial state
 ---@return true? ok
 ---@return string? message
 function check.is_model(given, initial)
@@ -147,8 +151,8 @@ local function add(total, part, one)
   end
 end
 
--- Searches all parts. Each gets a short search first, so that a difficult part
--- does not delay one that shows quickly that the history is not linearizable.
+-- Searches all parts. Every part first gets a short search, so that a difficult
+-- part does not delay finding an obvious violation in another part.
 local function search_all(parts, model, setting)
   local total = { verdict = "linearizable", states = 0, peak_bytes = 0 }
   local limits, hard = setting.limits, {}
@@ -184,7 +188,7 @@ end
 --- Checks a history; the same as history:check().
 ---@param history History
 ---@param given CheckOptions?
----@param level integer? stack level that an error names, as in error()
+---@param level integer? stack level at which to report an error, as in error()
 ---@return CheckResult
 function check.run(history, given, level)
   level = level or 1
@@ -196,7 +200,8 @@ function check.run(history, given, level)
   return result
 end
 
---- Checks a history with options that are checked already.
+--- Like check.run, but takes validated options and returns errors instead of
+-- raising them.
 ---@param history History
 ---@param o table the fields of CheckOptions; progress(what, count, total): is
 ---  called often, with "operations", "objects" or "states"

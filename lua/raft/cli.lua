@@ -28,11 +28,11 @@ cli.OK, cli.FAILED, cli.USAGE, cli.UNKNOWN, cli.INTERNAL = 0, 1, 2, 3, 4
 cli.REMOVED, cli.ROLLED_BACK, cli.DIVERGED = 5, 6, 7
 cli.INTERRUPTED = 130
 
--- Error codes after which a proposed command may still be applied. A query has
--- simply failed then, since it changes nothing.
+-- Error codes after which a proposed command may still be applied. For a query
+-- these codes mean plain failure, since it changes nothing.
 local UNKNOWN_CODES = { cancelled = true, timeout = true, unknown = true }
 
---- Where a subcommand prints.
+--- The output streams of a subcommand.
 ---@class raft.cli.Console
 ---@field out fun(text: string): any, string? writes to stdout; returns nil and
 --- a message on failure
@@ -40,7 +40,7 @@ local UNKNOWN_CODES = { cancelled = true, timeout = true, unknown = true }
 ---@field progress fun(text: string?)? shows a line on a terminal in place of
 --- the previous one; nil removes it
 
--- Parses the arguments; prints a mistake, or the text for --help.
+-- Parses the arguments. Prints any usage error, or the text for --help.
 ---@return table? given
 ---@return integer? exit_code if the command ends here
 local function parse(raft, console, words)
@@ -57,8 +57,8 @@ end
 
 -- ---- subcommands ---------------------------------------------------------
 
--- Name of a subcommand -> function (raft, console, given) that runs it and
--- returns the exit code. 'raft' is the table that require "raft" returns.
+-- Maps each subcommand name to a function (raft, console, given) that runs it
+-- and returns the exit code. 'raft' is the table that require "raft" returns.
 local commands = {}
 
 -- Prints why a subcommand failed.
@@ -327,11 +327,11 @@ local STANDARD = {
   end,
 }
 
--- Subcommands that run Lua code of users in this process: that code has a time
+-- These subcommands run the user's Lua code in this process, under a time
 -- limit.
 local RUNS_USER_CODE = { chaos = true, check = true, sim = true }
 
--- Replaces the error that Lua raises for Ctrl-C.
+-- A sentinel that replaces the error which Lua raises for Ctrl-C.
 local INTERRUPT = {}
 
 --- Runs one command line.

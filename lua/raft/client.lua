@@ -35,15 +35,17 @@ local track, type = calls.track, type
 ---@field handle raft.core.Client
 ---@field addresses string[] addresses of the members
 ---@field deadline integer default timeout of requests, in microseconds
----@field calls (raft.Call|false)[] calls that have not ended, by number
----@field numbers integer[] the batch: numbers of calls that have succeeded
+---@field calls (raft.Call|false)[] calls that are pending, by number
+---@field numbers integer[] numbers of the successful calls that were last
+--- fetched, as one batch, from the C client
 ---@field results any[] the results of these calls
 ---@field batch_size integer
----@field finished integer how many calls of the batch have ended
+---@field finished integer how many calls of the batch have been delivered
 ---@field count integer how many calls have not ended
 ---@field refused table[] calls that the C client refused, with their results
----@field waiters table<integer|raft.Call, thread[]> coroutines that wait for a
---- call, by its number if it has one; later calls reuse the lists
+---@field waiters table<integer|raft.Call, thread[]> the coroutines that wait
+--- for each call. The key is the call's number, or the call itself if it has no
+--- number. The lists are reused for later calls
 ---@field ready thread[] coroutines that can continue
 ---@field tasks table<thread, string> coroutines of client:go: "running" or
 --- "waiting"
@@ -67,7 +69,8 @@ local OPTIONS = {
   tls = { "path" },
 }
 
--- The clients that are open. One look-up checks the 'self' of a request.
+-- The set of open clients. A single lookup in it verifies that 'self' is a
+-- client and is not closed.
 local is_open = setmetatable({}, { __mode = "k" })
 
 local function check_open(client, where, level)
@@ -78,7 +81,7 @@ end
 
 -- ---- the event loop -------------------------------------------------------
 
---- One iteration of the event loop: sends, receives and runs callbacks.
+--- Runs one iteration of the event loop: sends, receives and runs callbacks.
 ---@param wait string? how long to wait for the network, "10ms"; default: not
 --- at all
 function Client:step(wait)
@@ -120,8 +123,9 @@ function Client:go(fn, ...)
   return task
 end
 
---- A file descriptor for the event loop of the host program. Call client:step
--- when it is readable, and when the time that client:timeout returns is over.
+--- Returns a file descriptor for the host program's event loop. Call
+-- client:step when the descriptor is readable, or when the timeout from
+-- client:timeout expires.
 ---@return integer
 function Client:fd()
   calls.check_self(self, Client, "fd", "client")
@@ -129,8 +133,8 @@ function Client:fd()
   return self.handle:fd()
 end
 
---- After how many seconds client:step must be called even if client:fd is not
--- readable: for deadlines and retries.
+--- Returns the seconds until the next deadline or retry. Call client:step after
+-- that time, even if client:fd is not readable.
 ---@return number? seconds nil: no time limit
 function Client:timeout()
   calls.check_self(self, Client, "timeout", "client")
@@ -142,7 +146,7 @@ function Client:timeout()
   return wait_us and wait_us / 1e6
 end
 
---- The number of requests that have not ended.
+--- Returns the number of requests that have not ended.
 ---@return integer
 function Client:outstanding()
   calls.check_self(self, Client, "outstanding", "client")
@@ -177,8 +181,8 @@ local function read_arguments(self, method, given, callback)
     or methods.check_options(method, given), callback
 end
 
--- The C client's number of a member that the caller gave by its address, or by
--- its position in the client's list.
+-- Returns the C client's zero-based index of a member. 'at' is the member's
+-- address, or its position in the client's address list.
 local function endpoint_of(self, at)
   for i, member in ipairs(self.addresses) do
     if at == i or at == member then
@@ -198,8 +202,8 @@ end
 -- the result of machine:apply.
 ---@param command any
 ---@param given raft.client.ProposeOptions?
----@param callback function? receives the results; then this returns a raft.Call
---- at once
+---@param callback function? receives the results; if it is given, the method
+--- returns a raft.Call at once
 ---@return true|raft.Call|nil ok
 ---@return any result on failure: the error message
 ---@return string? code
@@ -213,8 +217,8 @@ function Client:propose(command, given, callback)
   return call:wait()
 end
 
---- Sends a question, which one member passes to machine:query, and waits for
--- the answer. The state does not change.
+--- Sends a read-only query, which one member passes to machine:query, and waits
+-- for the answer. The state does not change.
 ---@param question any
 ---@param given raft.client.QueryOptions?
 ---@param callback function? as for client:propose
@@ -283,9 +287,9 @@ end
 
 -- ---- open and close -------------------------------------------------------
 
---- Closes the session and the connections, without waiting. Requests that have
--- not ended end now: with the code "closed" if they were never sent, else with
--- "unknown", since the cluster may apply them.
+--- Closes the session and the connections, without waiting. Pending requests
+-- fail with the code "closed" if they were never sent. Otherwise they fail with
+-- "unknown", since the cluster may still apply them.
 function Client:close()
   calls.check_self(self, Client, "close", "client")
   if not self.handle:is_closed() then
@@ -299,10 +303,10 @@ Client.__close = Client.close
 
 local client = {}
 
---- Makes a client; raft.client { … } calls this. It connects with its first
--- request.
+--- Makes a client; raft.client { … } calls this. The client connects when it
+-- sends its first request.
 ---@param given raft.client.Options
----@param level integer? caller that a misuse error names, as for error()
+---@param level integer? stack level at which misuse is reported, as for error()
 ---@return raft.Client?
 ---@return string? message
 ---@return string? code
@@ -340,7 +344,7 @@ end
 
 return setmetatable(client, {
   __call = function(_, given)
-    -- Not a tail call: it would remove a stack level that errors count.
+    -- Avoids a tail call, which would make errors point to the wrong caller.
     local made, message, code = client.new(given, 2)
     return made, message, code
   end,

@@ -7,10 +7,10 @@
 --   h:ok(op, nil, 2500)                                -- or h:fail, h:info
 --   h:check().verdict                                  -- "linearizable"
 --
--- The order of the calls is the order of the events. Times are only shown to
--- people, unless reads have an age (history:allow_age).
+-- Events are ordered by the sequence in which they are added. Timestamps are
+-- only for display, unless stale reads have a maximum age (history:allow_age).
 --
--- An event is a table, and a line in a file of JSON lines:
+-- Each event is a table, which is stored as one line in a JSON Lines file:
 --
 --   { process = 1, type = "invoke", f = "put", key = "x", value = "a",
 --     time = 1000 }
@@ -28,7 +28,7 @@ local messages = require "raft.support.messages"
 ---@field operations table[] by number
 ---@field list table[] the events, in order
 ---@field running table<any, table> the unfinished operation of each process
----@field initial any the first state
+---@field initial any the initial state
 ---@field known table? see check.known
 ---@field no_model string? if read from a file: why no model fits its operations
 ---@field notes string[]? if read from a file: warnings for the user
@@ -39,7 +39,7 @@ local history = { History = History }
 
 ---@class HistoryOptions
 ---@field model string|table|nil for check(); see check.model
----@field initial any the first state; default: that of the model
+---@field initial any the initial state; default: the model's initial state
 
 local SCHEMA = {
   model = { "any" },
@@ -67,13 +67,14 @@ local function check_time(where, time, level)
   end
 end
 
--- Adds the call of an operation. 'event' is kept, and its missing fields are
--- set.
+-- Records the invocation of an operation. Takes ownership of 'event' and fills
+-- in its missing fields.
 local function begin(self, process, event, line)
   local number, call = #self.operations + 1, #self.list + 1
   event.process, event.type, event.operation = process, "invoke", number
   self.list[call] = event
-  self.operations[number] = { -- all fields, so that the table never grows
+  -- All fields are listed here, so that the table is never resized.
+  self.operations[number] = {
     number = number, process = process, f = event.f, key = event.key,
     input = event.value, call = call, call_time = event.time, line = line,
     finish = nil, outcome = nil, output = nil, end_time = nil, reason = nil,
@@ -84,7 +85,8 @@ local function begin(self, process, event, line)
   return number
 end
 
--- Adds the end of an operation. 'event' is kept, its missing fields are set.
+-- Records the completion of an operation. Takes ownership of 'event' and fills
+-- in its missing fields.
 local function conclude(self, operation, event)
   local finish = #self.list + 1
   event.process, event.f, event.key = operation.process, operation.f,
@@ -100,14 +102,14 @@ local function conclude(self, operation, event)
   self.running[operation.process] = nil
 end
 
--- history/file.lua uses these for events that it has checked.
+-- Exported for history/file.lua, which validates the events itself.
 history.begin, history.conclude = begin, conclude
 
---- Adds the call of an operation.
----@param process integer|string has one operation at a time
+--- Records the invocation of an operation.
+---@param process integer|string the client, which runs one operation at a time
 ---@param f string the operation, as the model names it
----@param key any the part of the state that it concerns; nil: there are no
----  parts
+---@param key any the key that the operation accesses; nil if the model has no
+--- keys
 ---@param value any its argument
 ---@param time_us integer? microseconds
 ---@return integer number of the operation, from 1
@@ -131,7 +133,7 @@ function History:invoke(process, f, key, value, time_us)
                                 time = time_us })
 end
 
--- Adds the end of an operation. 'what' is { type, value, reason }.
+-- Records the completion of an operation. 'what' is { type, value, reason }.
 local function finish(self, number, time_us, what)
   local where = "history:" .. what.type
   local operation = self.operations[number]
@@ -147,9 +149,9 @@ local function finish(self, number, time_us, what)
   conclude(self, operation, what)
 end
 
---- Allows a stale read to see old data: its answer is right if it was the
---- state at any time in the given period before its call. All events of such a
---- history need times.
+--- Allows a stale read to see old data. The read is correct if its result was
+--- current at some point within 'age_us' before the call. All events in such a
+--- history need timestamps.
 ---@param number integer number of the operation
 ---@param age_us integer microseconds
 function History:allow_age(number, age_us)
@@ -170,7 +172,7 @@ end
 
 --- Ends an operation that took effect.
 ---@param number integer number of the operation
----@param value any what was seen; nil: nothing, or the answer nil
+---@param value any the result of the operation, which may be nil
 ---@param time_us integer?
 function History:ok(number, value, time_us)
   finish(self, number, time_us, { type = "ok", value = value })
@@ -212,8 +214,8 @@ function History.bytes(_)
   return 0
 end
 
---- Iterates over all operations. Their tables may have no times and positions,
---- and are valid until the next step.
+--- Iterates over all operations. An operation's table may lack timestamps and
+--- event positions, and is valid only until the next iteration.
 ---@return fun(): (integer?, table?) next returns a number and its operation
 function History:each()
   local number = 0
@@ -241,10 +243,10 @@ end
 ---@return CheckResult
 function History:check(given)
   local result = require("raft.check").run(self, given, 2)
-  return result -- no tail call: errors count stack levels
+  return result -- a tail call would make errors point to the wrong caller
 end
 
---- Reads a history from a file: JSON, EDN, or a log of Jepsen.
+--- Reads a history from a file: JSON, EDN, or a Jepsen log.
 ---@param path string "-": the standard input
 ---@param given { bytes: integer?, progress: fun(bytes_read: integer)? }?
 ---  bytes: limit of memory

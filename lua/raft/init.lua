@@ -21,7 +21,8 @@ local core = require "raft.core"
 ---@field cert table makes and revokes certificates for TLS
 ---@field check_report table shows why a history is not linearizable
 ---@field client table see raft/client.lua; raft.client { "host:port" }
----@field history table what clients did and saw, to check it
+---@field history table records client operations for the linearizability
+--- checker
 ---@field init fun(given: raft.init.Options): true?, string?, string?
 ---@field inspect fun(dir: string, given: table?): true?, any, string?
 ---@field join fun(given: raft.join.Options): true?, string?, string?
@@ -74,7 +75,7 @@ local MODULES = {
   workload = "raft.workload",
 }
 
--- Fields of raft that are functions, with their module and their name there.
+-- Fields of raft that are functions, as { module, name in that module }.
 local FUNCTIONS = {
   admin = { "raft.admin", "open" },
   init = { "raft.node", "init" },

@@ -18,9 +18,10 @@ local inspect = {}
 ---@class raft.inspect.Directory
 ---@field dir string
 ---@field holder integer? process that uses the directory
----@field log table { member = 1, cluster_id = "…", incarnation_id = "…", term =
---- 7, vote = 1, base = 0, last = 12, members = { { id = 1, address = "…",
---- voter = true, … }, … }, … }: what the readable part of the log says
+---@field log table { member = 1, cluster_id = "…", incarnation_id = "…",
+--- term = 7, vote = 1, base = 0, last = 12, members = { { id = 1,
+--- address = "…", voter = true, … }, … }, … }: the state stored in the readable
+--- part of the log
 ---@field segments table[] log files: { name = "log-0000000001", first = 1,
 --- last = 12, first_term = 1, last_term = 7, batches = 9, entries = 12, size =
 --- 65536, end = 4096, torn = 0 }; 'message' and 'code' if damaged
@@ -70,7 +71,7 @@ local function add_problem(self, checked)
   end
 end
 
--- Adds the ids under the names that a member's status has for them.
+-- Adds cluster_id and incarnation_id, the names that a member's status uses.
 local function add_ids(found)
   found.cluster_id, found.incarnation_id = found.cluster, found.incarnation
 end
@@ -105,7 +106,8 @@ local function add_payload_problem(self, segment)
   end
 end
 
--- Sets self.log, once: to what the log says up to the first damage.
+-- Stores the contents read so far in self.log. Only the first call has an
+-- effect, so self.log describes the log up to the first damage.
 local function keep_contents(self)
   if not self.log then
     self.log = self.survey:contents()
@@ -147,8 +149,8 @@ local function read_segments(self, numbers, covered)
   keep_contents(self)
 end
 
--- Adds a problem for each snapshot that another member made: its file was
--- copied into this directory.
+-- Reports each snapshot that was written by another member, and so must have
+-- been copied into this directory.
 local function check_origin_of_snapshots(self)
   local log = self.log
   for _, one in ipairs(self.snapshots) do
@@ -190,7 +192,7 @@ local function read_once(dir, given)
   return self
 end
 
--- Reads the directory; again if it is in use and seems damaged.
+-- Reads the directory, and retries if it is in use and seems damaged.
 local function read(dir, given)
   local self, message, code = read_once(dir, given)
   for _ = 2, READS_MAX do
@@ -238,11 +240,12 @@ end
 --- has it
 ---@field key string? idempotency key
 ---@field value any? what was proposed
----@field members table[]? of a configuration: its members, as in the log
----@field bytes string? instead of 'value': this Lua cannot represent the value
+---@field members table[]? the members, if the entry is a configuration
+---@field bytes string? the encoded value, if this Lua version cannot represent
+--- it
 ---@field stands boolean false: a leader replaced the entry by another one
 
--- A record of the survey as an entry with a decoded value.
+-- Converts a raw log record to an entry with a decoded value.
 local function entry_of(record)
   local one = { index = record.index, term = record.term,
     time = record.time, kind = record.kind, session = record.session,
@@ -261,7 +264,8 @@ local function entry_of(record)
   return one
 end
 
--- Calls fn(record) for each record of the segment that the survey has open.
+-- Calls fn(record) for each record of the segment that the log reader
+-- (self.survey) has open.
 local function each_record(self, segment, fn)
   local at = 512 -- after the file header
   local batch = self.survey:batch(at)
@@ -274,10 +278,10 @@ local function each_record(self, segment, fn)
   end
 end
 
--- Reads all segments again, so that the survey finds out which entries were
--- replaced later.
----@return boolean false: a segment was readable before and is no longer; a
---- running member deletes its oldest segments
+-- Reads all segments again, so that the log reader (self.survey) learns which
+-- entries were later overwritten.
+---@return boolean is_unchanged false if a segment is no longer readable, which
+--- happens when a running member deletes its oldest segments
 local function reads_as_before(self, last)
   local survey, is_as_before = self.survey, true
   survey:begin(self.segments[1].number, ALL_ENTRIES)

@@ -59,7 +59,7 @@ local function inject_fault(cluster, generator)
   end
 end
 
--- Makes the function 'run' of the scenario; it counts commands in
+-- Returns the scenario's 'run' function, which counts the commands in
 -- progress.count.
 local function new_run(commands, generator, has_time, progress)
   return function(cluster)
@@ -78,8 +78,8 @@ local function new_run(commands, generator, has_time, progress)
   end
 end
 
--- Applies commands in a simulated cluster with faults, which compares the
--- states of its members.
+-- Applies commands in a simulated cluster with faults. The simulator compares
+-- the states of the members.
 ---@return true? ok
 local function test_cluster(drive, path, given, commands, has_time)
   local progress = { count = 0 }
@@ -114,8 +114,8 @@ local function run_tests(drive, path, given, commands)
     and drive:check_failures()
 end
 
--- What the user should know although it is not a problem: tests that were not
--- possible, and uses of functions that may differ between members.
+-- Collects warnings that do not fail the lint. They cover tests that could not
+-- run, and uses of functions that may behave differently on each member.
 local function remarks_of(path, given, drive, commands)
   local remarks = {}
   if not given.sandbox then
@@ -149,10 +149,11 @@ end
 --- 7, command = the value, shown = the value as JSON }
 ---@field machine string path of the machine's file
 ---@field seed integer
----@field commands integer applied to the three instances
+---@field commands integer number of commands applied to the three instances
 ---@field errors integer how many of these commands raised an error
----@field cluster_commands integer applied in the simulated cluster
----@field instructions integer the most that one command took
+---@field cluster_commands integer number of commands applied in the simulated
+--- cluster
+---@field instructions integer the highest instruction count of any command
 ---@field remarks { place: string, text: string }[]
 
 --- Tests one machine.

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- nemesis.lua - raft.nemesis: which faults a cluster has, and when.
+-- nemesis.lua - raft.nemesis: decides which faults to inject, and when.
 --
 --   local nemesis = require("raft").nemesis
 --   return raft.scenario {
@@ -14,10 +14,10 @@
 --   }
 --
 -- There are functions for single faults, and functions that combine faults:
--- mix, sequence, all, stagger, at_random, during, limit. Times are "2s", or {
--- "100ms", "2s" } for a random time in between. Random decisions depend on the
--- seed of the run. A nemesis keeps no state of a run, so one value can serve
--- many runs.
+-- mix, sequence, all, stagger, at_random, during, limit. Times are "2s", or
+-- { "100ms", "2s" } for a random time in between. Random decisions depend on
+-- the seed of the run. A nemesis keeps no per-run state, so it can be reused
+-- for many runs.
 
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
@@ -30,7 +30,7 @@ local Nemesis = cycle.Nemesis
 local new, read_time = cycle.new, cycle.read_time
 local sleep = cycle.sleep
 
--- The functions for single faults, to which this file adds the others.
+-- This file adds the combinators to the table of single faults.
 local nemesis = require "raft.nemesis.faults"
 
 --- Lists the faults of a run: { { name = "kill", targets = { 2 }, from =
@@ -103,8 +103,9 @@ local function check_weights(where, weights, count, level)
   return total
 end
 
--- Combines the 'lack' functions of several nemeses. The result returns the
--- first missing requirement, and whether every nemesis misses one.
+-- Combines the 'lack' functions, which report what a cluster lacks for a
+-- nemesis. The combined function returns the first unmet requirement, and
+-- whether every nemesis has an unmet requirement.
 local function lack_of(list)
   return function (cluster)
     local first, count = nil, 0
@@ -116,7 +117,8 @@ local function lack_of(list)
   end
 end
 
--- A mix can still act if only some of its nemeses lack something.
+-- Reports an unmet requirement only if none of the nemeses can act, because a
+-- mix needs just one usable nemesis.
 local function lack_of_all(list)
   local lack = lack_of(list)
   return function (cluster)
@@ -172,8 +174,8 @@ local function in_parallel(list, cluster, method, ...)
 end
 
 --- Runs several nemeses concurrently, each with its own pauses.
----@param given table { a, b, every = "1s" }; every: the pause between two
----  rounds, used where another nemesis runs this one
+---@param given table { a, b, every = "1s" }. 'every' is the pause between
+--- rounds, and applies only if this nemesis is nested in another.
 ---@return Nemesis
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {
@@ -335,6 +337,7 @@ function nemesis.everything(given)
   return nemesis.all { mix, mix, mix }
 end
 
---- An unknown name, such as nemesis.partitoin, raises at the user's line.
+--- An unknown name, such as nemesis.partitoin, raises an error at the user's
+-- line.
 return setmetatable(nemesis,
   { __index = user_line.strict("raft.nemesis", nemesis) })

@@ -23,7 +23,7 @@ local node = {}
 local Node = {}
 Node.__index = Node
 
---- One log record: what happened in the member.
+--- A log record, which describes one event in the member.
 ---@class raft.node.Record
 ---@field wall integer wall time, in microseconds since 1970
 ---@field time integer monotonic time, in microseconds
@@ -36,7 +36,7 @@ Node.__index = Node
 ---@field text string such as "raft.role from=follower to=candidate"
 ---@field json string the record as a JSON object
 
--- Log level -> bits of the levels that it includes.
+-- Maps each log level to the bit mask of the levels that it includes.
 local LEVELS = {
   none = 0, error = 1, warn = 3, info = 7, debug = 15, wire = 31,
 }
@@ -47,15 +47,15 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 
 ---@class raft.node.Options
 ---@field dir string the directory that raft.init made
----@field machine string? a module name, or the path of a Lua file: the first
---- version; not needed once the log has one
----@field upgrade boolean? proposes the file if it is new, for development
----@field repair integer? the file runs in place of this version, which cannot
---- start
+---@field machine string? module name or Lua file of the first version; optional
+--- once the log contains the machine's code
+---@field upgrade boolean? for development: upgrades if the file has changed
+---@field repair integer? number of a machine version that cannot start; the
+--- file in 'machine' runs in its place
 ---@field machine_options any? passed to the machine's new()
 ---@field listen string? "host:port"; default: the member's own address
 ---@field http string? "host:port" of a further port, for HTTP only
----@field http_hosts string? further names for the header Host: "a.example,b"
+---@field http_hosts string? extra allowed Host headers: "a.example,b"
 ---@field http_token_file string? a file with a token for /metrics and the live
 --- page
 ---@field tls string? a folder of certificates, see docs/secure.md
@@ -73,8 +73,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- measured round trips
 ---@field election_spread string? the longest random time that is added to the
 --- election timeout; default "250ms"
----@field check_quorum string? a leader without answers of a majority for this
---- time steps down; default "500ms"
+---@field check_quorum string? a leader steps down if no majority has answered
+--- for this long; default "500ms"
 ---@field idle_after string? default "5s", "0s" is never; see docs/timing.md
 ---@field on_log fun(record: raft.node.Record)?
 ---@field level string? which records on_log gets: "none", "error", "warn",
@@ -212,7 +212,7 @@ end
 
 -- ---- the node --------------------------------------------------------------
 
--- The member in C; raises when the node is closed.
+-- Returns the C handle, or raises an error if the node is closed.
 local function open_handle(self, name)
   if not self.handle then
     error(("node:%s: the node is closed"):format(name), 3)
@@ -297,8 +297,8 @@ local function stop(self, handle)
 end
 
 -- If the member is the leader, transfers leadership before it stops, so that
--- clients do not wait for an election timeout. A failure is ignored: the member
--- stops in any case.
+-- clients do not wait for an election timeout. A failure is ignored, since the
+-- member stops in any case.
 local function transfer_leadership(handle)
   handle:order("transfer", NO_ARGUMENTS, TRANSFER_TIMEOUT_US)
 end
@@ -376,7 +376,7 @@ function Node:metrics()
   return true, require("raft.node.metrics").text { status }
 end
 
---- Stops the member: answers waiting clients, completes the log and joins the
+--- Stops the member: answers waiting clients, flushes the log and joins the
 -- threads. on_log gets the last records. On a closed node this does nothing.
 ---@return true?
 ---@return string? message an apply or a sync did not return within

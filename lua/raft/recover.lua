@@ -3,9 +3,9 @@
 -- recover.lua - raft.recover: makes a new cluster from one remaining member
 -- when a majority is lost permanently.
 --
--- Raft cannot continue without a majority. This reads the directories of the
--- remaining members, finds the one with the latest entries, and copies its log
--- into a new directory, for a new cluster with one member. The given
+-- Raft cannot continue without a majority. This module reads the directories of
+-- the remaining members, finds the one with the latest entries, and copies its
+-- log into a new directory, for a new cluster with one member. The given
 -- directories are never changed. recover/checks.lua decides when the operation
 -- is refused, core/recover/recover.h makes the directory.
 
@@ -20,8 +20,8 @@ local messages = require "raft.support.messages"
 local recover = {}
 
 ---@class raft.recover.Options
----@field dir string|string[] directories of remaining members, which must not
---- run
+---@field dir string|string[] directories of remaining members, which must be
+--- stopped
 ---@field into string? the directory to make; default: only read and compare
 ---@field lost integer[]? with 'into': the ids of all voters whose directories
 --- are not in 'dir'
@@ -29,7 +29,8 @@ local recover = {}
 --- writes may be lost
 ---@field accept_second boolean? makes a new cluster although one was already
 --- made from another member
----@field tls string? a folder of certificates, to ask whether members answer
+---@field tls string? a folder of certificates, used to check that the lost
+--- members are really unreachable
 ---@field limits table? as for raft.node
 
 local RECOVER = {
@@ -72,8 +73,8 @@ local RECOVER = {
 local DIRS = { noun = "directories", example = '{ "data/1", "data/2" }' }
 local IDS = { noun = "ids of members", example = "{ 2, 3 }" }
 
--- The option 'dir' as a list. An invalid item raises an error and is not
--- skipped: it may stand for the member with the latest entries.
+-- Returns the option 'dir' as a list. An invalid item raises an error, because
+-- skipping it could leave out the member with the latest entries.
 local function list_of_dirs(dir)
   local dirs, message = list.read(type(dir) == "table" and dir or { dir },
     DIRS, function (one)
@@ -105,7 +106,7 @@ end
 
 -- ---- the remaining members -------------------------------------------------
 
--- Decodes the configuration in what core.directory_look found.
+-- Decodes the configuration in a result of core.directory_look.
 ---@return raft.recover.Survivor
 local function read_survivor(dir, found)
   local _, value = assert(core.decode(found.configuration))
@@ -119,8 +120,9 @@ local function read_survivor(dir, found)
   return found
 end
 
--- The member with the most up-to-date log, as in an election (Paper 5.4.1); the
--- first of several equal ones. Members that lost their state do not count.
+-- Returns the member with the most up-to-date log, as in an election (Paper
+-- 5.4.1). The first member wins a tie. Members that lost their state are
+-- skipped.
 ---@return raft.recover.Survivor?
 local function latest(survivors)
   local best
@@ -153,8 +155,9 @@ local function check_same_cluster(survivors)
   return seen
 end
 
--- Whether the given members are a majority of those with the role. During a
--- change of members, old and new voters each need a majority (Diss. 4.3).
+-- Returns whether the members in 'here' form a majority of the members with
+-- this role. During a change of members, old and new voters each need a
+-- majority (Diss. 4.3).
 local function is_majority(members, role, here)
   local all, there = 0, 0
   for _, member in ipairs(members) do
@@ -202,8 +205,9 @@ end
 -- ---- raft.recover ----------------------------------------------------------
 
 --- Reads the directories of the remaining members and reports which one has the
--- latest entries. With 'into' it also makes a new directory from that one; its
--- member is the only voter of a new cluster. See docs/recover.md.
+-- latest entries. With 'into' it also makes a new directory from that member's
+-- log. The member then becomes the only voter of a new cluster. See
+-- docs/recover.md.
 --
 --   local ok, found = raft.recover { dir = "data/1" }
 --   print(found.best.last_term, found.best.last, #found.missing)

@@ -3,7 +3,8 @@
 -- report.lua - raft.report: shows a run as text, as JSON lines, or as an HTML
 -- page.
 --
--- lua/raft/trace.lua collects the run. Equal runs give equal bytes.
+-- lua/raft/trace.lua collects the data. Identical runs produce identical
+-- output.
 
 local json = require "raft.support.json"
 local output = require "raft.support.output"
@@ -32,7 +33,7 @@ local function request_text(operation)
   return table.concat(parts, " ")
 end
 
--- Functions that describe a record of a kind, from its fields.
+-- Maps each kind of record to a function that formats the record's fields.
 local DESCRIBE = {}
 
 DESCRIBE["raft.role"] = function(fields)
@@ -55,7 +56,8 @@ DESCRIBE["raft.receive"] = function(fields)
     fields.term, trace.numbers(fields))
 end
 
--- Describes a record of any other kind: its name and its fields, sorted.
+-- Formats a record that has no entry in DESCRIBE as its kind and its sorted
+-- fields.
 local function generic(record)
   local parts = {}
   for name, value in pairs(record.fields) do
@@ -123,9 +125,9 @@ local function add_operations(lines, run)
   end
 end
 
--- The log of a member: "log from 3: 1 2 2|2 4" lists the terms of entries from
--- index 3 on. The bar stands after the last entry that the member knows to be
--- committed.
+-- Formats a member's log. For example, "log from 3: 1 2 2|2 4" lists the terms
+-- of entries from index 3 on. The bar follows the last entry that the member
+-- knows to be committed.
 local function log_line(log)
   local parts = {}
   for i, term in ipairs(log.terms) do
@@ -194,8 +196,8 @@ local function line_of(what, item)
   return json.encode(line) .. "\n"
 end
 
--- A run has many records of few kinds. So the fields of a kind are sorted
--- once, and each string is encoded once.
+-- A run has many records but few kinds of records, so the sorted field names of
+-- each kind are cached. Encoded strings are cached too.
 local function record_lines(lines, records)
   local names, known = {}, {}
   local function encode(value)
@@ -227,9 +229,8 @@ local function record_lines(lines, records)
   end
 end
 
---- Writes a run as JSON lines: a head, then records, operations, faults and
---- the violation, each with its type. docs/failures.md describes the
---- fields.
+--- Writes a run as JSON lines: a header, then records, operations, faults and
+--- the violation, each with its type. docs/failures.md describes the fields.
 ---@param run Run see lua/raft/trace.lua
 ---@param path string? the file; nil: the text is returned
 ---@return boolean ok

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- scenario.lua - raft.scenario: a cluster, what happens to it, and what must
--- hold.
+-- scenario.lua - raft.scenario: defines a test of a whole cluster.
 --
 --   return raft.scenario {
 --     name = "…", nodes = 3, machine = "raft.kv",
@@ -9,8 +8,8 @@
 --   }
 --
 -- Instead of 'run', a scenario may have a workload, with or without a nemesis,
--- or a recorded schedule (schedule.lua). The option 'of' of a schedule names
--- the file of the scenario that was recorded: its machine is used, and its
+-- or a recorded schedule (schedule.lua). With a schedule, the option 'of' names
+-- the file of the original scenario. That scenario's machine is used, and its
 -- workload checks the recorded operations. With live = true that scenario's
 -- code runs again, and only the random decisions come from the schedule.
 --
@@ -27,25 +26,25 @@ local user_line = require "raft.support.user_line"
 
 ---@class Workload an object whose methods act as the clients of a cluster
 ---@field client fun(self, cluster: Cluster, process: integer) runs once per
---- client, as a process, until it returns or cluster:is_running() is false;
+--- client, as a coroutine, until it returns or cluster:is_running() is false;
 --- it writes what it does to cluster:history()
 ---@field setup fun(self, cluster: Cluster)? runs before the clients
 ---@field finish fun(self, cluster: Cluster)? runs when the faults have ended
 --- and the cluster has settled, for the last reads
----@field judge (fun(self, history: History): true?, string?, table?)? whether
---- the history is right: true; or nil and a message. detail.verdict =
---- "unknown" says that it could not be decided
----@field observe (fun(self, f: string, result: any): any)? what the history
---- takes from an answer, see scenario/recorder.lua
+---@field judge (fun(self, history: History): true?, string?, table?)? returns
+--- true if the history is correct, or else nil and a message.
+--- detail.verdict = "unknown" says that it could not be decided
+---@field observe (fun(self, f: string, result: any): any)? extracts the value
+--- to record in the history from a result, see scenario/recorder.lua
 ---@field model string|table|nil checks the history, see check.lua
----@field initial any the first state of the model
+---@field initial any the initial state of the model
 
 ---@class ScenarioNemesis an object that causes faults
----@field run fun(self, cluster: Cluster) runs as a process until the duration
+---@field run fun(self, cluster: Cluster) runs as a coroutine until the duration
 --- is over; then cluster:heal_all() ends all faults
 
 ---@class Scenario
----@field options table as given, checked
+---@field options table the validated options
 ---@field given ScenarioOptions
 ---@field name string
 ---@field place string "file.lua:12: ", where it was created
@@ -56,15 +55,16 @@ local Scenario = {}
 Scenario.__index = Scenario
 
 ---@class RunOptions
----@field seed integer? default: that of the scenario, or 1
----@field members integer? overrides the scenario's number
+---@field seed integer? default: the scenario's seed, or 1
+---@field members integer? overrides the scenario's number of members
 ---@field duration string? duration of a workload, instead of the scenario's
 ---@field record boolean? true: the result has the schedule of the run
----@field keep_traces integer? how many records are kept; default: 20000
+---@field keep_traces integer? how many trace records are kept; default: 20000
 ---@field bug string? a known bug to switch on
 ---@field watch function? is called with the cluster's handle, the result and
 --- the cluster before the run is freed
----@field world function? raft.chaos: makes real members instead of simulated
+---@field world function? used by raft.chaos to create real members instead of
+--- simulated ones
 
 local RUN = {
   seed = { "whole" },
@@ -76,16 +76,17 @@ local RUN = {
   duration = { "duration", min = 1 },
 }
 
-local START_US = 1000000 -- the clock of a run at its beginning
+local START_US = 1000000 -- clock value at the start of a run
 
 -- ---- the option 'of' ------------------------------------------------------
 
--- Limit for a chain of files, each of which names the next one in 'of'. A
--- schedule that was recorded from a schedule needs two; a file that names
--- itself would have no end.
+-- The maximum length of a chain of files linked by the option 'of'. Chains
+-- arise when a replayed schedule is recorded again. The limit stops a file that
+-- names itself.
 local DEPTH_MAX = 8
 
--- Loads the scenario that the option 'of' names. nil: there is no such option.
+-- Loads the scenario that the option 'of' names. Returns nil if the option is
+-- not set.
 local function base_of(self)
   local path = self.options.of
   if path and not self.base then
@@ -113,12 +114,12 @@ local function base_of(self)
   return self.base
 end
 
--- Options that a schedule does not take from the scenario that was recorded.
+-- Options that a schedule does not inherit from the original scenario.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
               "concurrency", "bug" }
 
--- The options of a scenario, with those that it takes from the scenario in
--- 'of'; and the scenario in whose directory the machine is searched.
+-- Returns the scenario's options, including those inherited through the option
+-- 'of'. Also returns the scenario whose directory is searched for the machine.
 local function resolve(self)
   local base = base_of(self)
   if not base then
@@ -134,7 +135,7 @@ local function resolve(self)
       read[name] = self.options[name]
     end
   end
-  read.live = self.options.live -- also if 'of' names a live schedule
+  read.live = self.options.live -- 'live' is never inherited
   return read, source
 end
 
@@ -142,8 +143,8 @@ end
 
 --- Runs the scenario once.
 ---@param given RunOptions?
----@return SimResult result where ok is false, it has violation, not_applicable
----  or unknown
+---@return SimResult result if 'ok' is false, one of the fields violation,
+--- not_applicable and unknown says why
 function Scenario:run(given)
   local watch = given and given.watch
   local resolved, source = resolve(self)
@@ -163,8 +164,9 @@ function Scenario:run(given)
     given and given.world)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
     runtime)
-  -- Only a scenario that upgrades is run again with format 2. Others keep
-  -- format 1, so that their seeds give the same runs as before.
+  -- Upgrades need stored format 2, so a scenario that attempted an upgrade is
+  -- run again with that format. Other scenarios keep format 1, so that existing
+  -- seeds still produce the same runs.
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2
@@ -205,8 +207,8 @@ function Scenario:of_schedule(given)
   return made
 end
 
---- Whether a schedule of this scenario can be replayed without its file: the
---- machine is one of this library and has no options.
+--- Returns whether a recorded schedule can be replayed without the scenario's
+--- file. That requires a built-in machine with default options.
 ---@return boolean
 function Scenario:is_plain()
   local read = resolve(self)
@@ -215,16 +217,16 @@ function Scenario:is_plain()
     and (read.machine == "register" or read.machine:find("^raft%.") ~= nil)
 end
 
---- Raises an error of one line if a run could not start, for example because
---- the machine is missing.
----@param nodes integer? members, instead of the scenario's number
+--- Raises a one-line error if a run could not start, for example because the
+--- machine is missing.
+---@param nodes integer? overrides the scenario's number of members
 function Scenario:check(nodes)
   local read, source = resolve(self)
   run.flat_of(self, read, { nodes = nodes, is_first = true })
   scenario_machine.of(read, source.folder, source.place)
 end
 
---- Whether a value is a scenario.
+--- Returns whether a value is a scenario.
 ---@return boolean
 function scenario.is(value)
   return getmetatable(value) == Scenario
@@ -246,6 +248,7 @@ function scenario.new(given)
 end
 
 return setmetatable(scenario, { __call = function(_, given)
-  local made = scenario.new(given) -- no tail call: errors count stack levels
+  -- Avoids a tail call, which would make errors point to the wrong caller.
+  local made = scenario.new(given)
   return made
 end })

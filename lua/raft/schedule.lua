@@ -3,12 +3,13 @@
 -- schedule.lua - a recorded run of the simulator, as a table and as Lua source.
 --
 -- A schedule lists the actions (a crash, a request of a client) and the random
--- decisions (the 17th append from 1 to 2 is lost) of a run. Replayed, it gives
--- the same run. Whatever it does not list goes well: no message is lost, each
--- arrives once, in order and as fast as possible, and a power failure keeps
--- nothing that was not synced.
+-- decisions (the 17th append from 1 to 2 is lost) of a run. Replaying it
+-- reproduces the run. Anything that is not listed takes its default course: no
+-- message is lost, each arrives once, in order and as fast as possible, and a
+-- power failure keeps nothing that was not synced.
 --
--- world:schedule() and shrink.run return this table, raft.scenario accepts it:
+-- world:schedule() and shrink.run return this table, and raft.scenario accepts
+-- it:
 --
 --   {
 --     nodes = 3,                  -- members; all start when the run begins,
@@ -18,7 +19,7 @@
 --     options = {                 -- see sim.options(); without fault rates
 --       duration_us = 2500000,    -- then all faults end and the cluster must
 --       settle_us = 0,            -- settle, unless this is 0
---       clients = 2,              -- that exist from the beginning
+--       clients = 2,              -- clients that exist from the start
 --       limits = { append_entries = 3 },
 --     },
 --     schedule = {                -- actions first, in the order of time
@@ -35,8 +36,8 @@
 --     },
 --   }
 --
--- Actions. M is a member; FROM and TO are members or lists, 0 is all clients;
--- US are microseconds:
+-- The actions are listed below. M is a member; FROM and TO are members or
+-- lists, 0 is all clients; US are microseconds:
 --   start M, kill M, pause M, resume M, wipe M
 --   set_back M, N                         its disk becomes the Nth older copy;
 --                                         needs the option set_back
@@ -69,9 +70,9 @@
 --   set OPTION, VALUE
 --   settle                                faults end, the cluster must settle
 --
--- A decision has a kind ("drop"), a subject ("append"), its members or client,
--- and a number: nth = 17 is the 17th such message. core/sim/schedule/decision.h
--- lists kinds and subjects.
+-- A random decision has a kind ("drop"), a subject ("append"), its members or
+-- client, and a number: nth = 17 is the 17th such message.
+-- core/sim/schedule/decision.h lists kinds and subjects.
 
 local chances = require "raft.schedule.chances"
 local core = require "raft.core"
@@ -87,10 +88,10 @@ local source = require "raft.schedule.source"
 ---@field options table
 ---@field starts boolean?
 ---@field schedule table[]
----@field redraw boolean? true: repeats only the actions, and makes the random
---- decisions anew with the fault rates in 'weather'
+---@field redraw boolean? true replays only the actions, and makes fresh random
+--- decisions using the fault rates in the field 'weather'
 ---@field weather table<string, number>? the fault rates of the recorded run
----@field name string? this and the following: see ScenarioOptions
+---@field name string? for this and the following fields, see ScenarioOptions
 ---@field machine string?
 ---@field of string?
 ---@field live boolean?
@@ -104,7 +105,7 @@ local ALIASES = { members = { alias = "nodes" },
                   sim_options = { alias = "options" } }
 
 --- Renames the fields members and sim_options, as raft.scenario calls them, to
---- nodes and options. Raises if a field is given under both names.
+--- nodes and options. Raises an error if a field is given under both names.
 ---@param given Schedule
 ---@return Schedule
 function schedule.renamed(given)
@@ -147,7 +148,7 @@ local function read_row(row, members)
   return ok and copy, message
 end
 
---- Converts rows as people write them to rows for core/sim: times become
+--- Converts human-readable rows to the format of core/sim: times become
 --- microseconds, commands become bytes.
 ---@param rows table[]
 ---@param members integer how many members there are, spares included
@@ -170,8 +171,8 @@ function schedule.read(rows, members)
   return read
 end
 
---- Converts the commands in recorded rows back to values, if that loses
---- nothing. Changes the rows.
+--- Decodes the commands in recorded rows, in place. A command stays encoded if
+--- decoding it would lose information.
 ---@param rows table[]
 ---@return table[] rows
 function schedule.show(rows)
@@ -189,7 +190,8 @@ end
 
 -- ---- recorded -------------------------------------------------------------
 
--- Options that a replay does not use: those of faults and of the workload.
+-- Options that a replay ignores, such as those that generate faults and client
+-- requests.
 local UNUSED = {}
 for name in ([[seed members record redraw starts keep_traces bug schedule
   fault_us fault_length_us losses_max operation_us burst keys padding_bytes
@@ -204,7 +206,8 @@ for _, row in ipairs(core.sim_options()) do
 end
 
 -- Removes the rows that start all members at the beginning, because a replay
--- does so by itself. Returns false if the rows begin otherwise.
+-- does so by itself. Returns false if the schedule does not begin with such
+-- rows.
 local function take_starts(rows, nodes)
   for id = 1, nodes do
     local row = rows[id]

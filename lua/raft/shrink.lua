@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- shrink.lua - makes a failing schedule small, so that what is left shows the
--- reason.
+-- shrink.lua - minimizes a failing schedule, so that the cause of the failure
+-- is easy to see.
 --
 -- It repeats the run with fewer rows, members, clients and options, and keeps a
 -- smaller schedule if it fails the same check. Rows are removed in chunks that
@@ -9,10 +9,11 @@
 -- number of runs and events is limited, not the time, and nothing is random, so
 -- the same schedule always gives the same result.
 --
--- A random decision is about the Nth message of a kind, so removing one
--- changes what all later ones are about. While a run has many of them, the
--- shrinker first repeats only actions, fewer and in less time, with new random
--- decisions (shrink/sample.lua, shrink/chance.lua).
+-- A recorded random decision refers to the Nth message of some kind, so
+-- removing one decision changes which messages the later decisions hit. If a
+-- run has many decisions, the shrinker therefore first reduces the actions and
+-- the duration, with fresh random decisions (shrink/sample.lua,
+-- shrink/chance.lua).
 
 local chance = require "raft.shrink.chance"
 local cut = require "raft.shrink.cut"
@@ -32,7 +33,7 @@ local shrink = {}
 ---@field name string the name of the failure
 ---@field runs integer
 ---@field events integer
----@field cost integer events of the best run
+---@field cost integer number of events in the best run
 ---@field budget integer limit of runs
 ---@field events_budget integer limit of events
 local Shrinker = {}
@@ -56,15 +57,15 @@ local function with_more_time(candidate)
   return candidate
 end
 
---- Whether the limit of runs or events is reached.
+--- Returns whether the limit of runs or events is reached.
 ---@return boolean
 function Shrinker:is_spent()
   return self.runs >= self.budget or self.events >= self.events_budget
 end
 
---- Runs a candidate and keeps it if it fails the same check. The kept schedule
---- is the one recorded in that run: without rows that had no effect, and with
---- its new random decisions.
+--- Runs a candidate and keeps it if it fails the same check. The schedule is
+--- kept as recorded in that run, so it omits rows that had no effect and
+--- includes any new random decisions.
 ---@param candidate Schedule
 ---@param is_smaller (fun(made: Schedule, best: Schedule): boolean)? a further
 ---  condition for keeping it
@@ -87,15 +88,16 @@ end
 
 local EVENTS_PER_CANDIDATE = 20000
 
---- How many seeds are tried for a candidate: more if a run is short.
+--- Returns how many seeds to try for a candidate. Shorter runs get more seeds.
 ---@return integer
 function Shrinker:seeds()
   return math.max(4, math.min(40, math.floor(EVENTS_PER_CANDIDATE
     / (self.cost + 1))))
 end
 
---- Runs a candidate with several seeds, until one fails. The seed decides the
---- random bits of members, and the random decisions if they are made anew.
+--- Runs a candidate with several seeds, until one fails. The seed determines
+--- the members' random numbers and, with 'redraw', the simulator's random
+--- decisions.
 ---@param candidate Schedule
 ---@param seeds integer
 ---@param is_smaller function? see Shrinker:try
@@ -136,7 +138,7 @@ function Shrinker:try_without(is_dropped)
   return self:try(candidate, has_fewer_rows)
 end
 
---- Removes all rows of a class at once, class after class.
+--- Groups the rows into classes, and tries to remove each class as a whole.
 ---@param key_of fun(row: table): any returns the class of a row; false: none
 function Shrinker:drop_classes(key_of)
   local seen, keys = {}, {}
@@ -217,7 +219,8 @@ function Shrinker:polish()
   self:try_each(cut.smaller_values)
 end
 
--- A result with more rows is shrunk again in shorter time windows.
+-- If the result has more rows than this, it is shrunk again using shorter time
+-- windows.
 local LONG = 25
 
 -- Event budget of the first runs without random decisions.

@@ -33,7 +33,8 @@ local user_line = require "raft.support.user_line"
 ---@field traceback string? traceback of an error in the scenario
 ---@field check CheckResult? result of the check of the history
 ---@field detail table? from the workload's judge()
----@field verbs table<string, integer>? faults by method of the cluster
+---@field verbs table<string, integer>? how often each fault method of the
+--- cluster was called
 ---@field nemeses { name: string, count: integer }[]?
 ---@field notes table[]? from cluster:note
 ---@field history History? what the clients recorded
@@ -54,9 +55,10 @@ function sim.mix(...)
   return sim_options.mix(...)
 end
 
---- Checks options and converts them to plain numbers. Raises for a mistake.
+--- Checks options and converts them to plain numbers. Raises an error for an
+-- invalid option.
 ---@param given table?
----@param level integer stack level that an error names
+---@param level integer stack level at which to report an error
 ---@return table flat
 function sim.read_options(given, level)
   return sim_options.read("options", given, level)
@@ -69,7 +71,7 @@ function sim.members_of(read)
   return sim_options.members_of(read)
 end
 
---- Creates a world of raft.core. Raises an error of one line if that fails.
+--- Creates a raft.core simulation. Raises a one-line error on failure.
 ---@param flat table options as sim.read_options returns them
 ---@param machine table? a Lua machine, see lua/raft/scenario/machine.lua; nil:
 --- the simulator's own register
@@ -88,7 +90,8 @@ function sim.open(flat, machine, place)
   return world --[[@as raft.core.Sim]]
 end
 
---- Raises an error if a world with these options fails before its first event.
+--- Raises an error if a simulation with these options fails before its first
+-- event.
 ---@param flat table options as sim.read_options returns them
 function sim.check(flat)
   local world = sim.open(flat, nil, "")
@@ -146,7 +149,7 @@ function sim.new(given)
   return World.of(sim.open(read), read.members or 3, read)
 end
 
---- Wraps a world of raft.core in the methods of a SimWorld.
+--- Wraps a raft.core simulation in a SimWorld object.
 ---@param handle raft.core.Sim
 ---@param members integer
 ---@return SimWorld

@@ -4,7 +4,7 @@
 -- textbooks and etcd's raft library use: tick, step, propose, ready, advance.
 --
 -- It is for readers who learn Raft, or who bring their own disk, network and
--- state machine. What ready() returns must be done in this order: write
+-- state machine. The result of ready() must be processed in this order: write
 -- hard_state and entries durably, send the messages, apply the committed
 -- entries, then call advance(). Messages that depend on data that is not
 -- durable yet come with the next ready().
@@ -119,7 +119,8 @@ function perform.append(node, effect, data)
   end
 end
 
--- Unites the writes of one ready(), from the lowest index on.
+-- Merges all writes since the last ready() into one write that starts at their
+-- lowest index.
 function perform.persist(node, effect)
   node.ticket = effect.ticket
   node.hard_state = { term = effect.term, vote = effect.vote }
@@ -245,7 +246,7 @@ function Node:read(id)
   return self:event { kind = "read", ids = { id } }
 end
 
---- Whether node:ready() would return anything to do.
+--- Returns whether node:ready() would return anything to do.
 ---@return boolean
 function Node:has_ready()
   return self.ticket ~= nil or self.applied ~= nil or #self.messages > 0
@@ -274,7 +275,7 @@ function Node:ready()
   return self.given
 end
 
---- Confirms that everything of the last ready() is done and durable.
+--- Confirms that the result of the last ready() is fully processed and durable.
 function Node:advance()
   local given = assert(self.given, "advance without ready")
   self.given = nil

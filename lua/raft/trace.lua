@@ -18,12 +18,11 @@
 --
 -- An outcome is "ok", "fail" (the operation had no effect) or "unknown". An
 -- operation without 'to' never had an answer. An operation with marked = true
--- belongs to the counterexample of its history. Its 'member' is the one that
--- answered, if that is known. 'service' says that the members do not run
--- luaraft, and which of them led since when, if a driver decides that; it is
--- nil for members of luaraft. 'logs' are the logs of the
--- members at that time, see trace.logs. 'dropped' says how many older records
--- were not kept.
+-- belongs to the counterexample of its history. An operation's 'member' is the
+-- member that answered, if known. 'service' is present only for a service other
+-- than luaraft, and lists the leader changes that the test made. 'logs' are the
+-- logs of the members at that time, see trace.logs. 'dropped' says how many
+-- older records were not kept.
 
 local trace_fault = require "raft.trace.fault"
 
@@ -83,8 +82,8 @@ end
 
 -- ---- runs -----------------------------------------------------------------
 
--- The highest id of a member. Spares count if they have sent or received a
--- message.
+-- Returns the highest id of a member. Spares count if they have sent or
+-- received a message.
 local function highest(members, records)
   for _, record in ipairs(records) do
     members = math.max(members, record.member)
@@ -117,8 +116,8 @@ end
 --- Collects what a simulated cluster has recorded so far.
 ---@param world SimWorld made by sim.new, with keep_traces
 ---@param given { title: string?, operations: table[]?, faults: table[]?,
----  notes: table[]?, violation: table? }? replaces what would be taken from
----  the world
+--- notes: table[]?, violation: table? }? overrides the values that the
+--- simulation recorded
 ---@return Run
 function trace.of(world, given)
   given = given or {}
@@ -169,7 +168,8 @@ end
 
 -- ---- messages -------------------------------------------------------------
 
--- The names of the three numbers in a message, by its kind.
+-- Trace records store up to three numbers per message, as a, b and c. This
+-- table gives their meaning for each kind of message.
 local NUMBERS = {
   pre_vote = { "last", "last_term" }, vote = { "last", "last_term" },
   pre_vote_result = { "granted" }, vote_result = { "granted" },
@@ -179,7 +179,7 @@ local NUMBERS = {
 }
 local YES_NO = { granted = true, rejected = true }
 
---- Names the numbers of a record raft.send or raft.receive: "previous=1
+--- Formats the numbers in a raft.send or raft.receive record: "previous=1
 --- entries=2 commit=0".
 ---@param fields table fields of the record
 ---@return string
@@ -197,8 +197,8 @@ function trace.numbers(fields)
   return table.concat(parts, " ")
 end
 
--- Finds out what became of each message. Each record raft.send is one message.
--- Each method is named after the kind of record that it processes.
+-- Matches each sent message (a raft.send record) with its arrival or loss. Each
+-- method is named after the kind of record that it processes.
 local Pairing = {}
 Pairing.__index = Pairing
 
@@ -246,8 +246,8 @@ Pairing["sim.arrived"] = function(self, record)
   end
 end
 
--- Real members report only what they sent and received. The oldest equal
--- message that has not arrived is taken to be the received one.
+-- Real members do not number their messages. A received message is matched with
+-- the oldest message in transit that has the same content.
 local function content(from, to, fields)
   return table.concat({ from, to, tostring(fields.kind),
     tostring(fields.term), tostring(fields.a), tostring(fields.b),
@@ -285,11 +285,11 @@ Pairing["raft.receive"] = function(self, record)
   end
 end
 
---- Lists the messages between members in the order in which they were sent: {
---- { from = 1, to = 2, kind = "append", term = 2, text = "…", sent = 1264034,
+--- Lists the messages between members in the order in which they were sent:
+--- { { from = 1, to = 2, kind = "append", term = 2, text = "…", sent = 1264034,
 --- record = 7, arrivals = { { time = 1264627, record = 9 } }, lost = "…",
 --- lost_at = 1264034 }, … }. The kind "message" stands for messages that are
---- not part of Raft. A message without arrivals and 'lost' is still in
+--- not part of Raft. A message with neither arrivals nor 'lost' is still in
 --- transit.
 ---@param run Run
 ---@return table[]

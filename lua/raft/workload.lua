@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- workload.lua - raft.workload: clients that use a cluster for as long as a
--- scenario lasts, and a check of what they saw.
+-- workload.lua - raft.workload: clients that generate load during a scenario,
+-- and checks of their results.
 --
 --   workload = raft.workload.register { keys = 3, pause = "20ms" }
 --   workload = raft.workload.all { raft.workload.bank {},
@@ -28,8 +28,8 @@ local workload = {}
 ---@field pause string? average pause between two operations; default: "50ms"
 ---@field read string? "linear" (the default), "lease", "follower" or "stale"
 ---@field session boolean? default: true; commands are applied exactly once
----@field timeout string? longest time of a call; default: "1s"
----@field states integer? how far the check of the history searches; default:
+---@field timeout string? timeout of each call; default: "1s"
+---@field states integer? state limit of the linearizability search; default:
 --- 2000000
 
 local SCHEMA = {
@@ -83,8 +83,8 @@ end
 
 -- ---- workloads -------------------------------------------------------------
 
--- The parentheses below prevent a tail call: the level of an error counts the
--- functions on the stack.
+-- The parentheses in the functions below prevent tail calls, which would make
+-- errors point to the wrong caller.
 
 --- Clients read and write values of keys.
 ---@param given WorkloadOptions?
@@ -93,8 +93,7 @@ function workload.register(given)
   return (new("register", given, 1))
 end
 
---- Clients read, write, and write only if the old value is as expected
---- (compare and set).
+--- Clients read, write and compare-and-set the values of keys.
 ---@param given WorkloadOptions?
 ---@return Workload
 function workload.cas_register(given)
@@ -163,8 +162,8 @@ end
 -- ---- several at once -------------------------------------------------------
 
 --- Runs several workloads on one cluster, whose machine must be
---- "raft.machines.rooms". In the history, an operation begins with the name of
---- its workload: "bank.transfer".
+--- "raft.machines.rooms". In the history, each operation name is prefixed with
+--- the name of its workload: "bank.transfer".
 ---@param given BuiltInWorkload[]
 ---@return CombinedWorkload
 function workload.all(given)
@@ -198,6 +197,7 @@ function workload.all(given)
     parts = parts, concurrency = concurrency }, All)
 end
 
---- An unknown name, such as workload.regster, raises at the user's line.
+--- An unknown name, such as workload.regster, raises an error at the user's
+-- line.
 return setmetatable(workload,
   { __index = user_line.strict("raft.workload", workload) })

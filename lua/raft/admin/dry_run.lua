@@ -2,8 +2,8 @@
 --
 -- dry_run.lua - tries an upgrade on the state of a running member.
 --
--- A member on this computer has its log in its directory. A remote member sends
--- a snapshot and entries, which are kept in a temporary directory.
+-- The log of a local member is read from its directory. A remote member sends a
+-- snapshot and entries, which are kept in a temporary directory.
 
 local rehearsal = require "raft.upgrade.rehearsal"
 local remote_log = require "raft.admin.remote_log"

@@ -2,10 +2,10 @@
 --
 -- remote_log.lua - copies what a dry run needs from a member on another
 -- computer: its newest snapshot and the entries after it. If these contain too
--- few commands, the copy begins at the snapshot before.
+-- few commands, the copy begins at the previous snapshot.
 --
--- The result has those fields of a raft.inspect.Directory that a replay uses. A
--- failure raises a raft.upgrade.Failure.
+-- The copy imitates a raft.inspect.Directory, but has only the fields that are
+-- needed to replay the log. Errors are raised as a raft.upgrade.Failure.
 
 local core = require "raft.core"
 local output = require "raft.support.output"
@@ -19,7 +19,8 @@ local need = player.need
 
 local ANSWER_US = 60 * 1000 * 1000
 local PAUSE_US = 20 * 1000
-local PAST_THE_END = math.floor(2 ^ 50) -- a read there closes a snapshot
+-- Reading a snapshot at this offset makes the member close it.
+local PAST_THE_END = math.floor(2 ^ 50)
 
 ---@class raft.admin.RemoteLog: raft.inspect.Directory
 ---@field address string the member's address
@@ -29,7 +30,7 @@ local PAST_THE_END = math.floor(2 ^ 50) -- a read there closes a snapshot
 local Log = {}
 Log.__index = Log
 
--- Sends a request, and repeats it while the member serves other readers.
+-- Sends a request, and retries while the member is busy with other readers.
 ---@param self raft.admin.RemoteLog
 ---@param method string
 ---@param params table
@@ -61,10 +62,11 @@ local function write(path, chunks)
   need(ok, message, "io")
 end
 
--- Copies the newest snapshot at or before an index, if the log continues it.
+-- Copies the newest snapshot at or before the index 'highest', provided that
+-- the member still has the entries that follow the snapshot.
 ---@param self raft.admin.RemoteLog
 ---@param highest integer
----@return integer? index 0: there is none, but the log begins at entry 1
+---@return integer? index 0: there is no snapshot, but the log begins at entry 1
 local function copy_snapshot(self, highest)
   local opened, offset = ask(self, "open_snapshot", { highest }), 0
   if not opened then
@@ -128,7 +130,7 @@ function Log:each(range, fn)
   return true
 end
 
---- Makes the copy.
+--- Copies the member's snapshot and latest entries into 'folder'.
 ---@param member raft.admin.Target
 ---@param folder string an empty directory for the files
 ---@param commands integer how many of the latest commands are wanted

@@ -3,8 +3,9 @@
 -- request.lua - sends an admin request: to the member in a directory, or over
 -- the network to the leader.
 --
--- A request is repeated only after 'not_leader', which says that it had no
--- effect. Finding the leader uses the request 'members', which changes nothing.
+-- A request is retried only after the error 'not_leader', which guarantees that
+-- it had no effect. The search for the leader uses the read-only request
+-- 'members'.
 
 local core = require "raft.core"
 
@@ -14,7 +15,7 @@ local PROBE_US = 2 * 1000 * 1000 -- timeout for asking one member who leads
 local SEARCH_US = 5 * 1000 * 1000 -- how long to wait for an election to end
 local PAUSE_US = 50 * 1000
 
---- Where requests go.
+--- The destination of admin requests.
 ---@class raft.admin.Target
 ---@field dir string? the member's directory, with a slash in it: that is how
 --- core.ask distinguishes a directory from "host:port"
@@ -49,8 +50,8 @@ end
 ---@field problems string[]
 ---@field is_denied boolean?
 
---- Asks the given addresses for the members, then the further addresses that
---- the answers contain.
+--- Looks for the target member. Requests the member list from each given
+--- address, and then from any new addresses in the answers.
 ---@param target raft.admin.Target
 ---@return raft.admin.Search
 local function search(target)
@@ -104,8 +105,8 @@ local function not_found(target, result)
   return nil, "no leader answers, nothing was changed" .. problems, "not_leader"
 end
 
---- Finds the leader or the named member, for several requests that must all go
---- to one member.
+--- Returns the address of the leader, or of target.member if that is set. Use
+--- it when several requests must all go to the same member.
 ---@param target raft.admin.Target
 ---@return string? address
 ---@return string? message
@@ -118,8 +119,8 @@ function request.find(target)
   return not_found(target, result)
 end
 
---- Sends a request to the target. Without a leader, any member answers
--- 'members' and 'status'.
+--- Sends a request to the target. If there is no leader, the requests 'members'
+-- and 'status' go to any member.
 ---@param target raft.admin.Target
 ---@param method string
 ---@param params table

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- folder.lua - the files of an authority.
+-- folder.lua - the files of a certificate authority.
 --
--- Besides the files listed in core/uv/tls/files.h, the folder has ca.key, and
--- in issued/ a copy of each certificate: revoking a name must reach its earlier
--- certificates, too.
+-- Besides the files listed in core/uv/tls/files.h, the folder contains ca.key
+-- and issued/. The latter keeps a copy of each certificate, so that revoking a
+-- name can also revoke the earlier certificates with that name.
 --
 -- These functions report failures through folder.check, which raises, so they
 -- must run inside folder.try.
@@ -61,7 +61,7 @@ function folder.make(dir)
   check(core.file_directory(dir))
 end
 
---- Replaces a file atomically: a member reads the old or the new one. The
+--- Replaces a file atomically, so that a member never reads a partial file. The
 -- lock file keeps two commands from losing each other's change.
 ---@param path string
 ---@param make fun(): string returns the new text
@@ -104,7 +104,7 @@ function folder.record(dir, stem, serial, certificate)
     certificate))
 end
 
---- All certificates that were issued for a member or client.
+--- Returns all certificates that were issued for a member or client.
 ---@param dir string
 ---@param stem string
 ---@return string[]

@@ -26,8 +26,8 @@ function names.cluster(text)
   return text
 end
 
---- The name of a client is part of a file name, and `cert revoke` must not
--- mistake it for a member.
+--- Validates a client name. The name must be usable in a file name, and must
+-- not look like "member-2", which `cert revoke` would take for a member.
 ---@param text string
 ---@return string?
 ---@return string? message
@@ -41,7 +41,8 @@ function names.client(text)
   return text
 end
 
---- "nightly" -> "client-nightly"; 2, "2" or "member-2" -> "member-2"
+--- Converts a name to a file stem: "nightly" -> "client-nightly"; 2, "2" or
+-- "member-2" -> "member-2".
 ---@param name string|integer
 ---@return string? stem the name of key and certificate file, without extension
 ---@return string? message

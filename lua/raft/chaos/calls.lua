@@ -2,9 +2,9 @@
 --
 -- calls.lua - the clients of a cluster of real processes.
 --
--- Its methods are those of a simulation: clients and calls have numbers,
--- and finished calls are collected with take(). Every accepted call finishes
--- by its deadline.
+-- The interface is the same as the simulator's. Clients and calls are
+-- identified by numbers, and finished calls are collected with take(). Every
+-- accepted call finishes by its deadline.
 
 local core = require "raft.core"
 
@@ -18,7 +18,8 @@ local core = require "raft.core"
 ---@field fds integer[]
 ---@field ready table filled by core.poll
 ---@field counts table<string, integer>
----@field longest integer duration of the longest call, in microseconds
+---@field longest integer longest time without an acknowledged write, in
+--- microseconds
 local Calls = {}
 Calls.__index = Calls
 
@@ -29,7 +30,7 @@ local RETRY_US = 10 * 1000
 
 --- Creates the table of clients.
 ---@param given { addresses: string[], now: function, keep: integer,
----  tls: string? } keep: how many operations are kept
+--- tls: string? } 'keep' is the number of operations to keep for reports
 ---@return Calls
 function chaos_calls.new(given)
   return setmetatable({
@@ -39,7 +40,7 @@ function chaos_calls.new(given)
   }, Calls)
 end
 
--- The addresses in the order in which a client tries them.
+-- Returns the addresses in the order in which a client tries them.
 local function addresses_for(self, home, only)
   if only then
     return { self.addresses[home] }
@@ -76,7 +77,7 @@ end
 -- ---- calls ----------------------------------------------------------------
 
 -- Kinds of reads, as raft.client names them. "bounded" is a stale read with a
--- greatest age.
+-- maximum age.
 local READS = { read = "linear", stale = "stale", bounded = "stale",
                 lease = "lease", follower = "follower" }
 
@@ -115,9 +116,9 @@ function Calls:invoke(number, kind, bytes, deadline_us, max_age_us)
   return kept.number
 end
 
---- Measures the longest time without an acknowledged write. A gap begins at the
---- last acknowledgement (at first: when the first write starts) and is measured
---- whenever a write ends, even a failed write.
+--- Tracks the longest gap between acknowledged writes. A gap begins at the last
+--- acknowledgement, or at the start of the first write if none was acknowledged
+--- yet. The gap is measured whenever a write ends, even if the write failed.
 function chaos_calls.note_write(self, call, is_done)
   self.written = self.written or call.from
   self.longest = math.max(self.longest, call.to - self.written)

@@ -2,11 +2,12 @@
 --
 -- clock.lua - the time and the events of a run on real processes.
 --
--- chaos/cluster.lua (members of luaraft) and chaos/service/cluster.lua (other
--- services) share these methods, which are those of a simulation. A
--- cluster adds listen(wait_us), which waits and returns whether calls have
--- ended, and check_members(), which notices processes that have ended. A run
--- ends at the first violation, or when the user interrupts it.
+-- These methods mirror the simulator's interface. They are shared by
+-- chaos/cluster.lua (luaraft members) and chaos/service/cluster.lua (other
+-- services). Each of the two must define listen(wait_us), which waits and
+-- returns whether any call has finished, and check_members(), which detects
+-- processes that have exited. A run ends at the first violation, or when the
+-- user interrupts it.
 
 local core = require "raft.core"
 
@@ -24,12 +25,12 @@ local core = require "raft.core"
 local RealClock = {}
 
 local CHECK_US = 5 * 1000 -- interval between checks of logs and processes
-local RECORDS_MAX = 60000 -- the most records that a report gets
+local RECORDS_MAX = 60000 -- maximum number of records in a report
 local PROGRESS_US = 200 * 1000 -- interval between calls of 'progress'
 
 -- ---- time -----------------------------------------------------------------
 
---- The time since the run began, in microseconds.
+--- Returns the time since the run began, in microseconds.
 ---@return integer
 function RealClock:now()
   return core.now() - self.began
@@ -53,7 +54,7 @@ function RealClock:run_once(wait_us)
   return any
 end
 
---- Runs until a time, or until calls have ended.
+--- Runs the loop until 'time', or until a client call finishes.
 ---@param time integer microseconds
 ---@return boolean goes_on false: the run has ended
 function RealClock:advance(time)
@@ -66,14 +67,15 @@ end
 
 -- ---- what happened --------------------------------------------------------
 
---- The numbers of the oldest and the youngest record that are kept.
+--- Returns the numbers of the oldest and the newest record in memory.
 ---@return integer first
 ---@return integer last
 function RealClock:trace_span()
   return self.records:span()
 end
 
---- Returns the text, time, member and term of a record; nil: it is not kept.
+--- Returns the text, time, member and term of a record, or nil if the record is
+-- not in memory.
 ---@param place integer number of the record
 function RealClock:trace(place)
   return self.records:at(place)
@@ -91,7 +93,8 @@ function RealClock:around(from, to)
   return self.records:around(from, to)
 end
 
---- Returns counts and the violation, in the form of a simulated run.
+--- Returns the fault counts and any violation, in the same format as the result
+-- of a simulated run.
 ---@return SimResult
 function RealClock:result()
   local made = {}

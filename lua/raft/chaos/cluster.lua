@@ -2,13 +2,12 @@
 --
 -- cluster.lua - a cluster whose members are processes of this computer.
 --
--- It has the methods of a simulation, so scenarios, nemeses and workloads
--- are the same for both. Parts are in chaos/process.lua (one process),
--- calls.lua (clients), records.lua (logs), faults.lua, clock.lua,
--- membership.lua and quiet_phase.lua. After close() no process runs, however
--- the run has ended.
--- If a member ends by itself without a fault that explains it, that is a
--- violation.
+-- This cluster has the same methods as a simulated one, so the same scenarios,
+-- nemeses and workloads run on both. The rest of the implementation is in
+-- chaos/process.lua (one process), calls.lua (clients), records.lua (logs),
+-- faults.lua, clock.lua, membership.lua and quiet_phase.lua. close() ends all
+-- processes, whatever the outcome of the run. It is a violation if a member
+-- exits and no injected fault explains why.
 
 local calls = require "raft.chaos.calls"
 local certificates = require "raft.chaos.certificates"
@@ -51,7 +50,7 @@ local chaos_cluster = {}
 
 -- ---- ended processes ------------------------------------------------------
 
--- Codes with which a member ends if this computer cannot run it.
+-- Error codes which mean that this computer could not run the member.
 local TROUBLE = { address_in_use = true, denied = true, invalid = true }
 
 local POLL_US = 1000
@@ -65,7 +64,8 @@ end
 
 RealCluster.violate = violate
 
--- Whether a fault explains that a member has ended.
+-- Returns whether the member's exit is expected, after an injected fault or its
+-- removal from the cluster.
 local function is_explained(member)
   return member.code ~= "panic" and (member.faulted or member.is_lost
     or member.code == "removed")
@@ -118,7 +118,7 @@ end
 
 -- ---- state ----------------------------------------------------------------
 
---- The member that leads in the highest term, according to the logs.
+--- Returns the member that leads in the highest term, according to the logs.
 ---@return integer? id
 function RealCluster:leader()
   local best
@@ -131,7 +131,7 @@ function RealCluster:leader()
   return best and best.id
 end
 
---- The status of a member.
+--- Returns the status of a member.
 ---@param id integer
 ---@return table
 function RealCluster:status(id)
@@ -158,7 +158,7 @@ end
 -- ---- processes ------------------------------------------------------------
 
 -- Waits until the first member listens. If two runs use the same ports, one of
--- them fails here, before their members and clients can meet.
+-- them fails here, before it can talk to the members of the other run.
 local function await_ports(self, member)
   local ends = self:now() + OPENING_US
   while member.state == "opening" and self:now() < ends
@@ -167,7 +167,7 @@ local function await_ports(self, member)
   end
 end
 
---- Starts a member, if it does not run.
+--- Starts a member unless it is already running.
 ---@param id integer
 function RealCluster:start(id)
   local member = self.members[id]

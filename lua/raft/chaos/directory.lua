@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- directory.lua - writes everything that a run on real processes has left into
--- one directory, for a person who looks for the cause of a failure.
+-- directory.lua - saves all output of a run on real processes in one directory,
+-- so that a failure can be investigated.
 --
--- summary.txt says where to begin. history.edn and history.jsonl have the
--- operations of clients, trace.txt and trace.jsonl the records of all members
--- sorted by time, page.html shows them, and members/ has the disks and logs.
+-- Start reading at summary.txt. history.edn and history.jsonl list the client
+-- operations. trace.txt and trace.jsonl contain the trace records of all
+-- members, sorted by time, and page.html visualizes them. members/ contains the
+-- data directories and logs of the members.
 
 local check_report = require "raft.check.report"
 local core = require "raft.core"
@@ -24,9 +25,9 @@ local LONGEST_US = 30 * 1000 * 1000 -- longest time that a page shows
 
 -- ---- collecting -----------------------------------------------------------
 
--- Returns when the failure happened: from the first to the last operation of
--- the counterexample, or when the violation was found. nil: there was no
--- failure.
+-- Returns the start and end time of the failure, or nil if the run did not
+-- fail. These times span the operations of the counterexample. Without a
+-- counterexample, they are the time at which the violation was found.
 local function moment_of(result)
   local first, last
   local found = views.of(result)
@@ -41,8 +42,8 @@ local function moment_of(result)
   return last and math.min(first or last, last), last
 end
 
--- Returns the time that the report shows, { from, to }, if the failure is older
--- than the records that were kept. nil: the kept records include the failure.
+-- If the failure is older than the records still in memory, returns the time
+-- window { from, to } that the report should show. Otherwise returns nil.
 local function window_of(result, since)
   local first, last = moment_of(result)
   if last and math.max(first, last - LONGEST_US) - BEFORE_US < since then
@@ -62,7 +63,7 @@ local function within(window, operations)
   return list
 end
 
---- Collects a run for the report, before its cluster is closed.
+--- Collects the data for the report. Call it before the cluster is closed.
 ---@param handle RealCluster|ServiceCluster
 ---@param result SimResult
 ---@param cluster Cluster
@@ -113,7 +114,8 @@ local function near_faults(run, first, moment)
   return lines[1] and lines or { "    none" }
 end
 
--- The last warning, error or change of role of each member before a time.
+-- For each member, the summary shows the last role change or the last record
+-- with one of these levels.
 local IMPORTANT = { error = true, warn = true }
 
 local function important_records(run, moment)
@@ -174,13 +176,14 @@ end
 
 -- ---- writing --------------------------------------------------------------
 
--- The last part of an error message of a command, such as "no space left on
--- device".
+-- Returns the last part of an error message of a command, such as "no space
+-- left on device".
 local function reason_of(text)
   return (text:match("^[^\n]*"):match("[^:]*$"):gsub("^%s+", ""):lower())
 end
 
---- The path whose creation claims a directory. Only one command can create it.
+--- Returns the path that serves as a lock on 'dir'. The command that succeeds
+-- in creating this path owns the directory.
 ---@param dir string
 ---@return string
 function directory.claim_of(dir)
@@ -191,10 +194,9 @@ local function cannot_use(dir, text)
   return nil, ("cannot use the directory %s: %s"):format(dir, reason_of(text))
 end
 
---- Creates a directory in which runs will be kept and claims it, before the
---- first run. The directory must be empty, so that the files of two runs are
---- not mixed. The claim is the directory members/ in it, which only one
---- command can create.
+--- Creates and locks the directory in which runs will be saved. The directory
+--- must be empty, so that the files of two runs are not mixed. The lock is the
+--- subdirectory members/, which only one command can create.
 ---@param dir string
 ---@return true? ok
 ---@return string? message
@@ -222,10 +224,10 @@ function directory.claim(dir)
     :format(dir, text:match "[^\n]+")
 end
 
---- Ends the claim of a directory. Files in it stay.
+--- Releases the lock taken by directory.claim, without removing any files.
 ---@param dir string
 function directory.release(dir)
-  os.remove(directory.claim_of(dir)) -- fails if files are in it, as it should
+  os.remove(directory.claim_of(dir)) -- has no effect if a run was saved there
 end
 
 --- Creates the first of the directories NAME, NAME-2, NAME-3, … that does not
@@ -244,7 +246,7 @@ function directory.new(name)
   return free
 end
 
--- The steps that write the files, in order.
+-- Returns the steps that write the files, in order.
 local function steps_of(run, result, head, dir)
   local recorded = result.history
   local function history(form)
@@ -268,8 +270,8 @@ end
 
 --- Writes all files and copies the directory of the members.
 ---@param given { run: Run, result: SimResult, head: string, from: string,
----  to: string } head: the first lines of the summary; from: the directory of
----  the members; to: the new directory
+--- to: string } 'head' is the start of the summary, 'from' the directory of the
+--- members, and 'to' the destination directory
 ---@return true? ok
 ---@return string? message
 function directory.write(given)

@@ -2,9 +2,10 @@
 --
 -- disk.lua - reads and damages the log of a stopped member.
 --
--- It reads as much of a segment (core/wal/record.h) as it needs. It damages
--- only data that a later batch confirms. Other damage would look like a write
--- that a crash has interrupted, which a member must repair silently.
+-- This module parses only the parts of the segment format (core/wal/record.h)
+-- that it needs. It corrupts only batches that are followed by a later batch.
+-- Damage to the last batch would look like a write torn by a crash, which a
+-- member must repair silently.
 
 local inspect = require "raft.inspect"
 
@@ -15,7 +16,8 @@ local ENTRY = 5
 
 local chaos_disk = {}
 
---- Returns the members whose incarnation a log contains: { [2] = true, … }.
+--- Returns the set of peers whose incarnation is recorded in the log in 'dir':
+-- { [2] = true, … }.
 ---@param dir string
 ---@return table<integer, boolean>
 function chaos_disk.peers(dir)
@@ -57,8 +59,8 @@ local function each_batch(bytes, fn)
   end
 end
 
--- Returns the bodies of entries that a later batch confirms: { { at, size }, …
--- }; 'at' is the offset in the segment.
+-- Locates the entry bodies in all batches but the last. Returns { { at, size },
+-- … }, where 'at' is the offset in the segment.
 local function proven_entries(bytes)
   local list, last = {}, 0
   each_batch(bytes, function (batch)

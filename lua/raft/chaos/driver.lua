@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- driver.lua - drivers, with which luaraft chaos tests other services than
+-- driver.lua - drivers, with which luaraft chaos tests services other than
 -- luaraft, using the same scenarios:
 --
 --   return raft.scenario { driver = "redis", nodes = 3, … }
@@ -16,7 +16,7 @@
 --   decode(bytes, command) → "more": the answer is incomplete; "ok", result,
 --     rest of the bytes; "refused": nothing was done, another member should be
 --     asked; "failed": the outcome is unknown
--- If requests do not use a TCP connection, it also has:
+-- If requests do not use a TCP connection, the driver also has:
 --   connect(place) → { send = , receive = , close = , fd = -1 }, as in
 --     chaos/service/wire.lua; chaos/driver/command.lua has an example
 -- If only one member accepts writes:
@@ -30,8 +30,8 @@
 --   peer_port = 1000   members listen for each other at the port for clients
 --                      plus this number; default: 0
 --
--- The results of these functions are checked, so that a mistake names the line
--- of the driver.
+-- The results of these functions are checked, so that an error message can
+-- point to the faulty line of the driver.
 
 local messages = require "raft.support.messages"
 local source_file = require "raft.support.source"
@@ -47,7 +47,8 @@ local METHODS = { "start", "encode", "decode" }
 
 local ANSWERS = { more = true, ok = true, refused = true, failed = true }
 
--- The result of each function: a description, and a function that checks it.
+-- For each driver function, a description of the expected result and a function
+-- that validates the result.
 local RETURNS = {
   start = { "a table of words", function(words)
     return type(words) == "table" and words[1] ~= nil
@@ -102,8 +103,8 @@ local function check(made, name)
   return checking
 end
 
---- Loads a driver. Raises an error of one line if it or one of its programs is
---- missing.
+--- Loads a driver. Raises a one-line error if the driver or one of its programs
+--- is missing.
 ---@param name string|table "redis", "etcd", a file that returns a driver, or a
 ---  driver
 ---@param folder string? the directory of such a file, with a slash at the end

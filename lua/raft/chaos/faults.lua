@@ -2,12 +2,12 @@
 --
 -- faults.lua - causes faults in member processes.
 --
--- The methods are those of a simulation (lua/raft/sim/world.lua). They
--- send signals to the processes, or commands to members (core/uv/faults.h).
--- Faults that last are sent again when a member restarts. A fault that real
--- processes cannot have ends the run as not applicable. Links that are cut in
--- one iteration of the loop get the same time, so that reports show them as
--- one fault.
+-- These methods mirror those of the simulator (lua/raft/sim/world.lua). They
+-- send signals to the processes, or fault commands to the members
+-- (core/uv/faults.h). The command for an ongoing fault is sent again when a
+-- member restarts. A fault that cannot be injected into real processes ends the
+-- run as "not applicable". Links that are cut in one iteration of the loop get
+-- the same timestamp, so that reports show them as one fault.
 
 local chaos_disk = require "raft.chaos.disk"
 local not_applicable = require("raft.chaos.process").not_applicable
@@ -43,7 +43,7 @@ local function send_link(self, from, to)
   end
 end
 
---- Blocks messages in one direction; 0 stands for all clients.
+--- Blocks messages in one direction. The id 0 stands for all clients.
 ---@param from integer
 ---@param to integer
 function RealCluster:cut(from, to)
@@ -55,7 +55,7 @@ function RealCluster:cut(from, to)
   self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
 end
 
---- Removes one block that cluster:cut has set.
+--- Undoes one call of cluster:cut. The link heals when all its cuts are undone.
 ---@param from integer
 ---@param to integer
 function RealCluster:mend(from, to)
@@ -73,7 +73,7 @@ end
 --- Delays messages in one direction.
 ---@param from integer
 ---@param to integer
----@param us integer how much longer each takes; 0: normal
+---@param us integer extra delay for each message; 0 removes the delay
 function RealCluster:slow_link(from, to, us)
   if from == CLIENTS then
     not_applicable("real members cannot delay messages from clients")
@@ -128,8 +128,8 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
--- Notes the end of a process. Its log is read first, so that none of its
--- records appears after its end.
+-- Records that a process has ended. Its log is read first, so that all its
+-- records precede this one in the trace.
 local function ended(self, id, kind, count)
   self.records:read(id)
   self.records:note(self:now(), kind, id)
@@ -144,7 +144,9 @@ function RealCluster:kill(id)
   end
 end
 
-local BITS = 2 ^ 30 -- bound of the number that decides what a crash keeps
+-- A random number below this bound selects the unsynced sectors that survive a
+-- crash.
+local BITS = 2 ^ 30
 
 --- Simulates a power failure of a member.
 ---@param id integer
@@ -262,9 +264,9 @@ local function lost_count(self)
   return count
 end
 
---- Whether a member may lose its disk: the others must be able to form a
---- quorum, and their disks must have the incarnation of this member, so that
---- they notice the loss.
+--- Returns whether it is safe to destroy a member's disk. The other members
+--- must still form a quorum. They must also have stored this member's
+--- incarnation, so that they can detect the loss.
 ---@param id integer
 ---@return boolean
 function RealCluster:may_lose(id)
@@ -307,8 +309,8 @@ function RealCluster:copy_directory(id)
     dir .. ".older"))
 end
 
---- Replaces the directory of a member that is down by the copy from before its
---- last start. Its own directory is moved aside.
+--- Rolls the directory of a stopped member back to the copy taken before its
+--- last start. The current directory is kept for undo_set_back.
 ---@param id integer
 function RealCluster:set_back(id)
   local member = self.members[id]
@@ -319,7 +321,7 @@ function RealCluster:set_back(id)
   self.records:note(self:now(), "sim.set_back", id)
 end
 
---- Gives a member that has refused an older copy its own directory again.
+--- Undoes set_back after the member has refused to run on the older copy.
 ---@param id integer
 ---@return boolean is_done
 function RealCluster:undo_set_back(id)

@@ -7,11 +7,11 @@
 --   luaraft-PID-2 ─ eth0 10.77.0.2 ─┼─ br0 10.77.0.254, luaraft-PID-hub:
 --   luaraft-PID-3 ─ eth0 10.77.0.3 ─┘  this thread and its clients
 --
--- The original namespace of this process is not changed; it is attached as
--- luaraft-PID-home. A link is cut at the receiver, which drops the packets of
--- the sender. TCP needs both directions, so cutting one direction stops the
--- other after a while, too. Names contain the id of this process; namespaces of
--- a process that no longer runs are removed by the next run (sweep).
+-- The original namespace of this process is not changed; it is only given the
+-- name luaraft-PID-home. A link is cut at the receiver, which drops the packets
+-- of the sender. TCP needs both directions, so cutting one direction stops the
+-- other after a while, too. Namespace names contain the process id, so that the
+-- next run can remove the namespaces that a dead process left behind.
 
 local core = require "raft.core"
 local output = require "raft.support.output"
@@ -59,7 +59,7 @@ local function own_number()
   return number
 end
 
--- Says what is missing for network namespaces; nil: nothing.
+-- Returns why network namespaces cannot be used, or nil if they can.
 local function obstacle()
   if not own_number() then
     return "expected Linux, got a system without /proc/self"
@@ -75,7 +75,7 @@ local function obstacle()
   end
 end
 
---- The beginning of the names of all namespaces of this process.
+--- Returns the name prefix of all namespaces of this process.
 ---@return string
 function chaos_hosts.tag()
   return ("luaraft-%d"):format(own_number() or 0)
@@ -158,7 +158,7 @@ local function start_shells(self, nodes)
   end
 end
 
---- Creates the namespaces. Raises an error of one line if that is impossible.
+--- Creates the namespaces. Raises a one-line error if that is impossible.
 ---@param given { nodes: integer, dir: string } dir: an existing directory
 ---@return Hosts
 function chaos_hosts.new(given)
@@ -187,7 +187,8 @@ end
 
 -- ---- cuts -----------------------------------------------------------------
 
---- Blocks or unblocks a link in one direction, after the next flush.
+--- Blocks or unblocks a link in one direction. Call flush to wait until the
+-- change has taken effect.
 ---@param from integer 0: the clients
 ---@param to integer
 ---@param is_cut boolean
@@ -226,7 +227,7 @@ function Hosts:flush()
   end
 end
 
---- The address of a member: "10.77.0.2".
+--- Returns the address of a member: "10.77.0.2".
 ---@param id integer
 ---@return string
 function Hosts:address(id) -- luacheck: no self

@@ -28,8 +28,8 @@ function RealCluster:join(member)
     0)
 end
 
---- Requests the leases and priorities of the scenario, until a leader has
---- committed them. Simulated clusters have them from the start.
+--- Asks the leader to apply the scenario's lease and priority settings, unless
+--- they are already committed. Simulated clusters start with these settings.
 function RealCluster:maybe_configure()
   local leader = self.settings and self:leader()
   if leader and self.members[leader]:operate("set_members", { self.settings })
@@ -38,7 +38,7 @@ function RealCluster:maybe_configure()
   end
 end
 
---- The members of the leader's latest configuration.
+--- Returns the members of the leader's latest configuration.
 ---@return table<integer, true>? ids nil: no leader answers
 function RealCluster:configured()
   local leader = self:leader()
@@ -64,8 +64,9 @@ local function with_addresses(self, ids)
   return list
 end
 
---- Requests a change as an operator would who has seen an older configuration.
---- The first one has index 1; no log reaches the index that is used then.
+--- Requests a change based on an outdated configuration index, which the leader
+--- must refuse. The initial configuration has no predecessor, so in that case
+--- the request uses an index beyond the end of any log.
 ---@param self RealCluster
 ---@param leader MemberProcess
 ---@param change table
@@ -84,7 +85,7 @@ local function request_with_wrong_index(self, leader, change)
   end
 end
 
---- Asks the leader for other members.
+--- Asks the leader to change the membership to these voters and learners.
 ---@param leader integer
 ---@param voters integer[]
 ---@param learners integer[]?

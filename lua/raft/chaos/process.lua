@@ -2,10 +2,9 @@
 --
 -- process.lua - one member as a process of this computer.
 --
--- It has the member's directory and process, its last reported state, and the
--- faults that must be set again whenever the process restarts. A method that
--- ends the process returns when it is gone, so that its lock and port are
--- free.
+-- A Process tracks the member's directory, its last reported state, and the
+-- faults that must be injected again after each restart. Methods that end the
+-- process wait for it to exit, so that its lock and port are free.
 
 local user_line = require "raft.support.user_line"
 local chaos_member = require "raft.chaos.member"
@@ -16,13 +15,14 @@ local output = require "raft.support.output"
 ---@field id integer
 ---@field dir string
 ---@field log string the file with its records
----@field listen string? the address of a spare, which its log lacks at first
+---@field listen string? the address of a spare, which is not in its log until
+--- the spare is added to the cluster
 ---@field state "down"|"opening"|"up"|"stopped"
 ---@field starts integer how often it was started
 ---@field set_faults table<string, string|false> commands sent at each start
 ---@field names string[] the keys of set_faults, in order
 ---@field options table options of raft.node
----@field options_path string the file that passes them to the process
+---@field options_path string the file that passes the options to the process
 ---@field modules string package.cpath of the process
 ---@field within fun(fn: function): ... calls fn in its network namespace
 ---@field wall integer? offset of its wall clock, in microseconds
@@ -42,7 +42,7 @@ local NOTHING = "\144" -- an empty array in MessagePack
 
 -- ---- how a process is started ---------------------------------------------
 
--- The interpreter that runs this program.
+-- Returns the interpreter that runs this program.
 local function interpreter()
   local arg = rawget(_G, "arg") or {}
   local at = -1
@@ -62,8 +62,9 @@ require(%q).run(%q)
 
 --- Creates a member whose process is not started.
 ---@param given { id: integer, dir: string, options: table, modules: string?,
----  within: function? } dir: the directory of all members; options: of
----  raft.node; within(fn): calls fn in the network namespace of the member
+--- within: function? } 'dir' is the parent directory of all members, and
+--- 'options' is passed to raft.node. within(fn) calls fn in the member's
+--- network namespace.
 ---@return MemberProcess
 function chaos_process.new(given)
   local base = ("%s/%d"):format(given.dir, given.id)
@@ -90,8 +91,8 @@ local function write_options(self)
   end
 end
 
---- Starts a process that calls run(argument) of a module, and writes to this
---- member's log.
+--- Starts a Lua process that calls the module's run(argument). Its output goes
+--- to this member's log file.
 ---@param module string
 ---@param argument string
 ---@return any?
@@ -102,7 +103,7 @@ function Process:run_module(module, argument)
 end
 
 --- Starts the process.
----@return boolean is_started false: it runs already
+---@return boolean is_started false: the process is already running
 function Process:start()
   if self.process then
     return false
@@ -127,7 +128,7 @@ end
 
 -- ---- faults ---------------------------------------------------------------
 
---- Sends a command to the process. If it does not run, nothing happens.
+--- Sends a command to the process. Does nothing if the process is not running.
 ---@param line string see core/uv/faults.h
 function Process:send(line)
   if self.process then
@@ -135,7 +136,7 @@ function Process:send(line)
   end
 end
 
---- Sets or ends a fault that lasts over restarts.
+--- Starts or ends a fault that persists across restarts.
 ---@param name string name of the fault
 ---@param line string|false|nil the command that sets it; false: ends it
 ---@param undo string the command that ends it
@@ -144,8 +145,8 @@ function Process:set_fault(name, line, undo)
   self:send(line or undo)
 end
 
---- Stores a fault for the next starts of the process, without changing the
---- running one.
+--- Stores a fault command to be sent at each later start. The running process
+--- is not affected.
 ---@param name string
 ---@param line string|false|nil
 function Process:store_fault(name, line)
@@ -157,15 +158,15 @@ end
 
 -- ---- ending ---------------------------------------------------------------
 
--- Notes that the process has ended.
+-- Closes the process handle and marks the member as down.
 local function clean_up(self)
   self.process:close()
   self.process, self.state, self.role, self.paused = nil, "down", nil, false
 end
 
 --- Ends the process. Writes that were not synced are lost, because the member
---- holds them back.
----@return boolean is_done false: it did not run
+--- buffers them in memory until the sync.
+---@return boolean is_done false: the process was not running
 function Process:kill()
   if not self.process then
     return false
@@ -176,7 +177,7 @@ end
 
 --- Simulates a power failure: unsynced writes reach the disk only in part.
 ---@param bits integer decides which sectors were written; -1: all
----@return boolean is_done false: it did not run
+---@return boolean is_done false: the process was not running
 function Process:crash(bits)
   if not self.process then
     return false
@@ -226,9 +227,9 @@ end
 
 -- ---- requests -------------------------------------------------------------
 
---- Asks the member for its status, through its directory, which works also
---- when its network is cut.
----@return table? status as raft.node has it; nil: no answer
+--- Requests the member's status through the socket in its directory, which
+--- works even when the member is cut off from the network.
+---@return table? status in the format of node:status(); nil: no answer
 function Process:status()
   if self.state ~= "up" or self.paused then
     return nil
@@ -262,7 +263,7 @@ function Process:observe(record)
   self.term = math.max(self.term, record.term)
 end
 
---- The end of the member's log, for error messages.
+--- Returns the end of the member's log, for error messages.
 ---@return string
 function Process:last_lines()
   local file = io.open(self.log, "rb")

@@ -3,8 +3,8 @@
 -- quiet_phase.lua - the end of a run on real processes: all faults end, and
 -- then the cluster must settle.
 --
--- Members that have lost their disks need not recover. Different results at
--- the same index are a violation at any time.
+-- Members that have lost their disks need not recover. It is always a violation
+-- if two members report different result hashes for the same index.
 
 local core = require "raft.core"
 
@@ -16,8 +16,8 @@ local PAUSE_US = 20 * 1000 -- pause between two checks
 
 -- ---- agreement ------------------------------------------------------------
 
--- Compares the hash of the results up to an index with that of the other
--- members.
+-- Checks that this member's result hash equals the hash that other members
+-- reported for the same index.
 local function compare(self, status)
   local index = status.result_hash_index
   self.hashes = self.hashes or {}
@@ -31,7 +31,8 @@ local function compare(self, status)
   end
 end
 
--- Says why a member has not settled; nil: it agrees with the others.
+-- Returns why a member has not converged yet, or nil if it agrees with the
+-- other members.
 local function disagreement_of(member, status, first)
   if not status then
     return ("member %d does not answer: it is %s%s"):format(member.id,
@@ -90,8 +91,8 @@ local function end_faults(self)
   end
 end
 
--- Restarts members that a late effect of a fault has stopped, unless they have
--- lost data or were removed.
+-- Restarts stopped members, unless they have lost data or were removed. A fault
+-- can still stop a member after the fault has ended.
 local function start_sound(self)
   for id, member in ipairs(self.members) do
     if not member.is_lost and member.code ~= "removed" then
@@ -101,7 +102,8 @@ local function start_sound(self)
 end
 
 --- Ends all faults and waits until all members agree and every call has ended.
----@return boolean ok false: that did not happen, or the run ended before
+---@return boolean ok false: the cluster did not settle, or the run had already
+--- ended
 function RealCluster:settle()
   if self.violation then
     return false

@@ -3,9 +3,9 @@
 -- records.lua - collects the logs of all member processes into one list.
 --
 -- The logs are read while they grow. The list also has records of the faults,
--- as in the simulator. A record keeps its number, from 1, for as long as it is
--- kept; older ones are read from the logs again if a report needs them. While
--- reading, this module checks that no two members lead in one term (Paper
+-- as in the simulator. Records are numbered from 1, and only the newest stay in
+-- memory. Older records are read from the logs again if a report needs them.
+-- While reading, this module checks that no two members lead in one term (Paper
 -- 5.2).
 
 local json = require "raft.support.json"
@@ -89,7 +89,8 @@ local function see_leader(self, record)
   end
 end
 
--- Converts a line of a log to a record; nil: the line is not a record.
+-- Converts a line of a log to a record. Returns nil if the line is not a
+-- record.
 local function record_of(self, line)
   local wall, member, term, text, rest = line:match(LINE)
   return wall and { member = tonumber(member), term = tonumber(term),
@@ -156,14 +157,15 @@ end
 
 -- ---- access ---------------------------------------------------------------
 
---- The numbers of the oldest and the youngest record that are kept.
+--- Returns the numbers of the oldest and the newest record in memory.
 ---@return integer first
 ---@return integer last
 function Records:span()
   return self.first, self.last
 end
 
---- Returns the text, time, member and term of a record; nil: it is not kept.
+--- Returns the text, time, member and term of a record, or nil if the record is
+-- not in memory.
 ---@param place integer number of the record
 function Records:at(place)
   local record = self.list[place]
@@ -175,8 +177,9 @@ end
 local HEAD = '"kind":"([^"]+)","level":"([^"]+)","fields":{(.*)}}$'
 local WORDS = { ["true"] = true, ["false"] = false }
 
--- Decodes the JSON of a record. It is flat and written by core/base/trace.c,
--- so without escapes it can be read here, ten times as fast.
+-- Decodes the JSON of a record. core/base/trace.c writes a flat format, so a
+-- record without escapes can be parsed with patterns, which is ten times as
+-- fast as json.decode.
 local function decode(text)
   local kind, level, body = text:match(HEAD)
   if not kind or body:find("\\", 1, true) then
@@ -223,9 +226,9 @@ local function by_time(list)
 end
 
 --- Returns the last records, sorted by time.
----@param most integer how many at most
+---@param most integer the maximum number of records
 ---@return table[] { { number, time, member, term, kind, level, fields }, … }
----@return number since the time from which on the list is complete
+---@return number since no record after this time is missing from the list
 function Records:merged(most)
   local list = {}
   for place = math.max(self.first, self.last - most + 1), self.last do

@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- upgrade.lua - sends an upgrade to a real member from a process of its own, so
--- that clients and faults continue while members convert. Request and outcome
--- are files beside the member's directory.
+-- upgrade.lua - sends an upgrade request to a real member. A helper process
+-- sends the request, so that clients and faults continue while the members
+-- convert their state. The request and its outcome are passed in files next to
+-- the member's directory.
 
 local core = require "raft.core"
 local files = require "raft.machine.files"
@@ -11,7 +12,7 @@ local version = require "raft.upgrade.version"
 
 local upgrade = {}
 
---- Ends the process of a member's last upgrade.
+--- Ends the helper process that sent the last upgrade to this member.
 ---@param member MemberProcess
 function upgrade.close(member)
   if member.upgrader then
@@ -30,7 +31,7 @@ function upgrade.start(member, request)
   member.upgrader = assert(member:run_module("raft.chaos.upgrade", member.dir))
 end
 
---- The outcome of a member's last upgrade.
+--- Returns the outcome of a member's last upgrade.
 ---@param member MemberProcess
 ---@return string? code "ok" or an error code; nil: none yet
 ---@return string? text

@@ -2,20 +2,20 @@
 --
 -- counterexample.lua - finds the reason why a history is not linearizable.
 --
--- It finds the shortest prefix of the history that no order explains, and
--- removes the operations that do not matter. A read is removed as a whole. A
--- write is "freed": it may take effect at any time, or never. If no order
--- explains even that, it does not matter whether and when the write took
--- effect.
+-- It finds the shortest prefix of the history that is not linearizable, and
+-- then removes irrelevant operations. A read is simply dropped. A write is
+-- "freed", which means that it may take effect at any time or never. If the
+-- prefix is still not linearizable, the freed write is irrelevant.
 
 local parts = require "raft.check.parts"
 local search = require "raft.check.search"
 
 local check_counterexample = {}
 
-local TRY_STATES = 5000 -- limit of one attempt to remove something
-local ALL_STATES = 200000 -- limit of all attempts together
-local STEPS = 2000 -- how many final steps of the longest order are kept
+local TRY_STATES = 5000 -- states to visit in one attempt at shrinking
+local ALL_STATES = 200000 -- states to visit in all attempts together
+-- Only this many final steps of the longest valid order are kept.
+local STEPS = 2000
 
 -- A part with more than LARGE events is cut down to BEFORE events before and
 -- AFTER events after the place where the search got stuck.
@@ -23,11 +23,9 @@ local LARGE, BEFORE, AFTER = 4000, 100, 1000
 
 -- ---- cutting large parts ---------------------------------------------------
 
--- Finds the operations that the longest order has before event 'first': all
--- that returned before that event, and those that come before them in the
--- order.
--- @return integer count; table taken; integer[] waiting: operations that were
--- called before that event, and neither returned nor are in the order
+-- Finds the start of 'order' that covers all operations which returned before
+-- the event 'first'. Returns the number and the set of the operations in that
+-- prefix, and a list of the other operations that are pending at the event.
 local function before(part, first, order)
   local returned, taken, waiting, count = {}, {}, {}, 0
   local events = part:list(1, first - 1)
@@ -48,11 +46,11 @@ local function before(part, first, order)
   return count, taken, waiting
 end
 
--- Returns the part as a slice with tables. For a large part, the slice has only
--- the events around event 'stuck'. Whatever order the earlier operations have,
--- the history cannot get past that event; so the slice may start from the state
--- that the longest order gives them.
--- @return Slice slice; any initial; integer earlier: operations left out
+-- Copies the part into a Slice. For a large part, only the events around the
+-- event 'stuck' are copied. No order of the earlier operations gets past that
+-- event, so the slice may start from the state that they produce in the longest
+-- valid order. Returns the slice, its initial state, and the number of earlier
+-- operations that were left out.
 local function slice_of(part, setting, furthest, count, stuck)
   local first, last, initial = 1, count, setting.initial
   local earlier, taken, waiting = 0, {}, {}
@@ -85,7 +83,8 @@ end
 
 -- ---- removing operations ---------------------------------------------------
 
--- Returns an operation as if its outcome were unknown; false for a read.
+-- Returns the slice entry that the operation would have if its outcome were
+-- unknown. Returns false for a read, which can then be ignored.
 local function as_unknown(self, operation)
   local known = self.weak[operation]
   if known == nil then
@@ -102,8 +101,8 @@ local function as_unknown(self, operation)
   return known
 end
 
--- Returns the part up to its event 'last'. Freed operations have an unknown
--- outcome and may take effect at any time.
+-- Returns the part up to its event 'last'. The operations in 'freed' get an
+-- unknown outcome and may take effect at any time.
 local function shortened(self, last, freed)
   local part = parts.slice({}, {})
   local at, returned = {}, {}
@@ -137,7 +136,7 @@ local function shortened(self, last, freed)
   return part
 end
 
--- Whether it is certain that no order explains the shortened part.
+-- Returns true if a search proves that the shortened part is not linearizable.
 local function fails(self, last, freed)
   if self.spent >= ALL_STATES then
     return false
@@ -148,11 +147,10 @@ local function fails(self, last, freed)
   return one.verdict == "not"
 end
 
--- Finds the shortest prefix that no order explains, at least 'low' events long.
--- The prefix may extend past the event where the search got stuck, because an
--- operation that the search used already may return later.
--- @return integer last; boolean is_proven: the attempts showed that the prefix
--- fails
+-- Finds the shortest non-linearizable prefix with at least 'low' events. The
+-- prefix may extend past the event where the search got stuck, because an
+-- operation that the search has already ordered may return later. Returns the
+-- length of the prefix, and whether a search proved that it fails.
 local function shortest(self, low)
   local high, step = #self.part.events, 8
   if fails(self, low, {}) then
@@ -177,7 +175,8 @@ local function shortest(self, low)
   return high, true
 end
 
--- Frees as many of the operations 'left' as possible, large groups first.
+-- Moves as many operations as possible from 'left' to 'freed' while the prefix
+-- stays non-linearizable. Large groups are tried first.
 local function free_some(self, last, left, freed)
   local size = #left
   while size >= 1 do
@@ -200,8 +199,9 @@ local function free_some(self, last, left, freed)
   end
 end
 
--- Frees reads before writes. Without reads there is less to search, while each
--- freed write multiplies the possible orders.
+-- Finds the operations that are irrelevant to the failure. Reads are tried
+-- first, because dropping a read shrinks the search, whereas letting a write
+-- take effect at any time multiplies the possible orders.
 local function free_operations(self, last)
   local looks, changes, freed = {}, {}, {}
   for i = 1, last do
@@ -252,7 +252,8 @@ local function remaining(self, last, freed)
   return list, others
 end
 
--- The longest order, with the state after each step.
+-- Returns the final steps of the longest valid order, each with its resulting
+-- state.
 local function steps_of(self, part, furthest)
   local list, count = {}, #furthest.order
   for i = math.max(1, count - STEPS + 1), count do
@@ -282,14 +283,15 @@ end
 ---@field blocked table the operation whose return cannot be explained
 ---@field others integer how many operations were left out, since they do not
 ---  matter
----@field earlier integer how many operations came before, in a long history
----@field first_state any the state after the earlier operations; without any,
---- the initial state
+---@field earlier integer how many operations were cut off the start of a long
+--- history
+---@field first_state any the state after the earlier operations; if there are
+--- none, the initial state
 ---@field order table[] { operation = {…}, state = 3 }, …: the longest order
 ---@field skipped integer how many steps 'order' lacks at its beginning
 ---@field state any the state after the longest order
 
---- Makes the counterexample of a part that no order explains.
+--- Makes the counterexample of a part that is not linearizable.
 ---@param part Part see check/parts.lua
 ---@param model table
 ---@param setting table see check_search.solve

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- jepsen.lua - models of histories that tests of Jepsen record: bank and
+-- jepsen.lua - models for histories recorded by Jepsen tests: bank and
 -- versioned-register. They compute each step in Lua.
 
 local check_user = require "raft.check.user"
@@ -11,7 +11,8 @@ local jepsen = {}
 
 local NIL = core.null
 
--- Names are strings in JSON ({"0":50}) and numbers elsewhere.
+-- Converts an account name to a string. Account names are strings in JSON
+-- ({"0":50}) but numbers in other formats.
 local function name_of(account)
   return type(account) == "number" and ("%.0f"):format(account)
     or tostring(account)
@@ -19,7 +20,7 @@ end
 
 -- ---- bank ------------------------------------------------------------------
 
--- Reads a transfer: { from, to, amount }, with or without these names.
+-- Parses a transfer { from, to, amount }, with named or positional fields.
 local function transfer_of(value)
   if type(value) ~= "table" then
     return nil
@@ -51,8 +52,9 @@ local function balances_of(operation, first)
   return balances
 end
 
--- The balances before the first read are not known. Until then a state has only
--- the sums of the transfers, and the lowest sums reached so far.
+-- Applies the first read, which reveals the balances. Until then the state
+-- tracks only each account's net change and the lowest value of that change,
+-- which is enough to detect an earlier overdraft.
 local function read_first(state, balances)
   for account, sum in pairs(state.sums) do
     local balance = balances[account] or 0
@@ -68,7 +70,8 @@ local function read_first(state, balances)
   return true, { balances = balances }
 end
 
--- An account that a read does not show is empty.
+-- Compares a read with the known balances. An account that is missing from the
+-- read counts as 0.
 local function read(state, balances)
   for account, balance in pairs(balances) do
     if balance ~= (state.balances[account] or 0) then
@@ -102,7 +105,7 @@ local function transfer(state, input, output)
   return add(state, from, -amount) and add(state, to, amount), state
 end
 
--- Each operation must have the values that the steps expect.
+-- Validates the input and output of a bank operation.
 local function check_bank(operation)
   if operation.f == "transfer" and not transfer_of(operation.input) then
     return messages.expected("a transfer { from, to, amount }",
@@ -115,9 +118,9 @@ local function check_bank(operation)
   return true
 end
 
--- Looks at the whole history. Returns when the first read of each bank ended,
--- and the number of the first account, 0 or 1, for balances in a list: 1 if
--- there is an account whose number is the length of the list.
+-- Scans the whole history. Returns the time at which the first read of each
+-- bank ended, and whether lists of balances start at account 0 or 1. They start
+-- at 1 if some account number equals the length of the list.
 local function survey(iterator, list, start)
   local ends, longest, accounts = {}, 0, {}
   for _, operation in iterator, list, start do
@@ -142,7 +145,7 @@ local function same(one, other)
   return bytes == others
 end
 
--- The value and its version, which may be nil.
+-- Unpacks { version, value }. The version may be nil.
 local function versioned(pair)
   local version, value = pair[1], pair[2]
   return version ~= NIL and version or nil, value
@@ -202,8 +205,8 @@ local function model(name, words, check, given)
   return made
 end
 
---- Makes the model of accounts whose number and first balances are unknown. No
---- account goes below zero.
+--- Creates the bank model. The number of accounts and their initial balances
+--- are unknown, and no balance may become negative.
 ---@param ... any an iterator over the operations of the history, as from ipairs
 ---@return table
 function jepsen.bank(...)
@@ -218,8 +221,8 @@ function jepsen.bank(...)
       end
       return (state.balances and read or read_first)(state, output.value)
     end,
-    -- A read that may be the first one sets the balances, so it is not
-    -- read-only.
+    -- The first read sets the model's balances, so a read counts as read-only
+    -- only if another read ended before it began.
     looks = { read = function (operation)
       return operation.call > (ends[name_of(operation.key)] or 0)
     end },
@@ -233,8 +236,8 @@ function jepsen.bank(...)
   return made
 end
 
---- Makes the model of a register that counts its versions: values are
---- { version, value }, without a version when an operation is called.
+--- Creates the model of a versioned register. Values are { version, value },
+--- and the input of an operation has no version.
 ---@return table
 function jepsen.versioned_register()
   return model("versioned-register",

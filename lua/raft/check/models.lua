@@ -27,8 +27,8 @@ local function bytes_of(value)
   return bytes
 end
 
---- Creates a table that numbers elements. In lists and sets, each element is
---- stored as 4 bytes.
+--- Creates a table that assigns ids to elements, so that lists and sets can
+--- store each element as a 4-byte id.
 ---@return table ids
 function models.new_ids()
   return { of = {}, values = {}, count = 0 }
@@ -117,8 +117,8 @@ end
 
 -- ---- words ----------------------------------------------------------------
 
--- Makes the function that converts reads. encode(output, ids) converts what
--- the operation saw.
+-- Returns a function that converts a read to an action. encode(output, ids)
+-- encodes the value that was read.
 local function reader(encode)
   return function (operation, ids)
     if operation.outcome ~= "ok" then
@@ -132,8 +132,8 @@ local function reader(encode)
   end
 end
 
--- Makes the function that converts writes. encode(input, ids) converts the
--- value that is written.
+-- Returns a function that converts a write to an action. encode(input, ids)
+-- encodes the value that is written.
 local function writer(action, encode)
   return function (operation, ids)
     local bytes, message = encode(operation.input, ids)
@@ -144,8 +144,9 @@ local function writer(action, encode)
   end
 end
 
--- Makes the function that converts compare-and-set, whose input is { old, new
--- }. Its output is false if the state was not 'old'.
+-- Returns a function that converts a compare-and-set to an action. The
+-- operation's input is { old, new }, and its output is false if the state was
+-- not 'old'.
 local function cas(encode)
   return function (operation, ids)
     local pair = operation.input
@@ -251,7 +252,8 @@ model("queue", as_sequence, shown_elements, {
   enqueue = writer("append", as_element), dequeue = dequeue,
 }, true)
 
--- A lock. Its state is "free" or "held".
+-- Returns the converter for a mutex operation that changes the state from
+-- 'from' to 'to'. The states are "free" and "held".
 local function lock(from, to)
   return function (operation)
     if operation.outcome == "ok" and operation.output == false then

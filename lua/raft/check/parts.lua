@@ -2,8 +2,8 @@
 --
 -- parts.lua - converts a history to the form that core/check searches.
 --
--- The model gives each operation an action. Operations on one key are a part,
--- which is searched alone.
+-- The model converts each operation to an action. The operations on one key
+-- form a "part", and each part is searched separately.
 
 local core = require "raft.core"
 local models = require "raft.check.models"
@@ -31,7 +31,7 @@ local function describe(operation)
     operation.line and ", line " .. operation.line or "")
 end
 
---- The message for an operation that the model does not have.
+--- Returns the error message for an operation that the model does not support.
 ---@param model table
 ---@param f any the name of the operation
 ---@return string
@@ -45,9 +45,8 @@ function check_parts.unknown_word(model, f)
     table.concat(list, ", "), model.name), f)))
 end
 
--- Converts an operation to an action and its values.
--- @return action, first, second; nil: the operation can be ignored; or nil and
--- a message
+-- Converts an operation to an action and up to two arguments. Returns nil if
+-- the operation can be ignored, or nil and a message if it is invalid.
 local function convert(model, operation, ids)
   local word = model.word and model:word(operation)
     or model.words and model.words[operation.f]
@@ -74,7 +73,7 @@ function check_parts.entry(model, operation, ids)
 end
 
 -- Orders the events for the search. A stale read may see old data, so its call
--- is moved before all events that are younger than its greatest age allows.
+-- is moved back in time by the maximum age that the read accepts.
 local function in_order(history)
   local list = history:events()
   if not history.has_ages then
@@ -108,7 +107,7 @@ local function in_order(history)
   return moved
 end
 
--- The key of an operation; nil if the model has one object only.
+-- Returns the key of an operation; nil if the model has one object only.
 local function key_of(model, operation)
   if not model.keyed then
     return nil
@@ -118,8 +117,8 @@ local function key_of(model, operation)
   return operation.key
 end
 
--- Adds an operation to the parts.
--- @return true; or nil and a message
+-- Adds an operation to the part for its key. Returns true, or nil and a
+-- message.
 local function add(set, model, operation, ids)
   local action, first, second = convert(model, operation, ids)
   if not action then
@@ -153,9 +152,9 @@ end
 ---@param history History
 ---@param model table
 ---@param unite boolean whether to put all operations into one part
----@param watch fun(count: integer, bytes: integer): boolean is called now and
----  then with the operations that were added, and the memory they need; false
----  ends the division
+---@param watch fun(count: integer, bytes: integer): boolean is called
+--- periodically with the number of operations added and their memory use; it
+--- returns false to abort
 ---@return Parts? parts nil without a message: 'watch' ended the division
 ---@return string? message
 ---@return table? operation that does not fit the model
@@ -199,7 +198,7 @@ end
 
 -- ---- one part --------------------------------------------------------------
 
---- A part as the search needs it: core/check has its operations.
+--- One part of a history. Its operations are stored in C (core/check).
 ---@class Part
 ---@field parts Parts
 ---@field index integer
@@ -260,8 +259,8 @@ function Part:entry(position)
   return entry
 end
 
---- A section of a Part, held in Lua tables. 'events' has the numbers of the
---- entries that are called, and negative ones for their returns.
+--- A section of a Part, held in Lua tables. In 'events', i stands for the call
+--- of entry i and -i for its return.
 ---@class Slice
 ---@field entries { action: string, first: any, second: any, operation: table,
 ---  component: integer? }[]

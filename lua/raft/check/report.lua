@@ -28,7 +28,8 @@ local function shown(value)
     .. shorten.keep_last(text, VALUE - half - 1)
 end
 
--- "read -> 3", "write 3", "cas [1,2] -> false", "write 3 -> unknown".
+-- Formats an operation, for example "read -> 3", "write 3", "cas [1,2] ->
+-- false", "write 3 -> unknown".
 local function describe(operation)
   local text = operation.f
   if operation.input ~= nil then
@@ -46,8 +47,8 @@ local function describe(operation)
   return text
 end
 
--- The column of each event. Events are drawn next to each other, whatever time
--- lies between them.
+-- Assigns a timeline column to each event. Events are evenly spaced, regardless
+-- of the time between them.
 local function columns(operations)
   local events, column = {}, {}
   for _, operation in ipairs(operations) do
@@ -69,7 +70,8 @@ local function bar(operation, column, last, blocked)
   return (" "):rep(from) .. "|" .. fill .. (operation.finish and "|" or ">")
 end
 
--- The latest operations, and the blocked one wherever it began.
+-- Selects the operations to show: the last ROWS operations, and always the
+-- operation that could not be linearized.
 local function latest(counterexample)
   local operations, kept = counterexample.operations, {}
   for i, operation in ipairs(operations) do

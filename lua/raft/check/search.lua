@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- search.lua - searches one part of a history for an order that explains it.
--- The search itself is in C (core/check); models written in Lua are called
--- from here.
+-- search.lua - searches one part of a history for a valid linearization. The
+-- search itself is in C (core/check); models written in Lua are called from
+-- here.
 
 local run_limits = require "raft.support.limits"
 
 local check_search = {}
 
-local BUDGET = 20000 -- configurations between two checks of the time limit
+local BUDGET = 20000 -- search steps between two checks of the time limit
 
 -- Runs a search to its end. Returns the verdict, and the reason if it is
 -- "unknown".
@@ -36,33 +36,34 @@ local function run(search, part, model, limits)
   end
 end
 
---- How far a search got before it failed to find an order.
+--- How far a failed search got in ordering the operations.
 ---@class Furthest
 ---@field order integer[] positions of operations: the longest order
----@field blocked integer? position of the operation whose return no order
----  reaches; nil: there was no memory to find it
+---@field blocked integer? position of the operation that could not be
+--- linearized; nil: the search ran out of memory before finding it
 ---@field search raft.core.Search must be closed
 ---@field states integer[]
 
---- Returns the state after an operation of the longest order, as core/check
---- has it.
+--- Returns the state after step 'at' of the longest valid order, in the
+--- encoding of core/check.
 ---@param furthest Furthest
 ---@param model table
 ---@param at integer
 ---@return any
 function check_search.state(furthest, model, at)
   local state = furthest.states[at]
-  -- The search numbers the states of a model in C. A model in Lua numbers its
-  -- states itself.
+  -- For a built-in model, the search translates the state number back to bytes.
+  -- A Lua model assigns its own state numbers, so they are returned unchanged.
   return model.ask and state or furthest.search:state(state)
 end
 
 --- Searches one part of a history.
 ---@param part Part|Slice see check/parts.lua
 ---@param model table see check/models.lua
----@param setting { initial: any, limits: table } limits: states, bytes; clock:
----  the value of os.clock() at which to stop; exact: whether the longest order
----  must be exact; progress(states): is called now and then
+---@param setting { initial: any, limits: table } 'limits' has the fields
+--- states, bytes, clock (the os.clock() value at which to stop), exact (whether
+--- the longest order must be exact) and progress (a function that is called
+--- periodically with the number of states)
 ---@param wants_order boolean? whether to return 'furthest' for the verdict
 ---  "not"
 ---@return { verdict: string, reason: string?, states: integer,

@@ -17,7 +17,7 @@ local RETRY_US = 50 * 1000 -- pause while another change of members is active
 
 -- ---- arguments -------------------------------------------------------------
 
--- Checks the duration of leases, which admin:set takes as text.
+-- Validates a lease duration, but returns the text, which admin:set expects.
 local function lease_time(text)
   local us, message = change.lease(text)
   return us and text, message
@@ -25,7 +25,7 @@ end
 
 --- Adds the subcommands to the parser of luaraft.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function cli_admin.add(parser, read)
   local members = parser:command("members",
     "Show the members of the cluster, or change them.")
@@ -223,7 +223,7 @@ function cli_admin.upgrade(raft, console, given, failed)
   return finish(console, failed, "upgrade", ok, result, code, detail)
 end
 
--- The current members and the new one, for admin:set.
+-- Returns the current members plus the new member, as options for admin:set.
 local function with_new(now, given)
   local sets = { voters = {}, learners = {} }
   for _, member in ipairs(now.members) do
@@ -235,8 +235,8 @@ local function with_new(now, given)
   return sets
 end
 
--- Error codes after which adding is tried again: another change is in progress,
--- or ended after the members were read.
+-- Adding the member is retried after these errors. They mean that another
+-- change is in progress, or has completed since the configuration was read.
 local IS_TEMPORARY = { busy = true, conflict = true }
 
 -- Adds the new member to the cluster.

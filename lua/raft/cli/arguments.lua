@@ -306,7 +306,7 @@ local function parser_of(version)
   return parser, shown
 end
 
--- The subcommand of a command line; nil if there is none.
+-- Returns the subcommand of a command line; nil if there is none.
 local function subcommand_of(parser, words)
   for _, command in ipairs(parser._commands) do
     if command._name == words[1] then
@@ -319,7 +319,7 @@ end
 ---@param version string for --version
 ---@param words string[]
 ---@return table? given the options; 'command' is the subcommand
----@return string? message the mistake
+---@return string? message the usage error
 ---@return string? shown the text for --help or --version
 function arguments.read(version, words)
   local parser, shown = parser_of(version)

@@ -13,7 +13,7 @@ local USAGE = 2 -- exit code
 
 --- Adds the subcommands to the parser of luaraft.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function cli_backup.add(parser, read)
   local backup = parser:command("backup",
     "Save the state of a running cluster to a file, or verify such a file.")

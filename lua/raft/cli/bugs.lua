@@ -13,7 +13,7 @@ local bugs = {}
 
 --- Adds the subcommand to the parser of luaraft.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function bugs.add(parser, read)
   local command = parser:command("bugs",
     "List known bugs of Raft implementations, or show one as a patch.")
@@ -23,8 +23,8 @@ function bugs.add(parser, read)
   command:argument("name", "Name of the bug."):args("?"):argname("NAME")
 end
 
--- Finds the installed patches. They are beside the folder of the command, which
--- is scripts/ in a checkout, bin/ in a rock.
+-- Returns the directory of the patches. It is located relative to the luaraft
+-- script, which is in scripts/ in a checkout and in bin/ in a rock.
 local function installed()
   return ((arg and arg[0] or ""):match("^.*/") or "./") .. "../spec/bugs"
 end
@@ -36,7 +36,8 @@ local function read(path)
   return text
 end
 
--- { { name = "stale_vote", group = "votes", text = the patch }, … }
+-- Reads all patches, and returns a list of { name = "stale_vote",
+-- group = "votes", text = the patch }.
 local function all(folder)
   local list = {}
   local pipe = shell.open("cd -- %s 2> /dev/null && find . -name '*.patch'"

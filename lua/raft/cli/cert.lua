@@ -9,7 +9,7 @@ local names = require "raft.cert.names"
 
 local cli_cert = {}
 
---- Makes a parser that checks a text and keeps it as it is.
+--- Wraps a parser so that it validates a text but returns it unconverted.
 ---@param parse fun(text: string): any, string?
 ---@return fun(text: string): string?, string?
 local function checked(parse)
@@ -21,7 +21,7 @@ end
 
 --- Adds the subcommand to the parser of luaraft.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function cli_cert.add(parser, read)
   local cert = parser:command("cert", "Make or revoke certificates for TLS.")
     :command_target("action")

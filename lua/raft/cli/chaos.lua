@@ -4,7 +4,7 @@
 --
 -- The files run one after the other. After a failure the first line says what
 -- failed. The directory of the members is removed at the end of each run,
--- however it ended; what is kept is copied before.
+-- whatever the outcome. Any files that are to be kept are copied first.
 --
 -- Exit codes: 0: all hold; 1: one does not hold or could not run; 2: wrong
 --             usage, or a file cannot be read; 3: unknown, not applicable or
@@ -23,10 +23,11 @@ local totals = require "raft.cli.sim.totals"
 local cli_chaos = {}
 
 local OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
--- With several runs, the exit code of the highest rank counts.
+-- With several runs, the command exits with the code that ranks highest here.
 local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 
--- Longer runs do not record all messages, because they would fill the disk.
+-- Runs longer than this do not log every message by default, because the logs
+-- would fill the disk.
 local LONG_US = 3600 * 1000 * 1000
 
 -- ---- output ---------------------------------------------------------------
@@ -90,7 +91,7 @@ local function describe(subject, result, seed)
     listed(nemeses, names))
 end
 
--- The line that --json prints.
+-- Returns the line that --json prints.
 ---@param kept string? the directory with all files of the run
 local function as_json(subject, result, seed, kept)
   local _, name, text, time = verdict_of(result)
@@ -110,7 +111,7 @@ local function as_json(subject, result, seed, kept)
   })
 end
 
--- Makes a function that shows on a terminal how far a run has come.
+-- Returns a function that shows the progress of a run on the terminal.
 local function progress_of(io, subject, seed, duration_us)
   return function(result)
     local faults, of = 0, ""
@@ -141,8 +142,8 @@ local function choose_directory()
     or fail(name == "" and "mktemp printed nothing" or name)
 end
 
--- Creates the directory. The guard below runs already, so no signal can leave
--- it behind.
+-- Creates the directory. The cleanup shell (new_guard) is already running, so
+-- the directory is removed even if a signal kills this process.
 local function make_directory(name)
   local ok, text = shell.finish("mkdir -m 700 -- %s", name)
   if not ok then
@@ -156,30 +157,31 @@ local GUARD = 'trap "" INT TERM HUP; exec 2> /dev/null; '
   .. 'do ip netns del "$name"; done; '
   .. 'rm -rf "$0" || { sleep 1; rm -rf "$0"; }'
 
--- Starts a shell that removes everything a run has left, on request or when
--- this process is killed. The shell ignores signals. If this process is
--- killed, the shell also ends the claim of the directory for --keep.
+-- Starts a shell that removes the temporary files and namespaces of a run, on
+-- request or when this process is killed. The shell ignores signals. If this
+-- process is killed, the shell also releases the lock on the --keep directory.
 local function new_guard(dir, claim)
   local guard, message = core.process_start { "/bin/sh", "-c", GUARD, dir,
     hosts.tag(), claim or dir, outlives = true }
   return guard or error(message, 0)
 end
 
--- "scripts/chaos/bank.lua" and 7 -> "bank-7-chaos"
+-- Builds a name from file and seed: "scripts/chaos/bank.lua" and 7 ->
+-- "bank-7-chaos".
 local function base_name(subject, seed)
   local name = subject.label:gsub("^.*/", ""):gsub("%.lua$", "")
     :gsub("[^%w_%-]", "_")
   return ("%s-%.0f-chaos"):format(name, seed)
 end
 
--- Which records the members write.
+-- Returns the log level of the members.
 local function level_of(subject, given)
   local us = given.time or subject.duration or 0
   return given.level or us > LONG_US and "info" or "wire"
 end
 
--- The directory in which a run is kept: the one that --keep names, or a new
--- one for each of several runs.
+-- Returns the directory in which a run is saved. A single run uses the --keep
+-- directory if one is given. Otherwise each run gets a new directory.
 local function place_of(subject, one, given)
   if given.keep and not given.several then
     return given.keep
@@ -188,8 +190,8 @@ local function place_of(subject, one, given)
   return directory.new(given.keep and given.keep .. "/" .. name or name)
 end
 
--- Keeps the files of a run.
----@return string? directory nil: that failed
+-- Saves the files of a run.
+---@return string? directory nil: the files could not be saved
 local function keep(io, subject, one, given)
   local to = place_of(subject, one, given)
   local ok, message = directory.write { run = one.run, result = one.result,
@@ -273,7 +275,7 @@ end
 
 -- ---- all of them ----------------------------------------------------------
 
--- Loads the scenarios; nil and a message if one cannot be loaded. Sets
+-- Loads the scenarios. Returns nil and a message if one cannot be loaded. Sets
 -- given.several if there will be more than one run.
 local function read_subjects(given)
   local list, message = subjects.of(given)
@@ -316,7 +318,8 @@ local function run_all(io, list, given)
 end
 
 --- Runs the command.
----@param io { out: function, err: function, progress: function? } print a text
+---@param io { out: function, err: function, progress: function? } the output
+--- functions
 ---@param given table the parsed command line
 ---@return integer exit_code
 function cli_chaos.run(io, given)

@@ -15,7 +15,7 @@ local workload = require("raft.workload")
 
 local cli_check = {}
 
--- With several files, the exit code of the highest rank counts.
+-- With several files, the command exits with the code that ranks highest here.
 local RANK = { [0] = 0, [3] = 1, [1] = 2, [2] = 3 }
 local USAGE = 2
 local PROGRESS = 0.2 -- seconds of processor time between two reports
@@ -31,7 +31,7 @@ local function name_of(model)
   return type(model) == "table" and model.name or model
 end
 
--- The model, and its initial state if that is not the default:
+-- Returns the model, and its initial state if that is not the default:
 -- "register from 0".
 local function shown_model(checked)
   local initial = checked.initial
@@ -72,7 +72,7 @@ local function as_text(io, path, checked)
   end
 end
 
--- Makes a function that shows how far the work is, a few times a second.
+-- Returns a function that shows the progress a few times per second.
 local function progress_of(io, path)
   local last = os.clock()
   return function (what, count, total)
@@ -120,8 +120,7 @@ local function check_history(h, path, given, progress)
 end
 
 -- Reads the histories of a file. If several workloads have written it, each has
--- its own history.
--- @return nil, message, code: the file cannot be read
+-- its own history. Returns nil, a message and a code if the file cannot be read
 local function histories_of(io, path, given)
   local show = progress_of(io, path)
   local h, message, code = history.read(path, {

@@ -3,10 +3,11 @@
 -- diverged.lua - keeps a diverged member from serving again.
 --
 -- After a restart, for example by a service manager, the member would answer
--- from its wrong state until the next comparison. So serve leaves the file
--- "diverged" in the directory: a line with the reason, then the machine's
--- source. If the source has changed, the member may start, since the change may
--- be the repair.
+-- from its wrong state until the next divergence check. To prevent this,
+-- `luaraft serve` writes the file "diverged" to the member's directory. The
+-- file contains a line with the reason, followed by the machine's source. The
+-- member may start again once the source has changed, since the change may fix
+-- the bug.
 
 local output = require("raft.support.output")
 local shell = require("raft.support.shell")
@@ -32,7 +33,7 @@ local function path_of(given)
 end
 
 --- Records why the member stopped. If that fails, the member can restart, but
---- the next comparison stops it again.
+--- the next divergence check stops it again.
 ---@param given table the options of serve
 ---@param reason string
 function diverged.record(given, reason)
@@ -54,7 +55,7 @@ function diverged.refusal(given)
   return nil
 end
 
---- The commands that let the member run again.
+--- Returns a hint with the shell commands that get the member running again.
 ---@param given table the options of serve
 ---@param words string[] the command line
 ---@return string

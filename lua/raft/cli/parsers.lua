@@ -13,8 +13,8 @@ local quantity = require("raft.support.quantity")
 
 local parsers = {}
 
--- argparse takes a negative number such as -5 for an option. A byte that users
--- do not type is put before such words, and removed after the parsing.
+-- argparse mistakes a negative number such as -5 for an option. Such arguments
+-- are prefixed with this byte, which is removed again after parsing.
 local MARK = "\1"
 
 local function plain(value)
@@ -24,9 +24,9 @@ local function plain(value)
   return value
 end
 
--- Options that may have no value, with a pattern for a value after a space. In
--- `--view fail.lua` the file is another argument, but argparse would take it
--- for the value.
+-- Options whose value is optional. The next argument counts as the value only
+-- if it matches the pattern. Otherwise argparse would mistake the scenario file
+-- in `--view fail.lua` for the value of --view.
 local OPTIONAL = { ["--view"] = "%.html?$" }
 
 --- Prepares the words of a command line for argparse.
@@ -49,7 +49,7 @@ function parsers.mark_numbers(words)
   return list
 end
 
---- Removes the marks from arguments that have no parser.
+--- Removes the MARK prefix from arguments that have no parser.
 ---@param given table the result of argparse, which is changed
 ---@return table given
 function parsers.remove_marks(given)
@@ -66,8 +66,8 @@ end
 local UNEXPLAINED = { "^a command is required", "^missing ", "^too many ",
   "^unknown " }
 
---- An error message of argparse on one line, without marks. If it does not say
---- what was expected, it ends with the command that shows the help.
+--- Formats an argparse error as one line, without MARK bytes. If the message
+--- does not say what was expected, a pointer to --help is appended.
 ---@param text any
 ---@param subcommand string? the subcommand that the mistake is in
 ---@return string
@@ -97,13 +97,13 @@ function parsers.named(name, read)
   end
 end
 
---- "host:port"
+--- Validates an address of the form "host:port".
 function parsers.address(text)
   local ok, message = address.parse(text)
   return ok and text, message
 end
 
---- "5s" -> 5000000: a duration above 0, in microseconds.
+--- Parses a positive duration into microseconds: "5s" -> 5000000.
 function parsers.time(text)
   local us, message = quantity.duration(text)
   if us == 0 then
@@ -112,13 +112,14 @@ function parsers.time(text)
   return us, message
 end
 
---- A duration above 0 as text: the functions of raft take "5s".
+--- Validates a positive duration such as "5s", but returns the text, which the
+-- raft API expects.
 function parsers.duration(text)
   local ok, message = parsers.time(text)
   return ok and text, message
 end
 
---- A path that is not empty.
+--- Accepts any path that is not empty.
 function parsers.directory(text)
   if text == "" then
     return nil, "expected a directory, got none"
@@ -140,7 +141,7 @@ function parsers.one_of(words)
   end
 end
 
---- The name of a cluster, at most 63 bytes.
+--- Accepts a cluster name of at most 63 bytes.
 function parsers.cluster_name(text)
   if #text > 63 then
     return nil, ("expected at most 63 bytes, got %d"):format(#text)
@@ -148,8 +149,8 @@ function parsers.cluster_name(text)
   return text
 end
 
---- '{"a":1}' -> { value = { a = 1 } }; "-" reads the JSON text from stdin. The
--- value is in a table because it may be nil.
+--- Parses JSON: '{"a":1}' -> { value = { a = 1 } }; "-" reads the JSON text
+-- from stdin. The value is in a table because it may be nil.
 function parsers.json(text)
   local is_typed = text ~= "-"
   if not is_typed then
@@ -163,7 +164,7 @@ function parsers.json(text)
   return { value = value }
 end
 
---- The limits of a member as JSON: {"snapshot_bytes":"1GiB"}.
+--- Parses the limits of a member as JSON: {"snapshot_bytes":"1GiB"}.
 function parsers.limits(text)
   local ok, value = json.decode(text)
   if not ok then
@@ -178,7 +179,7 @@ function parsers.limits(text)
   return value
 end
 
---- The timings of a member as JSON: {"heartbeat":"50ms"}.
+--- Parses the timings of a member as JSON: {"heartbeat":"50ms"}.
 function parsers.timings(text)
   local ok, value = json.decode(text)
   if not ok then
@@ -195,7 +196,7 @@ function parsers.timings(text)
   return value
 end
 
---- Makes a parser for whole numbers from 1.
+--- Returns a parser for positive integers.
 ---@param most integer? the largest number
 function parsers.number(most)
   return function(text)
@@ -209,8 +210,8 @@ function parsers.number(most)
   end
 end
 
---- "1..1000" or "1-1000" -> { first = 1, last = 1000 }; "7" -> { first = 7,
---- last = 7 }.
+--- Parses a range of seeds: "1..1000" or "1-1000" -> { first = 1,
+--- last = 1000 }; "7" -> { first = 7, last = 7 }.
 function parsers.seed_range(text)
   local first, last = text:match("^(%d+)%.%.(%d+)$")
   if not first then
@@ -228,7 +229,8 @@ function parsers.seed_range(text)
   return { first = first, last = last }
 end
 
---- "7" -> { first = 7, last = 7 }, for commands that run only one seed.
+--- Parses a single seed: "7" -> { first = 7, last = 7 }, for commands that run
+-- only one seed.
 function parsers.seed(text)
   local range, message = parsers.seed_range(text)
   if range and range.first ~= range.last then

@@ -6,9 +6,8 @@
 -- Without --into nothing is changed. With it, the new directory is printed to
 -- stdout as JSON, and an explanation of what may be lost to stderr.
 --
--- Ctrl-C interrupts the command between two steps; then no directory was made,
--- and the exit code is 130. If it comes after the last step, the command ends
--- normally.
+-- Ctrl-C takes effect between two steps of the recovery. The command then exits
+-- with 130 and leaves no new directory. After the last step, Ctrl-C is ignored.
 
 local address = require "raft.support.address"
 local core = require "raft.core"
@@ -18,7 +17,7 @@ local shell = require "raft.support.shell"
 
 local cli_recover = {}
 
-local INTERRUPTED = 130 -- exit code of commands that SIGINT ended, as in shells
+local INTERRUPTED = 130 -- the shell's exit code for SIGINT
 
 local function id_list(text)
   return list.read(text, { noun = "members", example = "2,3" }, address.id)
@@ -26,7 +25,7 @@ end
 
 --- Adds the subcommand to the parser of luaraft.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function cli_recover.add(parser, read)
   local command = parser:command("recover", "After the permanent loss of a"
     .. " majority: compare the remaining members, or make a new cluster from"
@@ -128,7 +127,7 @@ luaraft recover: made %s from %s.
   old cluster, and the new one refuses them (wrong_cluster).
 ]]
 
--- Prints what was made.
+-- Prints a description of the recovered directory.
 local function print_made(console, found)
   local best, made = found.best, found.made
   console.err(DONE:format(made.dir, best.dir, number(made.member), made.cluster,

@@ -24,13 +24,13 @@ local cli_sim = {}
 
 local OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
 
--- With several runs, the exit code of the highest rank counts.
+-- With several runs, the command exits with the code that ranks highest here.
 local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 
 -- ---- failures -------------------------------------------------------------
 
 -- Returns the failure of a run: { code = 1, name = "durability", text = "…",
--- seed = 7, time = us }; nil: it succeeded.
+-- seed = 7, time = us }, or nil if the run succeeded.
 local function failure_of(result, seed)
   if result.violation then
     return { code = FAILED, seed = seed, name = result.violation.name,
@@ -46,7 +46,7 @@ local function failure_of(result, seed)
   end
 end
 
--- The command that repeats a failure.
+-- Returns the command line that reproduces a failure.
 local function again(subject, failure, given)
   return shell.line("%s", { "luaraft", "sim", subject.words, "--seed",
     ("%.0f"):format(failure.seed), subjects.flags(given),
@@ -61,7 +61,7 @@ local function describe(subject, failure, given)
     again(subject, failure, given))
 end
 
--- The line that --json prints.
+-- Returns the line that --json prints.
 ---@param files table<string, string> what was written: { schedule = "…" }
 local function as_json(subject, total, failure, given, files)
   local is_profile = subject.words[1] == "--profile"
@@ -76,9 +76,8 @@ local function as_json(subject, total, failure, given, files)
   })
 end
 
--- Sets what is printed if this process has to end during a call of the user's
--- code: an endless call of a C function, such as string.find, cannot be
--- interrupted.
+-- Sets the message to print if the process must exit because the user's code
+-- hangs in a C function such as string.find, which cannot be interrupted.
 local function prepare(subject, seed, given)
   local failure = { code = FAILED, name = "scenario", seed = seed,
                     text = limits.CALL, is_endless = true }
@@ -118,8 +117,8 @@ local function run_seed(subject, seed, given)
   return result, failure_of(result, seed)
 end
 
--- Runs the seeds of one subject, until one fails or the time is over. Returns
--- the failure, or nil.
+-- Runs the seeds of one scenario or profile, until one fails or the time is
+-- over. Returns the failure, or nil.
 local function sweep_here(subject, seeds, total, given, progress)
   local seed = seeds.first
   while seed <= seeds.last and not (given.ends and core.now() >= given.ends)
@@ -165,14 +164,16 @@ local function sweep(io, subject, seeds, total, given)
   return failure
 end
 
--- Whether the run must be repeated for further output. An endless loop is not
--- repeated: it would take as long again, and no fault is its cause.
+-- Returns whether the seed must be run again to produce a trace or other
+-- output. A failure caused by an endless loop is no reason to do so, because
+-- the loop would hang again and does not depend on the faults.
 local function needs_output(given, failure)
   return given.trace or given.view or given.record or given.history
     or failure and failure.code == FAILED and not failure.is_endless
 end
 
--- Where lines for people go. With --json or --trace json, stdout has only JSON.
+-- Returns the function that prints human-readable text. With --json or --trace
+-- json that text goes to stderr, so that stdout contains only JSON.
 local function text_output(io, given)
   return (given.json or given.trace == "json") and io.err or io.out
 end
@@ -227,7 +228,8 @@ local function explain(problem)
 end
 
 --- Runs the command.
----@param io { out: function, err: function, progress: function? } print a text
+---@param io { out: function, err: function, progress: function? } the output
+--- functions
 ---@param given table the parsed command line
 ---@return integer exit_code
 function cli_sim.run(io, given)

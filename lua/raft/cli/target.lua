@@ -10,7 +10,8 @@ local target = {}
 local COMMANDS = { members = true, transfer = true, ["step-down"] = true,
   snapshot = true, upgrade = true }
 
---- `transfer --to 2` is the earlier spelling of --member 2.
+--- Also accepts a member id, because `transfer --to 2` is the old spelling of
+-- `transfer --member 2`.
 ---@param text string
 ---@return string[]|integer?
 ---@return string? message
@@ -22,7 +23,7 @@ local function addresses_or_id(text)
 end
 
 ---@param command table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function target.add(command, read)
   command:option("--dir", "Directory of a member that runs on this computer.")
     :args(1):argname("DIR"):convert(read.directory)
@@ -33,7 +34,8 @@ function target.add(command, read)
   read.tls(command)
 end
 
---- Replaces earlier spellings, and checks that the options name one target.
+--- Translates old spellings of options, and checks that the options name one
+-- target.
 ---@param given table the options of any subcommand
 ---@return string? mistake
 function target.check(given)
@@ -58,7 +60,7 @@ function target.check(given)
   return nil
 end
 
---- The argument for raft.admin.
+--- Converts the options to the argument of raft.admin.
 ---@param given table the options
 ---@param member integer? the member to ask instead of the leader
 ---@return string|raft.admin.Options

@@ -24,7 +24,7 @@ end
 
 --- Adds the subcommand, without the options that name a member.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 ---@return table command
 function cli_upgrade.add(parser, read)
   local command = parser:command("upgrade",
@@ -51,7 +51,7 @@ function cli_upgrade.add(parser, read)
   return command
 end
 
---- The options for admin:upgrade.
+--- Returns the options for admin:upgrade.
 ---@param given table the parsed arguments
 ---@return raft.admin.Upgrade
 function cli_upgrade.options(given)

@@ -13,7 +13,7 @@ local cli_wal = {}
 
 --- Adds the subcommand to the parser of luaraft.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function cli_wal.add(parser, read)
   local command = parser:command("wal",
     "Show the log and the snapshots of a member; changes nothing.")
@@ -142,8 +142,8 @@ end
 
 local VERBS = { list = true, verify = true, dump = true }
 
--- Sets given.dir and given.verb. The directory is the first word, unless --dir
--- names it.
+-- Sets given.dir and given.verb. The directory is the first positional
+-- argument, unless --dir names it.
 ---@return string? message
 local function read_words(given)
   local words = { given.place, given.verb }

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- calls.lua - the calls of a client that have not ended, and its event loop.
+-- calls.lua - a client's pending calls and its event loop.
 --
--- A call ends with its results. Then its callback runs, the coroutines that
--- wait for it continue, and call:wait() returns. All of this happens in
--- calls.iterate, never inside the function that started the call.
+-- When a call completes, its callback runs, the coroutines that wait for it
+-- continue, and call:wait() returns. All of this happens in calls.iterate,
+-- never inside the function that started the call.
 
 local messages = require("raft.support.messages")
 
@@ -30,13 +30,14 @@ local PENDING = {}
 --- The longest time that one loop iteration waits for the network.
 calls.WAIT_MAX_US = 100 * 1000
 
---- Raises unless 'self' is an object of the class: the caller may have written
--- a dot in place of the colon.
+--- Raises an error unless 'self' is an instance of the class. This catches
+-- method calls written with a dot instead of a colon.
 ---@param self any
 ---@param class table metatable of such objects
 ---@param name string name of the method
 ---@param noun string what the object is: "client"
----@param level integer? caller that the error names, as for error(); default 2
+---@param level integer? stack level at which the error is reported, as for
+--- error(); default 2
 function calls.check_self(self, class, name, noun, level)
   if getmetatable(self) ~= class then
     error(("%s:%s: %s; call it with a colon"):format(noun, name,
@@ -58,7 +59,7 @@ local function results_of(call)
   return true, call.result
 end
 
--- Lets the coroutines of a list continue, and empties the list.
+-- Moves the coroutines in 'tasks' to the ready queue.
 ---@param client raft.Client
 ---@param tasks thread[]
 local function wake_tasks(client, tasks)
@@ -68,8 +69,8 @@ local function wake_tasks(client, tasks)
   end
 end
 
--- Ends a call that is not part of a batch. The callback comes last because it
--- may raise.
+-- Completes a single call outside of a batch. The callback runs last because it
+-- may raise an error.
 local function finish(client, call, result)
   call.result = result
   client.count = client.count - 1
@@ -84,8 +85,8 @@ local function finish(client, call, result)
 end
 
 --- Makes the Call for a request that was just passed to the C client. If the C
--- client refused it, the call ends in the next loop iteration: a callback must
--- not run before the caller has the Call.
+-- client refused it, the call ends in the next loop iteration, because a
+-- callback must not run before the caller has the Call.
 ---@param client raft.Client
 ---@param callback function?
 ---@param number integer? number of the request; nil: it was refused
@@ -117,7 +118,7 @@ function Call:cancel()
   return handle:cancel(self.number)
 end
 
---- Whether the call has ended.
+--- Returns whether the call has ended.
 ---@return boolean
 function Call:is_done()
   calls.check_self(self, Call, "is_done", "call")
@@ -152,8 +153,9 @@ end
 
 -- ---- the event loop -------------------------------------------------------
 
--- Ends the remaining calls of the batch, which have all succeeded. A callback
--- may raise, or run the event loop itself, so the client stores the position.
+-- Completes the remaining calls of the current batch of successful results. The
+-- position in the batch is stored in the client, because a callback may raise
+-- an error or re-enter the event loop.
 ---@param client raft.Client
 local function finish_batch(client)
   local pending, numbers, results = client.calls, client.numbers, client.results
@@ -187,7 +189,8 @@ local function take_batch(client)
   return client.batch_size > 0
 end
 
--- Ends the next call, for which take_batch had no result.
+-- Fetches and completes one call that take_batch did not return, such as a
+-- failed call.
 ---@return boolean false when the C client had no further results
 local function finish_next(client)
   local number, ok, result, code, leader, retry_ms = client.handle:take()
@@ -218,7 +221,7 @@ function calls.resume(client, task, ...)
     client.tasks[task] = nil
     client.task_count = client.task_count - 1
   elseif client.tasks[task] == "running" then
-    client.ready[#client.ready + 1] = task -- its own code called yield
+    client.ready[#client.ready + 1] = task -- the user's code called yield
   end
   if not ok then
     error(debug.traceback(task, tostring(message)), 0)
@@ -244,8 +247,8 @@ local function drain(client, queue_name, fn)
   end
 end
 
---- Ends all calls whose results are there, and resumes the coroutines that
--- waited for them. Does not wait.
+--- Completes all calls whose results have arrived, and resumes the coroutines
+-- that waited for them. Does not wait.
 ---@param client raft.Client
 function calls.dispatch(client)
   drain(client, "refused", finish)
@@ -255,7 +258,7 @@ function calls.dispatch(client)
   drain(client, "ready", calls.resume)
 end
 
---- Whether calls.dispatch has something to do without the network.
+--- Returns whether calls.dispatch has work that need not wait for the network.
 ---@param client raft.Client
 ---@return boolean
 function calls.has_work(client)
@@ -263,7 +266,8 @@ function calls.has_work(client)
     or client.finished < client.batch_size
 end
 
---- One iteration of the event loop: sends, receives, ends calls.
+--- Runs one iteration of the event loop, which sends requests, receives answers
+-- and completes calls.
 ---@param client raft.Client
 ---@param wait_us number how long to wait for the network when nothing is ready
 function calls.iterate(client, wait_us)

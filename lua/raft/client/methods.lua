@@ -19,7 +19,8 @@ local PROPOSE = {
 ---@field read string? "linear" (default), "lease", "follower" or "stale": see
 --- docs/reads.md
 ---@field max_age string? with "stale": the state must not be older than this
----@field index integer? with "stale": the log entry that must be applied
+---@field index integer? with "stale": the member must have applied the log up
+--- to this index
 
 local QUERY = {
   deadline = { alias = "timeout" },
@@ -42,12 +43,12 @@ local STATUS = {
 
 ---@class raft.client.Method
 ---@field name string
----@field where string the beginning of error messages
+---@field where string prefix of error messages
 ---@field schema table
----@field defaults table the checked options of a request without options
+---@field defaults table the options that apply if the caller passes none
 ---@field last table a copy of the options that the method received last
 ---@field last_count integer how many options 'last' has
----@field checked table the result of checking them
+---@field checked table the validated form of 'last'
 
 ---@param name string
 ---@param schema table
@@ -66,8 +67,9 @@ for name, schema in pairs { propose = PROPOSE, query = QUERY,
   methods.by_name["send_" .. name] = describe("send_" .. name, schema)
 end
 
--- Whether the options equal those that the method received last. Checking
--- options takes longer than sending a request, and they seldom change.
+-- Returns whether the options are the same as in the previous call of this
+-- method. Validated options are cached because validation takes longer than
+-- sending a request, and options seldom change.
 ---@param method raft.client.Method
 ---@param given any
 ---@return boolean
@@ -85,8 +87,8 @@ local function is_repeated(method, given)
   return count == method.last_count
 end
 
---- Checks the options of a request. An error names the caller of the method,
--- which calls this function through one other function.
+--- Validates the options of a request. An error is reported three stack levels
+-- up, at the user's call of the client method.
 ---@param method raft.client.Method
 ---@param given any
 ---@return table checked must not be changed

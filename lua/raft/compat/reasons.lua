@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- reasons.lua - texts of reasons in log records, as they were before they
--- changed. Patterns of scenarios may contain them.
+-- reasons.lua - the former wording of the field 'reason' in log records.
+-- Existing scenarios may still search for the old wording.
 
 ---@type table<string, string> new text -> old text
 local OLD = {
@@ -24,8 +24,8 @@ local OLD = {
 
 local reasons = {}
 
---- Returns whether a pattern matches the text of a record, with the reason as
---- it is written now or as it was.
+--- Returns whether a pattern matches the text of a record, using either the
+--- current or the former wording of its reason.
 ---@param text string
 ---@param pattern string
 ---@return boolean

@@ -11,8 +11,8 @@ local edn = {}
 
 local NIL = core.null -- stands for nil in an array or map
 
---- Reads a text that is one value. A keyword or symbol becomes a string without
---- its colon, a map becomes a table, and a vector, list or set an array.
+--- Parses a single EDN value. A keyword or symbol becomes a string without its
+--- colon, a map becomes a table, and a vector, list or set an array.
 ---@param text string
 ---@return any value
 ---@return string? message

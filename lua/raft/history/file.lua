@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- file.lua - reads and writes histories. core/history/reader.h describes the
--- forms.
+-- file formats.
 
 local core = require "raft.core"
 local edn = require "raft.history.edn"
@@ -13,14 +13,14 @@ local recorded = require "raft.history.recorded"
 
 local file = {}
 
-local NEMESIS = "nemesis" -- the process to which Jepsen gives the faults
+local NEMESIS = "nemesis" -- Jepsen's process name for fault events
 local CHUNK = 2 ^ 18 -- bytes that are read at a time
 local REGISTERS = { register = true, ["cas-register"] = true }
 
 -- ---- reading --------------------------------------------------------------
 
--- Feeds a file to a record, in parts.
--- @return true; or nil, message, code
+-- Feeds a file to the C parser 'record' in chunks. Returns true, or nil, a
+-- message and a code.
 local function feed(record, path, handle, progress)
   local done = 0
   repeat
@@ -39,8 +39,8 @@ local function feed(record, path, handle, progress)
   return true
 end
 
--- Notes where the times of a history go back, which happens when the files of
--- several clients were joined.
+-- Adds a warning if the timestamps of a history go backwards, which happens
+-- when the files of several clients were concatenated.
 local function note_times(self, path, counts)
   if not counts.back_us then
     return
@@ -128,7 +128,7 @@ end
 
 local FORMS = { jsonl = json_line, edn = edn_line }
 
--- Adds the begin and end of each fault to the events of the clients.
+-- Merges the start and end of each fault into the client events.
 local function with_bands(events, bands)
   local list = {}
   local function put(event, time)

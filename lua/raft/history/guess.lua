@@ -8,16 +8,17 @@ local NIL = require("raft.core").null
 
 local guess = {}
 
--- The first words of the parts of a transaction: [["append", 1, 2], …].
+-- Names of the steps in a Jepsen transaction such as [["append", 1, 2], …].
 local PARTS = { append = true, r = true, w = true, read = true, write = true }
 
--- Whether a value is a list of the parts of a transaction.
+-- Returns whether a value looks like a Jepsen transaction.
 local function is_transaction(value)
   return type(value) == "table" and type(value[1]) == "table"
     and PARTS[value[1][1]] ~= nil
 end
 
--- Whether a value is { nil, value }: a register that counts its versions.
+-- Returns whether a value is { nil, value }, which indicates a versioned
+-- register.
 local function has_version(value)
   return type(value) == "table" and #value == 2 and value[1] == NIL
 end
@@ -29,7 +30,7 @@ local TRANSACTIONS = 'expected operations on one object each, got'
 --- Chooses a model.
 ---@param record raft.core.History
 ---@return string|table? model
----@return string? message why there is none
+---@return string? message why no model fits
 ---@return integer? number of the operation that no model fits
 function guess.model(record)
   local words, first = {}, {} -- values of the first operation of each name

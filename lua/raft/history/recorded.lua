@@ -2,9 +2,9 @@
 --
 -- recorded.lua - a history that was read from a file.
 --
--- Its operations are in memory of C (bindings/history.c). Tables for them,
--- which need ten times as much memory, are made when a program asks for them;
--- from then on it is an ordinary history.
+-- The operations are stored compactly in C (bindings/history.c). Lua tables
+-- need ten times as much memory, so they are built only when a program accesses
+-- them. From then on the history behaves like any other.
 
 local history = require "raft.history"
 
@@ -15,8 +15,9 @@ local History = history.History
 -- Fields of a history that are built from the C record on first use.
 local LAZY = { operations = true, list = true, running = true }
 
--- Copies an operation from the record into a table. 'has_map' tells that the
--- output was a map, also if it is a list in Lua because its keys are 1, 2, …
+-- Copies an operation from the record into a table. 'has_map' is set if the
+-- output was a map, even if it looks like a list in Lua because its keys are 1,
+-- 2, …
 local function copy(record, number, into)
   into.number = number
   into.f, into.key, into.input, into.outcome, into.output, into.process,
@@ -24,14 +25,15 @@ local function copy(record, number, into)
   return into
 end
 
--- Adds the fields that a search does not need.
+-- Like copy, but also copies timestamps and other fields that the search does
+-- not need.
 local function copy_all(record, number, into)
   into.call, into.finish, into.call_time, into.end_time, into.age,
     into.reason = record:times(number)
   return copy(record, number, into)
 end
 
--- Makes the tables that an ordinary history has.
+-- Builds the Lua tables of an ordinary history from the C record.
 local function load(self)
   local record = rawget(self, "record")
   local counts = record:counts()
@@ -63,7 +65,7 @@ local function load(self)
   return setmetatable(self, History)
 end
 
--- Methods that need no tables.
+-- These methods read the C record directly, without building the Lua tables.
 local Methods = {}
 
 function Methods:count()
@@ -102,7 +104,7 @@ local Recorded = {
   end,
 }
 
---- Makes a history of a record that is complete.
+--- Wraps a fully parsed C record as a history.
 ---@param record raft.core.History
 ---@return History
 function recorded.new(record)

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- commands.lua - generates random commands and questions for a machine.
+-- commands.lua - generates random commands and queries for a machine.
 --
--- A machine can have its own function commands(random). For others the commands
--- are guessed from the source: from the strings and function names in it, and
--- from the way in which apply reads its argument. There are few keys and small
--- numbers, so that many commands concern the same key.
+-- A machine can supply its own generator, commands(random). Otherwise commands
+-- are guessed from the strings and function names in its source, and from the
+-- way apply reads its argument. Only a few keys and small numbers are used, so
+-- that many commands touch the same key.
 
 local core = require "raft.core"
 local lint_source = require "raft.lint.source"
@@ -16,8 +16,8 @@ local random = require "raft.support.random"
 ---@field text string source of the machine's file
 ---@field vocabulary table see lint_source.vocabulary
 ---@field given integer how many commands were generated
----@field source raft.core.Machine? a machine whose results are commands, if it
---- has its own commands(random)
+---@field source raft.core.Machine? an instance that runs the machine's
+--- commands(random), if there is such a function
 ---@field refusal string|false|nil see Commands:note_answer
 local Commands = {}
 Commands.__index = Commands
@@ -33,8 +33,8 @@ local function read_file(path)
   return text
 end
 
--- The sources of the machine's file and of the modules that it requires: each
--- string in the file that is the name of a module.
+-- Returns the source of the machine and of the modules that it requires. Any
+-- string literal that names a module is assumed to be required.
 local function texts_of(path)
   local texts = { read_file(path) }
   local folder = path:match("^(.*/)[^/]*$") or "./"
@@ -77,18 +77,19 @@ function Commands.new(path, options)
   return self
 end
 
---- A random item of a list.
+--- Returns a random item of a list.
 function Commands:pick(list)
   return list[self.generator:number(#list)]
 end
 
---- 64 random bits as 16 hexadecimal digits, for the field 'random' of an entry.
+--- Returns 64 random bits as 16 hexadecimal digits, for the field 'random' of
+-- an entry.
 ---@return string
 function Commands:random_bits()
   return ("%08x%08x"):format(self.generator:draw(), self.generator:draw())
 end
 
--- A random key, number, word or boolean.
+-- Returns a random key, number, word or boolean.
 local function scalar(self)
   local kind = self.generator:number(8)
   if kind <= 4 then
@@ -101,7 +102,8 @@ local function scalar(self)
   return self.generator:number(2) == 1
 end
 
--- A random command such as { "set", "a", 3 }; an item may be a list itself.
+-- Returns a random command such as { "set", "a", 3 }; an item may be a list
+-- itself.
 local function list(self, depth)
   local words = self.vocabulary.words
   local made = { #words > 0 and self:pick(words) or scalar(self) }
@@ -112,8 +114,8 @@ local function list(self, depth)
   return made
 end
 
--- A random command such as { op = "set", key = "a" }, with the fields that
--- apply reads.
+-- Returns a random command such as { op = "set", key = "a" }, with the fields
+-- that apply reads.
 local function map(self)
   local made = {}
   for _, field in ipairs(self.vocabulary.fields) do
@@ -126,7 +128,8 @@ local function map(self)
   return made
 end
 
--- A random command in the form that apply reads, and sometimes in another one.
+-- Returns a random command, usually in the shape (list or map) that apply
+-- expects.
 local function guess(self)
   local kind = self.generator:number(12)
   local vocabulary = self.vocabulary
@@ -158,14 +161,14 @@ function Commands:next()
   return result.value[1]
 end
 
---- Generates a question for machine:query, from the same words as commands.
+--- Generates a query, from the same vocabulary as the commands.
 ---@return any
 function Commands:question()
   return guess(self)
 end
 
---- Notes whether a question was answered. self.refusal is the first error, and
--- false as soon as the machine has answered a question.
+--- Records the outcome of a query. self.refusal holds the first error message,
+-- and becomes false once any query has succeeded.
 ---@param status string "ok" or an error code
 ---@param message any the error
 function Commands:note_answer(status, message)

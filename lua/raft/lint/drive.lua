@@ -3,9 +3,9 @@
 -- drive.lua - applies the same commands to several instances of a machine and
 -- compares their results and states.
 --
--- Three instances apply the commands side by side; lint/replay.lua applies them
--- again to others. Each test returns true, or nil after it has set self.finding
--- to the first difference.
+-- Three instances apply the commands side by side; lint/replay.lua later
+-- replays them on new instances. Each test returns true, or nil after it has
+-- set self.finding to the first difference.
 
 local core = require "raft.core"
 local explain = require "raft.lint.explain"
@@ -23,7 +23,8 @@ local shorten = require "raft.support.shorten"
 ---@field states (string|false)[] state hashes of instance 1, by index
 ---@field errors integer how many commands raised an error
 ---@field first_error { index: integer, text: string }?
----@field worst { instructions: integer, index: integer? } the longest command
+---@field worst { instructions: integer, index: integer? } the most expensive
+--- command
 ---@field stateless boolean? the machine has neither digest() nor snapshot()
 ---@field takes_none boolean? the machine has no snapshots
 ---@field finding table? the first problem, see raft.lint.Report
@@ -39,8 +40,8 @@ local SLOW = 1000000 -- a command with more instructions is reported as slow
 local FAILING = 0.9
 local NO_METHOD = "has no method"
 
--- Errors that show a mistake in the machine: part of the error text, kind of
--- the finding, explanation.
+-- Errors that reveal a bug in the machine. Each row is { substring of the error
+-- message, kind of finding, explanation }.
 local MISTAKES = {
   { "attempt to yield", "yields", "apply yields: it must answer at once" },
   { "cannot be encoded", "unencodable", "an answer cannot be encoded" },
@@ -57,8 +58,9 @@ function Drive.new(path, options)
   }, Drive)
 end
 
---- Makes an instance of the machine. Without a sandbox, Lua's libraries behave
--- differently in each (machine/nondeterminism.lua).
+--- Creates an instance of the machine. Without a sandbox, Lua's libraries are
+-- made to behave differently in each instance, to expose nondeterminism
+-- (machine/nondeterminism.lua).
 ---@return raft.core.Machine? handle
 ---@return string? message
 function Drive:open()
@@ -82,7 +84,7 @@ function Drive:close()
   self.handles = {}
 end
 
---- A value as JSON, at most 120 bytes.
+--- Formats a value as JSON, truncated to 120 bytes.
 ---@return string
 function Drive.show(value)
   local ok, text = pcall(json.encode, value)
@@ -95,14 +97,14 @@ local function bytes_of(value)
   return bytes
 end
 
--- A result as a string that can be compared. Errors are equal whatever their
--- text.
+-- Converts a result to a string for comparison. The text of an error is
+-- ignored.
 local function answer_of(result)
   return result.status == "ok" and "ok" .. bytes_of(result.value)
     or result.status
 end
 
--- A result as text for a message.
+-- Formats a result for an error message.
 local function shown_answer(result)
   if result.status == "ok" then
     return Drive.show(result.value)
@@ -124,7 +126,8 @@ end
 
 -- ---- one command ------------------------------------------------------------
 
--- Counts a command that raised an error; some errors are a problem.
+-- Counts the command if it raised an error. Errors listed in MISTAKES also fail
+-- the lint.
 local function note_error(self, index, result)
   if result.status == "ok" then
     return true
@@ -141,7 +144,7 @@ local function note_error(self, index, result)
   return true
 end
 
--- Notes how many instructions a command took.
+-- Keeps track of the command that took the most instructions.
 local function note_instructions(self, index, handle)
   local spent = handle:status().instructions
   if spent > self.worst.instructions then
@@ -158,11 +161,11 @@ local function apply_one(self, handle, index)
   return results[1]
 end
 
---- The state hash of an instance after the entry 'index'.
+--- Returns the state hash of an instance after the entry 'index'.
 ---@param handle raft.core.Machine
 ---@param index integer
----@return string|false|nil hash false: the machine has none; nil: a problem,
---- see self.finding
+---@return string|false|nil hash false: the machine has no state hash; nil: a
+--- problem, see self.finding
 function Drive:state_of(handle, index)
   if self.stateless then
     return false
@@ -227,7 +230,7 @@ local function apply_to_all(self, members, index)
   return true
 end
 
--- Asks one instance a question, which must not change its state.
+-- Runs a query on one instance, and checks that its state does not change.
 local function ask(self, commands, handle, index)
   local question = commands:question()
   local status, message = handle:query(question)
@@ -244,8 +247,8 @@ local function ask(self, commands, handle, index)
   return state ~= nil
 end
 
---- Applies random commands to three instances and compares them after each. The
--- first instance also answers questions in between.
+--- Applies random commands to three instances and compares the instances after
+-- each command. The first instance also answers queries in between.
 ---@param commands raft.lint.Commands
 ---@param count integer
 ---@param has_time fun(): boolean false ends the test early

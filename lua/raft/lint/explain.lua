@@ -16,9 +16,10 @@ local function difference(handle, original, view)
   return own and other and core.machine_difference(own, other)
 end
 
---- Text to append to a finding: ': dead[3].why is nil, not "no"; see
--- snapshot() at jobs.lua:112'. Fields of the instance are compared only if the
--- values of digest() or snapshot() are equal, because they may contain caches.
+--- Returns a detail to append to a finding, such as '; dead[3].why is nil, not
+-- "no"; see snapshot() at jobs.lua:112'. The fields of an instance may contain
+-- caches, so they are compared only if digest() or snapshot() shows no
+-- difference.
 ---@param handle raft.core.Machine
 ---@param original raft.core.Machine has applied the same commands
 ---@param method "apply"|"snapshot" the method that is suspected

@@ -3,15 +3,15 @@
 -- replay.lua - applies the commands of a test again, to new instances of the
 -- machine and after snapshots.
 --
--- The results and states must be those that lint/drive.lua noted. Each test
--- returns true, or nil after it has set drive.finding.
+-- The results and states must match those that lint/drive.lua recorded. Each
+-- test returns true, or nil after it has set drive.finding.
 
 local core = require "raft.core"
 local explain = require "raft.lint.explain"
 
 local replay = {}
 
-local QUESTIONS = 100 -- random questions that a restored machine is asked
+local QUESTIONS = 100 -- random queries to run on a restored machine
 local REPEATS = 40 -- how often the test for growth repeats one command
 local SNAPSHOT_LATE = 5 -- commands between snapshot() and reading its pieces
 
@@ -40,7 +40,7 @@ local function apply_again(drive, handle, first, last, batch_size,
   return true
 end
 
--- A new instance that has applied the entries up to 'last'.
+-- Returns a new instance that has applied the entries up to 'last'.
 local function original_at(drive, last)
   local handle = assert(drive:open())
   for index = 1, last do
@@ -86,8 +86,8 @@ local function pieces_of(drive, handle, index)
   end
 end
 
--- Takes a snapshot after the entry 'middle', and reads its pieces after further
--- commands, which must not change them.
+-- Takes a snapshot after the entry 'middle', but applies more commands before
+-- reading it. Those commands must not affect the snapshot.
 ---@return string[]? pieces
 ---@return true? has_none the machine has no snapshots
 local function take_snapshot(drive, middle)
@@ -131,7 +131,8 @@ local function restore(drive, handle, pieces, middle, instance_name)
   return true
 end
 
---- Restores a snapshot into a new instance, and into one that has a state.
+--- Restores a snapshot into a new instance, and into an instance that has
+-- already applied commands.
 ---@param drive raft.lint.Drive
 ---@return true? ok
 function replay.test_snapshots(drive)
@@ -152,8 +153,7 @@ end
 
 -- ---- questions --------------------------------------------------------------
 
--- Makes the questions: one for each word in the machine's source, and random
--- ones.
+-- Generates queries for each word in the machine's source, plus random queries.
 local function questions_of(commands)
   local questions = {}
   for _, word in ipairs(commands.vocabulary.words) do
@@ -166,15 +166,16 @@ local function questions_of(commands)
   return questions
 end
 
--- The answer in a form that can be compared; all errors are equal.
+-- Runs a query and encodes the answer for comparison. All errors compare equal.
 local function answer_to(handle, question)
   local status, value = handle:query(question)
   return status == "ok" and select(2, core.encode(value))
 end
 
--- Without a sandbox an answer may rightly depend on the member, for example by
--- the order of pairs. A differing answer counts as a problem only if other
--- members answer like the original.
+-- Without a sandbox, an answer may legitimately vary between members, for
+-- example with the iteration order of pairs. So a different answer after a
+-- restore counts as a problem only if instances that were not restored all
+-- agree.
 local function is_steady(drive, index, question, answer)
   for _ = 1, drive.options.sandbox and 0 or 12 do
     local other = original_at(drive, index)
@@ -210,8 +211,8 @@ local function ask_restored(drive, questions, index)
   return true
 end
 
---- Asks the original and a restored machine the same questions. This finds
--- parts of the state that snapshot() forgets, and that no command returns.
+--- Runs the same queries on the original and on a restored machine. This finds
+-- state that snapshot() omits but that no command result reveals.
 ---@param drive raft.lint.Drive
 ---@param commands raft.lint.Commands
 ---@return true? ok
@@ -228,7 +229,7 @@ function replay.test_questions(drive, commands)
       return true
     end
   end
-  while bad - good > 1 do -- searches the command that makes the difference
+  while bad - good > 1 do -- bisects to the first command that differs
     local middle = math.floor((good + bad) / 2)
     if ask_restored(drive, questions, middle) then
       good = middle
@@ -241,7 +242,7 @@ end
 
 -- ---- growth -----------------------------------------------------------------
 
--- The size of a new snapshot in bytes.
+-- Returns the size of a new snapshot in bytes.
 local function snapshot_size(drive, handle)
   local size = 0
   local ok, message = handle:snapshot()
@@ -273,8 +274,8 @@ local function growth(drive, handle, index)
   return after and (after - before) / REPEATS
 end
 
---- Reports a state that grows with every command, even a repeated one: the
--- machine would exhaust its memory.
+--- Reports a state that grows with every command, even a repeated one. Such a
+-- machine would eventually exhaust its memory.
 ---@param drive raft.lint.Drive
 ---@return true? ok
 function replay.test_growth(drive)

@@ -3,7 +3,7 @@
 -- source.lua - searches the source text of a machine, without running it.
 --
 -- It finds calls of functions that behave differently on each member, and the
--- words of which random commands can be made.
+-- words from which random commands can be built.
 
 local lint_source = {}
 
@@ -18,13 +18,13 @@ local UNSTEADY = {
   { "next", "its order differs between members; use raft.ordered" },
 }
 
--- Names of methods of machines; they are not words of commands.
+-- Method names of a machine, which are not used to build random commands.
 local METHODS = {
   apply = true, close = true, commands = true, digest = true, new = true,
   opened = true, query = true, restore = true, snapshot = true,
 }
 
--- The end of the long bracket [==[ … ]==] that begins at 'at', or nil.
+-- Returns the end of the long bracket [==[ … ]==] that begins at 'at', or nil.
 local function long_bracket(text, at)
   local equals = text:match("^%[(=*)%[", at)
   if equals then
@@ -33,7 +33,7 @@ local function long_bracket(text, at)
   end
 end
 
--- The end of the quoted string that begins at 'at'.
+-- Returns the end of the quoted string that begins at 'at'.
 local function quoted(text, at)
   local quote, position = text:sub(at, at), at + 1
   while position <= #text do
@@ -55,8 +55,8 @@ end
 
 --- Separates code from comments and strings.
 ---@param text string Lua source
----@return string code of the same length and lines, with spaces for comments
---- and strings
+---@return string code the source with comments and strings replaced by spaces,
+--- so that positions stay the same
 ---@return string[] strings the quoted strings
 function lint_source.read(text)
   local parts, strings, from = {}, {}, 1
@@ -88,8 +88,8 @@ function lint_source.read(text)
   return table.concat(parts), strings
 end
 
--- The positions where 'name' is used as a global variable: not as part of
--- another name, as a field, or in an assignment.
+-- Returns the positions where 'name' is used as a global variable: not as part
+-- of another name, as a field, or in an assignment.
 local function uses_of(code, name)
   local found, at = {}, 1
   while true do
@@ -138,8 +138,8 @@ end
 --- Finds words for random commands, and how the method apply reads a command.
 ---@param texts string[] sources of the machine and of the modules it requires
 ---@return { words: string[], fields: string[], is_list: boolean } vocabulary
---- words: strings and function names, "set"; fields: "op" if apply reads
---- command.op; is_list: apply reads command[1]
+--- 'words' lists the strings and function names. 'fields' contains "op" if
+--- apply reads command.op. 'is_list' is true if apply reads command[1]
 function lint_source.vocabulary(texts)
   local words, fields, seen, seen_fields = {}, {}, {}, {}
   local is_list = false

@@ -1,19 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- active.lua - the faults that are active in a cluster, and those that were.
+-- active.lua - a registry of the current and past faults of a cluster.
 --
--- A process, a disk or a clock is broken by one fault at a time, so that the
--- end of one fault never ends another. All nemeses of a cluster share one
--- register. It also notes which members lost their disk, so that over a run
--- less than half of them do, and which processes shall be members
+-- A process, a disk or a clock is affected by at most one fault at a time, so
+-- that ending one fault never ends another. All nemeses of a cluster share one
+-- registry. The registry also tracks lost disks, so that fewer than half of the
+-- members lose a disk in a run, and it holds the intended membership
 -- (nemesis/members.lua).
 
 local user_line = require "raft.support.user_line"
 local messages = require "raft.support.messages"
 
----@class ActiveFaults the register of one cluster
+---@class ActiveFaults the fault registry of one cluster
 ---@field began integer when its nemesis began, in microseconds
----@field held table<string, boolean> what faults are using now
+---@field held table<string, boolean> the resources that currently have a fault
 ---@field lost table<integer, boolean> members that have lost their disks
 ---@field lost_count integer
 ---@field has_changed boolean whether a fault has changed the membership
@@ -24,15 +24,15 @@ ActiveFaults.__index = ActiveFaults
 
 local active_faults = {}
 
--- Cluster -> its register. The key is weak: a register does not keep its
--- cluster alive.
+-- Maps each cluster to its fault registry. The keys are weak, so that this
+-- table does not keep a cluster alive.
 local registers = setmetatable({}, { __mode = "k" })
 
 local function refuse(where, what, value)
   user_line.raise(where .. ": " .. select(2, messages.expected(what, value)))
 end
 
---- Returns the register of a cluster and creates it if necessary.
+--- Returns the fault registry of a cluster and creates it if necessary.
 ---@param cluster Cluster
 ---@return ActiveFaults
 function active_faults.of(cluster)
@@ -55,7 +55,8 @@ local function key_of(what, id)
   return what .. ":" .. tostring(id)
 end
 
---- Whether a part of a member is broken by a fault.
+--- Returns whether a member's resource, such as its disk, currently has a
+-- fault.
 ---@param what string "process", "disk", "clock", "link", "vote" or "network"
 ---@param id integer|string the member; for "network": the name of the option
 ---@return boolean
@@ -63,14 +64,14 @@ function ActiveFaults:is_held(what, id)
   return self.held[key_of(what, id)] == true
 end
 
---- Notes that a fault breaks a part of a member.
+--- Marks a member's resource as having a fault.
 ---@param what string
 ---@param id integer|string
 function ActiveFaults:hold(what, id)
   self.held[key_of(what, id)] = true
 end
 
---- Notes that the part works again.
+--- Marks a member's resource as working again.
 ---@param what string
 ---@param id integer|string
 function ActiveFaults:release(what, id)
@@ -112,9 +113,9 @@ end
 
 -- ---- losses ----------------------------------------------------------------
 
---- Whether a member may lose its disk, so that a majority still has all data.
---- Spares do not count, because they have no vote; after a change of
---- membership no disk may be lost, because it is uncertain who votes.
+--- Returns whether a majority would still have all data if this member lost its
+--- disk. Spares do not count, because they have no vote. After a membership
+--- change the answer is always false, because the set of voters is uncertain.
 ---@param cluster Cluster
 ---@param id integer
 ---@return boolean
@@ -123,14 +124,14 @@ function ActiveFaults:may_lose(cluster, id)
     and (self.lost_count + 1) * 2 < #cluster:members() - #cluster:spares()
 end
 
---- Notes that a member has lost its disk.
+--- Records that a member has lost its disk.
 ---@param id integer
 function ActiveFaults:lose(id)
   self.lost[id] = true
   self.lost_count = self.lost_count + 1
 end
 
---- Notes that a member has its own disk again.
+--- Records that a member's original disk was restored.
 ---@param id integer
 function ActiveFaults:regain(id)
   self.lost[id] = nil
@@ -139,7 +140,7 @@ end
 
 -- ---- limits ----------------------------------------------------------------
 
---- Counts a use of something that is limited in a run.
+--- Counts one use of 'what', and returns whether it is within the run's quota.
 ---@param what any
 ---@param most integer how many uses a run may have
 ---@return boolean is_allowed
@@ -151,7 +152,7 @@ end
 
 -- ---- time spans of faults --------------------------------------------------
 
---- Notes that a fault begins.
+--- Records the start of a fault.
 ---@param cluster Cluster
 ---@param name string
 ---@param targets integer[] members
@@ -164,7 +165,7 @@ end
 
 --- Lists all faults in the order in which they began: { { name = "kill",
 --- targets = { 2 }, from = 1200000, to = 1700000 }, … }.
----@param now integer the end of faults that are still active
+---@param now integer the end time to report for faults that are still active
 ---@return table[]
 function ActiveFaults:bands_until(now)
   local list = {}

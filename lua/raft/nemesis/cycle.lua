@@ -20,7 +20,7 @@ Nemesis.__index = Nemesis
 local cycle = { Nemesis = Nemesis }
 
 local PAUSE_MIN_US = 1000 -- so that time passes between two faults
-local FINE_US = 2 ^ 30 -- longer times are random in whole milliseconds only
+local FINE_US = 2 ^ 30 -- longer ranges are sampled in whole milliseconds
 
 -- ---- times ----------------------------------------------------------------
 
@@ -28,7 +28,7 @@ local FINE_US = 2 ^ 30 -- longer times are random in whole milliseconds only
 ---@param where string name of the called function, for the message
 ---@param name string name of the option
 ---@param value string|string[]
----@param level integer stack level that an error names, as in error()
+---@param level integer stack level at which to report an error, as in error()
 ---@return integer[]
 function cycle.read_time(where, name, value, level)
   local list = type(value) == "table" and value or { value, value }
@@ -42,7 +42,7 @@ function cycle.read_time(where, name, value, level)
       list[2])), level + 2)
 end
 
---- Chooses a random time between { least, most }, decided by the seed.
+--- Chooses a random duration in the range { least, most }, based on the seed.
 ---@param cluster Cluster
 ---@param time integer[] microseconds
 ---@return integer us
@@ -73,14 +73,14 @@ function cycle.new(parts)
   return setmetatable(parts, Nemesis) --[[@as Nemesis]]
 end
 
---- Acts once.
+--- Injects the fault once, and ends it.
 ---@param cluster Cluster
 function Nemesis:once(cluster)
   self.act(cluster)
 end
 
---- Acts again and again. A pause is counted from the start of the previous
---- action.
+--- Injects the fault repeatedly. A pause is counted from the start of the
+--- previous action.
 ---@param cluster Cluster
 ---@param ends integer? no action begins after this time; nil: until the
 ---  duration of the scenario is over

@@ -17,7 +17,8 @@ local options = require "raft.support.options"
 local nemesis = {}
 
 ---@class FaultOptions
----@field target string|integer|nil default: "any", half of the time the leader
+---@field target string|integer|nil default: "any", which picks the leader half
+--- of the time
 ---@field every string|string[]|nil default: "1s"
 ---@field lasts string|string[]|nil default: "500ms"
 
@@ -90,8 +91,8 @@ for _, kind in pairs(kinds) do
   end
 end
 
--- The parentheses below prevent a tail call: the level of an error counts the
--- functions on the stack.
+-- The parentheses in the functions below prevent tail calls, which would make
+-- errors point to the wrong caller.
 
 ---@class PartitionOptions: FaultOptions
 ---@field kind string? "halves" (the default), "majority", "isolate", "one_way",
@@ -152,8 +153,8 @@ function nemesis.crash(given)
   return (single(kinds.crash, given, 1))
 end
 
---- Cuts the power of a member whose disk loses every creation, renaming and
---- removal of a file that was not synced.
+--- Cuts the power of a member. Its disk loses all unsynced directory changes
+--- (created, renamed and removed files).
 ---@param given FaultOptions?
 ---@return Nemesis
 function nemesis.lose_names(given)
@@ -179,7 +180,7 @@ end
 --- or "drift" (a wrong speed)
 ---@field by string? how far the clock is moved at most; default: "2s"
 
---- Makes a clock of a member wrong.
+--- Injects a clock fault into a member.
 ---@param given ClockOptions?
 ---@return Nemesis
 function nemesis.clock(given)

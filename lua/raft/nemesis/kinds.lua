@@ -18,7 +18,7 @@ local kinds = {}
 ---@class Fault a fault that has begun
 ---@field targets integer[] the members that it concerns
 ---@field name string? shown in reports; default: the kind
----@field what string? the part of the targets that is broken until the end
+---@field what string? the resource that the fault affects, such as "disk"
 ---@field held any[]? the ids for which 'what' is broken; default: the targets
 ---@field is_momentary boolean? true: the fault is over at once
 ---@field finish function? ends the fault
@@ -93,7 +93,8 @@ add("reset", {
   return { targets = { from, to }, is_momentary = true }
 end)
 
--- Which option of cluster:network each kind sets, and its usual value.
+-- Maps each kind of network fault to { option of cluster:network, default
+-- value }.
 local NETWORKS = {
   loss = { "loss", "5%" }, duplicate = { "duplicate", "5%" },
   reorder = { "reorder", "10%" }, corrupt = { "corrupt", "1%" },
@@ -101,8 +102,8 @@ local NETWORKS = {
   latency = { "delay", "200ms" },
 }
 
--- An option of the network has one value, so only one fault at a time may set
--- it.
+-- Each network option has a single value for the whole cluster, so only one
+-- fault at a time may set it.
 add("network", {
   kind = { "one_of", default = "loss",
            words = { "loss", "duplicate", "reorder", "corrupt", "delay",
@@ -146,8 +147,8 @@ end)
 
 -- ---- processes -------------------------------------------------------------
 
--- Adds a fault that ends a process with a method of the cluster, and restarts
--- it at the end.
+-- Defines a fault that stops a member with the cluster method 'verb', and
+-- restarts the member when the fault ends.
 local function add_death(name, verb)
   add(name, {}, function (cluster, active, o)
     local id = active:pick(cluster, o.target, "process")
@@ -267,7 +268,8 @@ function disks.slow(cluster, id, o)
   end
 end
 
--- A full or failing disk may end the process, so it is restarted at the end.
+-- A full or failing disk may stop the member, so the member is restarted when
+-- the fault ends.
 function disks.full(cluster, id, o, active)
   cluster:disk(id, { full = o.left })
   return "disk", function ()
@@ -284,9 +286,9 @@ function disks.fail_sync(cluster, id, _, active)
   end
 end
 
--- Wipes or damages the disk of a member, if the cluster can survive it. At
--- most one disk is wiped in a run: a member with an empty disk recognises no
--- other member, so two such members could not identify each other.
+-- Wipes or damages the disk of a member, if the cluster can survive it. At most
+-- one disk is wiped in a run. A wiped member has forgotten the incarnations of
+-- its peers, so two wiped members could not detect each other's data loss.
 local function lose(cluster, active, id, verb)
   if not active:may_lose(cluster, id) or active:is_held("process", id)
      or verb == "wipe" and not active:take("wipe", 1) then
@@ -329,8 +331,8 @@ add("wipe", {}, function (cluster, active, o)
   return what and { targets = { id }, what = what, finish = finish }
 end)
 
--- The member must stop while the fault lasts, so another member that has seen
--- its newer log has to be reachable.
+-- The rolled-back member is expected to stop itself during this fault. To
+-- detect the rollback, it must reach a peer that has seen its newer log.
 add("set_back", {}, function (cluster, active, o)
   local id = active:pick(cluster, o.target, "process")
   if not id or not lose(cluster, active, id, "set_back") then

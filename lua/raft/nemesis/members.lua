@@ -3,11 +3,11 @@
 -- members.lua - the fault "membership": members lose their vote and regain it,
 -- or spares replace members.
 --
--- The register of a cluster (nemesis/active.lua) has a plan: which processes
--- shall be members, and which shall vote. A leader may refuse a request or
--- lose it, so each request names all members of the plan, and the last request
--- that is granted counts. Less than half of the members are without a vote. A
--- member that was removed never returns, because ids are not used again.
+-- The fault registry (nemesis/active.lua) holds the intended membership, called
+-- the plan. A leader may refuse or lose a request, so each request lists the
+-- whole plan, and the last accepted request wins. Fewer than half of the
+-- members are learners at any time. A removed member never returns, because ids
+-- are not reused.
 
 local members = {}
 
@@ -16,7 +16,8 @@ members.KINDS = { "vote", "replace" }
 local REQUESTS_MAX = 20  -- attempts while there is no leader
 local PAUSE = "100ms"    -- pause between two requests
 
--- Which processes shall be members: at first all except the spares.
+-- Returns the intended membership, which is initially all processes except the
+-- spares.
 local function plan_of(cluster, active)
   if not active.plan then
     local plan = { is_in = {}, spares = cluster:spares() }
@@ -31,7 +32,8 @@ local function plan_of(cluster, active)
   return active.plan
 end
 
--- Requests the planned members. Returns nil if there is no leader.
+-- Asks the leader to adopt the intended membership. Returns nil if there is no
+-- leader.
 local function request_members(cluster, active)
   local plan, voters, learners = plan_of(cluster, active), {}, {}
   for _, id in ipairs(cluster:members()) do
@@ -54,7 +56,7 @@ local function count_of(cluster, active)
   return members_now, without
 end
 
--- Turns a voter into a learner, and at the end into a voter again.
+-- Demotes a voter to a learner, and promotes it again when the fault ends.
 local function vote(cluster, active, id)
   local all, without = count_of(cluster, active)
   if (without + 1) * 2 >= all then
@@ -78,7 +80,7 @@ local function vote(cluster, active, id)
   }
 end
 
--- Replaces a member by the next spare, for good.
+-- Permanently replaces a member with the next spare.
 local function replace(cluster, active, id)
   local plan = plan_of(cluster, active)
   local spare = plan.spares[1]
@@ -95,8 +97,9 @@ local function replace(cluster, active, id)
            name = "membership replace" }
 end
 
---- Begins a change of membership. Which losses a cluster survives depends on
---- who votes, so a run has either lost disks or changed members, not both.
+--- Starts a membership change. A run never combines membership changes with
+--- lost disks, because the voters must be known to decide whether a loss is
+--- safe.
 ---@param cluster Cluster
 ---@param active ActiveFaults
 ---@param o table the options of the fault

@@ -2,8 +2,8 @@
 --
 -- needs.lua - how many members or spares a cluster must have for each fault.
 --
--- This is known before a run. If a fault only finds no target at some moment,
--- it does nothing at that moment (nemesis/kinds.lua).
+-- These requirements are checked before a run. In contrast, a fault that
+-- temporarily finds no target is simply skipped (nemesis/kinds.lua).
 
 local nemesis_needs = {}
 
@@ -15,14 +15,14 @@ local function spares(cluster)
   return #cluster:spares()
 end
 
--- The members at the beginning. Only they can lose a disk or a vote.
+-- Counts the initial members. Spares cannot lose a disk or a vote.
 local function voters(cluster)
   return all(cluster) - spares(cluster)
 end
 
--- For each fault, or fault and kind: the number needed, and whether it counts
--- all members, voters or spares. With fewer, no member could be cut off, or a
--- majority would not survive the loss.
+-- Maps a fault, optionally with its kind, to { minimum, function that counts
+-- all members, voters or spares }. Below the minimum, no member could be cut
+-- off, or the fault would destroy the majority.
 local NEEDS = {
   ["partition halves"] = { 2, all }, ["partition majority"] = { 3, all },
   ["partition isolate"] = { 2, all }, ["partition one_way"] = { 2, all },
@@ -35,7 +35,7 @@ local NEEDS = {
   ["membership replace"] = { 1, spares },
 }
 
-local FOLLOWER = { 2, all } -- a target "follower" needs a leader beside it
+local FOLLOWER = { 2, all } -- there is no follower without a leader
 
 local function text_of(name, o, need, got)
   return ("nemesis.%s %s needs at least %d %s, got %d"):format(name,
@@ -44,7 +44,7 @@ local function text_of(name, o, need, got)
     got)
 end
 
---- Says in one line what a cluster lacks for a fault; nil: nothing.
+--- Returns a message if the cluster is too small for a fault, or else nil.
 ---@param name string name of the fault
 ---@param o table the options of the fault
 ---@param cluster Cluster

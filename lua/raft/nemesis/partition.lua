@@ -2,9 +2,9 @@
 --
 -- partition.lua - which links each kind of partition blocks.
 --
--- A partition is a list of pairs { from, to }: messages from one member to the
--- other are lost. Most kinds are built around one member, which the nemesis
--- chose as its target.
+-- A partition is a list of pairs { from, to }, each of which blocks one
+-- direction of a link. Most kinds are built around one member, which the
+-- nemesis chose as its target.
 
 local partition = {}
 
@@ -13,7 +13,7 @@ local function cut_both(pairs_cut, a, b)
   pairs_cut[#pairs_cut + 1] = { b, a }
 end
 
--- The members in a random order. 'first' comes first.
+-- Shuffles the members, and puts the member 'first' at the front.
 local function shuffled(members, draw, first)
   local list = {}
   for i, id in ipairs(members) do
@@ -47,12 +47,12 @@ end
 
 local kinds = {}
 
---- Two groups; the member is in the smaller one.
+--- Splits the cluster in two, with 'member' in the smaller half.
 function kinds.halves(members, draw, member)
   return split(shuffled(members, draw, member), math.floor(#members / 2))
 end
 
---- Two groups; the member is in the larger one, which is just a majority.
+--- Splits the cluster in two, with 'member' in a bare majority.
 function kinds.majority(members, draw, member)
   return split(shuffled(members, draw, member),
     math.floor(#members / 2) + 1)
@@ -80,7 +80,7 @@ function kinds.deaf(members, _, member)
   return cuts
 end
 
---- Two groups; only the member is connected to both.
+--- Splits the cluster in two, with only 'member' connected to both sides.
 function kinds.bridge(members, draw, member)
   local list = shuffled(members, draw, member)
   return split(list, math.floor(#list / 2) + 1, member)
@@ -99,7 +99,7 @@ function kinds.ring(members, draw, member)
   return cuts
 end
 
---- Two random groups.
+--- Splits the cluster into two random groups.
 function kinds.random(members, draw)
   local sides, cuts = {}, {}
   for i = 1, #members do
@@ -120,7 +120,7 @@ partition.KINDS = { "halves", "majority", "isolate", "one_way", "bridge",
 ---@param kind string one of partition.KINDS
 ---@param members integer[] the ids of all members
 ---@param draw fun(n: integer): integer returns a random number from 1 to n
----@param member integer the member around which it is built
+---@param member integer the target of the partition
 ---@return integer[][]
 function partition.cuts(kind, members, draw, member)
   return kinds[kind](members, draw, member)

@@ -3,8 +3,9 @@
 -- limits.lua - checks the timings and limits among the options of a member.
 --
 -- core/raft/raft.h explains the timings, core/base/limit.h the limits. The
--- defaults of the timings are repeated here from core/raft/raft.c, because an
--- option is compared with the defaults of the others.
+-- defaults of the timings are repeated here from core/raft/raft.c, because a
+-- timing that the user sets must be checked against the timings that keep their
+-- defaults.
 
 local core = require "raft.core"
 local options = require "raft.support.options"
@@ -29,7 +30,7 @@ local ELECTION = assert(quantity.duration "250ms")
 local QUORUM = assert(quantity.duration "500ms")
 local IDLE_AFTER = quantity.duration "5s"
 
--- Raises: the option has a value that contradicts another option.
+-- Raises an error for an option whose value conflicts with another option.
 local function refuse(name, relation, bound, value, level)
   error(("raft.node: option %s: expected %s (%s), got %s"):format(name,
     relation, quantity.duration_text(bound), quantity.duration_text(value)),
@@ -41,7 +42,7 @@ end
 ---@param o table options in microseconds; a missing check_quorum becomes twice
 --- the election timeout, but at least 500 ms; a missing idle_after becomes 5 s
 --- if no other timing is given
----@param level integer stack level that the error names, as for error()
+---@param level integer stack level at which to report an error, as for error()
 function bounds.check_timings(o, level)
   level = level + 3
   local heartbeat = o.heartbeat or HEARTBEAT
@@ -76,8 +77,8 @@ local COUNT = { "whole", min = 1, max = 10 ^ 6 }
 -- no space for commands.
 local ENTRY = { "size", min = 1024, max = 2 ^ 30 }
 
---- The name of a limit for users. Durations have units in their values, "5s",
--- so their names need none: close_us is also called close.
+--- Returns the user-facing name of a limit. Users write durations with a unit
+-- ("5s"), so the suffix is dropped and close_us becomes close.
 ---@param limit { name: string, unit: string } a row of core.limits
 ---@return string
 function bounds.public_name(limit)
@@ -88,7 +89,7 @@ end
 --- Checks limits and converts sizes and durations to numbers.
 ---@param where string function that an error names: "raft.node"
 ---@param given table? { entry_bytes = "64KiB", close = "5s" }
----@param level integer stack level that the error names, as for error()
+---@param level integer stack level at which to report an error, as for error()
 ---@return table<string, integer>? limits with the names of core.limits:
 --- { entry_bytes = 65536, close_us = 5000000 }
 function bounds.limits(where, given, level)
@@ -114,8 +115,8 @@ end
 local READERS = { bytes = quantity.size, ["bytes/s"] = quantity.size,
                   microseconds = quantity.duration }
 
---- Converts sizes and durations to numbers without checking their bounds:
--- simulations use limits that are too small for a real member.
+--- Converts sizes and durations to numbers without checking their bounds,
+-- because simulations use limits that are too small for a real member.
 ---@param given table { snapshot_bytes = "16KiB" }
 ---@return table? limits { snapshot_bytes = 16384 }
 ---@return string? message

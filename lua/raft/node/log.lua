@@ -7,14 +7,15 @@
 
 local log = {}
 
--- A record with wall = 1767225600123456 -> "2026-01-01T00:00:00.123456Z"
+-- Formats a record's wall time, for example "2026-01-01T00:00:00.123456Z".
 local function time_text(record)
   local seconds = math.floor(record.wall / 1e6)
   local rest = record.wall - seconds * 1e6
   return os.date("!%Y-%m-%dT%H:%M:%S", seconds) .. (".%06dZ"):format(rest)
 end
 
---- "2026-01-01T00:00:00.123456Z info  member 1 term 2  raft.role from=…"
+--- Formats a record as text: "2026-01-01T00:00:00.123456Z info  member 1 term 2
+-- raft.role from=…"
 ---@param record raft.node.Record
 ---@return string
 function log.text(record)
@@ -22,7 +23,8 @@ function log.text(record)
     record.level, record.member, record.term, record.text)
 end
 
---- '{"wall":"2026-01-01T00:00:00.123456Z","time":7,"member":1,…}'
+--- Formats a record as JSON:
+-- '{"wall":"2026-01-01T00:00:00.123456Z","time":7,"member":1,…}'
 ---@param record raft.node.Record
 ---@return string
 function log.json(record)

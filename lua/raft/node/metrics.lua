@@ -12,7 +12,8 @@ local ordered = require "raft.ordered"
 
 local metrics = {}
 
--- Name, type, field of the status, help text, factor (default 1).
+-- Simple metrics. Each row is { metric name, type, status field, help text,
+-- scale factor }. The factor defaults to 1.
 local PLAIN = {
   { "raft_term", "gauge", "term", "Current term." },
   { "raft_commit_index", "gauge", "commit",
@@ -120,7 +121,8 @@ local PLAIN = {
     "Connections refused because of a limit." },
 }
 
--- Name, field with the counts by outcome, help text.
+-- Counters with an outcome label. Each row is { metric name, status field, help
+-- text }.
 local OUTCOMES = {
   { "raft_commands_total", "commands",
     "Commands that the member answered, by outcome: ok or an error code." },
@@ -128,8 +130,9 @@ local OUTCOMES = {
     "Queries that the member answered, by outcome: ok or an error code." },
 }
 
--- Name, field with the counts per bucket (powers of two, in microseconds),
--- field with the sum in microseconds, help text.
+-- Each row is { metric name, status field with the bucket counts, status field
+-- with the sum, help text }. Times are in microseconds, and the bucket bounds
+-- are powers of two.
 local HISTOGRAMS = {
   { "raft_propose_duration_seconds", "propose_us", "propose_total_us",
     "Time from the arrival of a command to its result." },
@@ -144,7 +147,8 @@ local HISTOGRAMS = {
     .. " waiting." },
 }
 
--- Name, field of a member in the leader's status, help text, factor.
+-- Metrics that a leader reports for each peer. Each row is { metric name, field
+-- of the peer's status, help text, scale factor }.
 local PEERS = {
   { "raft_peer_match_index", "match",
     "Leader only: last log entry that the other member is known to have." },
@@ -180,7 +184,7 @@ local function label_text(labels)
   return "{" .. table.concat(parts, ",") .. "}"
 end
 
--- The two comment lines before the samples of a metric.
+-- Appends the HELP and TYPE lines that precede the samples of a metric.
 local function header(out, name, kind, help)
   out[#out + 1] = ("# HELP %s %s"):format(name, help)
   out[#out + 1] = ("# TYPE %s %s"):format(name, kind)
@@ -190,7 +194,7 @@ local function sample(out, name, labels, value)
   out[#out + 1] = name .. label_text(labels) .. " " .. number_text(value)
 end
 
--- A copy of the labels with one more.
+-- Returns a copy of 'labels' with one label added.
 local function with_label(labels, name, value)
   local more = {}
   for i, pair in ipairs(labels) do
@@ -207,8 +211,9 @@ local function labels_of(status)
     ("%.0f"):format(status.id) } }
 end
 
--- The labels of raft_up. Cluster and member are those of the other metrics; if
--- the member did not answer, the status of another member may give its id.
+-- Returns the labels of raft_up, with the same cluster and member labels as the
+-- other metrics. If the member did not answer, its id is looked up in the
+-- status of the other members.
 local function labels_of_address(list, address)
   local labels = { { "address", address } }
   for _, status in ipairs(list) do
@@ -225,7 +230,8 @@ local function labels_of_address(list, address)
   return labels
 end
 
--- All metrics of PLAIN. A member of an older version may lack some fields.
+-- Appends the metrics listed in PLAIN. A member of an older version may lack
+-- some fields.
 local function plain(out, list)
   for _, row in ipairs(PLAIN) do
     local name, key, factor = row[1], row[3], row[5]

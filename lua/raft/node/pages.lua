@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- pages.lua - the bodies of /metrics, /cluster and / of a member.
+-- pages.lua - generates a member's HTTP responses for /metrics, /cluster and /.
 --
--- This module runs in a Lua state and on a thread of its own
--- (bindings/node/pages.c), so it may wait for other members.
+-- This module runs in its own Lua state on its own thread
+-- (bindings/node/pages.c), so it can block while it waits for other members.
 
 local core = require "raft.core"
 local json = require "raft.support.json"
@@ -12,7 +12,8 @@ local metrics = require "raft.node.metrics"
 local pages = {}
 
 local PEER_TIMEOUT = "750ms"
--- However many browsers ask, the other members are asked at most this often.
+-- The response for /cluster is cached for this long, so that more browsers do
+-- not cause more requests to the other members.
 local CACHE_US = 250 * 1000
 local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
 
@@ -41,7 +42,8 @@ local function addresses_of(status, settings)
   return list
 end
 
--- A client of the members, which keeps its connections between pages.
+-- Returns a client for the other members. It is reused between HTTP requests to
+-- keep its connections open.
 ---@param status table
 ---@param settings raft.node.pages.Settings
 ---@return raft.Client
@@ -61,7 +63,7 @@ local function client_of(status, settings)
   return peers.client
 end
 
--- Asks all other members at once.
+-- Requests the status of all other members in parallel.
 ---@param status table
 ---@param settings raft.node.pages.Settings
 ---@return table[] rows each with a status or an error
@@ -89,7 +91,7 @@ local function member_rows(status, settings)
   return rows
 end
 
---- The status of all members and the events of this one, as JSON.
+--- Returns the status of all members and this member's recent events, as JSON.
 ---@param input raft.node.pages.Input
 ---@param settings raft.node.pages.Settings
 ---@return string
@@ -109,14 +111,15 @@ function pages.cluster(input, settings)
   return cached.text
 end
 
---- The metrics of this member.
+--- Returns the metrics of this member.
 ---@param input raft.node.pages.Input
 ---@return string
 function pages.metrics(input)
   return metrics.text { input[1] }
 end
 
---- The live page. It is the same for all members: its script asks /cluster.
+--- Returns the live page. The page is the same on all members, because its
+-- script fetches the data from /cluster.
 ---@return string
 function pages.live()
   return (require "raft.node.live.html")

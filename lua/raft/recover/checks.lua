@@ -24,7 +24,7 @@ local function member_of(found, id)
   end
 end
 
--- The lost members must be exactly the missing ones.
+-- Checks that the operator has listed exactly the missing voters as lost.
 local function check_lost(found, lost)
   local unnamed = {}
   for _, id in ipairs(found.missing) do
@@ -57,12 +57,13 @@ end
 local NO_ARGUMENTS = "\144" -- an empty array in MessagePack
 
 --- Sends a request, with TLS if there is a certificate. A cluster that was
--- changing to TLS may still have members without it.
+-- migrating to TLS may still have members without it.
 ---@param address string
 ---@param method string
 ---@param certificate string?
 ---@return any answer
----@return string? denial a member is there, but one side refuses the other
+---@return string? denial set if a member listens there, but authentication
+--- failed
 local function ask(address, method, certificate)
   local answer, message, code = core.ask(address, method, NO_ARGUMENTS,
     ANSWER_TIMEOUT_US, certificate)
@@ -74,8 +75,9 @@ local function ask(address, method, certificate)
   return answer
 end
 
--- Whether the member at the address belongs to a cluster that raft.recover
--- made. Log entry 1 records that, but not from which cluster it was made.
+-- Returns whether the member at the address belongs to a cluster that
+-- raft.recover made. Log entry 1 records the recovery, but does not identify
+-- the original cluster.
 local function is_recovered(address, certificate)
   local first = ask(address, "first_entry", certificate)
   local ok, value = core.decode(type(first) == "string"
@@ -83,9 +85,10 @@ local function is_recovered(address, certificate)
   return ok and type(value) == "table" and value.recovered ~= nil
 end
 
--- Requests the status at the address of a member. Two answers are refused. A
--- member that is listed as lost answers, so it is not lost. Or a recovered
--- cluster with the same name answers: it was probably made from this cluster.
+-- Probes the address of a member, and refuses the recovery in two cases. The
+-- first is that a member listed as lost answers. The second is that a recovered
+-- cluster with the same name answers, which suggests that this cluster was
+-- already recovered.
 local function check_address(found, member, lost, given)
   local best, accept_second = found.best, given.accept_second
   local certificate = tls.of_member(given.tls, best.member)
@@ -137,7 +140,7 @@ end
 
 -- ---- all checks ------------------------------------------------------------
 
---- Whether raft.recover may make the new cluster.
+--- Returns whether raft.recover may make the new cluster.
 ---@param found raft.recover.Found
 ---@param into string the directory to make
 ---@param lost table<integer, boolean> { [2] = true, [3] = true }

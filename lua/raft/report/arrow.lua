@@ -2,8 +2,8 @@
 --
 -- arrow.lua - the third script of the HTML page: draws messages as arrows.
 --
--- If more than DENSE messages are visible, arrows could not be told apart.
--- Then the lanes show how many messages were sent instead.
+-- With more than DENSE visible messages, individual arrows would be unreadable.
+-- Each member's timeline then shows how many messages were sent instead.
 
 return [==[
 /* ---- arrows ---- */
@@ -66,7 +66,7 @@ function drawArrow(a) {
   ctx.globalAlpha = 1;
   drawn.push({ a, p });
 }
-/* Along an arrow, where no other label is near. */
+/* Draws each label along its arrow, at a spot clear of other labels. */
 function labelArrows() {
   const taken = [];
   haloed = true;

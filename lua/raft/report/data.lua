@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- data.lua - the first script of the HTML page: converts the data of the run
--- to arrows, lanes and lists.
+-- data.lua - the first script of the HTML page: converts the data of the run to
+-- message arrows, member timelines (lanes) and lists.
 --
--- What is visible is found by binary search, so the cost of drawing depends on
--- what is drawn, not on the length of the run.
+-- Visible items are found by binary search, so the cost of drawing does not
+-- grow with the length of the run.
 
 return [==[
 const byId = id => document.getElementById(id);
@@ -74,7 +74,7 @@ const hidden = { family: new Set(), member: new Set(), lostOnly: false };
 const passes = a => !hidden.family.has(a.family)
   && !hidden.member.has(a.from) && !hidden.member.has(a.to)
   && (!hidden.lostOnly || a.lost !== null);
-/* How the simulator delivered a message is shown with the message itself. */
+/* These delivery records are shown as part of their message. */
 const TRANSPORT = new Set(["sim.sent", "sim.arrived"]);
 function shows(r) {
   if (r.member > 0 && hidden.member.has(r.member)) return false;
@@ -115,8 +115,8 @@ function recordsIn(v) {
 /* ---- members over time ---- */
 const DOWN = new Set(["sim.crash", "sim.kill", "sim.stop",
   "replica.stopped"]);
-/* Members of another service run, and one of them may lead. Only members of
-** luaraft are followers. */
+/* For a service other than luaraft, only the leader is known. Its other
+** members are shown as running, not as followers. */
 const LEADERS = D.service ? D.service.leaders : [];
 function roleAt(member, t) {
   if (!D.service) return "follower";

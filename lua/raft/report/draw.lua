@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- draw.lua - the second script of the HTML page: draws time, faults, the lanes
--- of members and the operations of clients on the canvas. Only what is visible
--- is drawn.
+-- draw.lua - the second script of the HTML page: draws the time axis, faults,
+-- the lanes of members and the operations of clients on the canvas. Only what
+-- is visible is drawn.
 
 return [==[
 const DENSE = 4000, GUTTER = 112, AXIS = 26, RIGHT = 14;
@@ -198,7 +198,7 @@ function nameOf(p) {
   if (p.role === "down") return "down";
   return p.role.replace("_", "-") + (p.term ? " t" + p.term : "");
 }
-/* Above the lane its roles and terms, below it the commit index. */
+/* Draws roles and terms above a member's lane, and the commit index below. */
 function labelLane(id) {
   const states = STATES[id], y = lanes[id], first = firstPart(states);
   haloed = true;

@@ -34,8 +34,8 @@ end
 
 -- ---- the data -------------------------------------------------------------
 
--- The number of a kind of record. Records have the number instead of its name,
--- level and field names.
+-- Assigns a number to each kind of record. To save space, records store that
+-- number instead of the kind's name, level and field names.
 local function kind_of(kinds, record)
   local kind = kinds[record.kind]
   if not kind then
@@ -52,7 +52,7 @@ local function kind_of(kinds, record)
   return kind
 end
 
--- [time, member, term, kind, fields …]
+-- Encodes each record as the JSON array [time, member, term, kind, fields …].
 local function records_json(run, encode, kinds)
   local parts = {}
   for i, record in ipairs(run.records) do
@@ -79,8 +79,9 @@ local function kinds_json(kinds, encode)
   return "[" .. table.concat(parts, ",") .. "]"
 end
 
--- A message is [from, to, kind, term, sent, record, text, [arrival, record,
--- …], lost, lost at]. A record is given by its index, from 0; -1: none.
+-- Encodes each message as [from, to, kind, term, sent, record, text, [arrival,
+-- record, …], lost, lost at]. Records are referred to by zero-based index, and
+-- -1 means no record.
 local function messages_json(run, encode)
   local parts, place = {}, {}
   for i, record in ipairs(run.records) do

@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- logs.lua - a script of the HTML page: the logs of all members at each note
--- and at the violation, drawn as in the Raft paper: a box for each entry, with
--- its term.
+-- logs.lua - a script of the HTML page: the logs of all members at each call of
+-- cluster:note and at the violation, drawn as in the Raft paper: a box for each
+-- entry, with its term.
 --
--- Real processes do not report their logs; then the section is hidden.
+-- Real processes do not report their logs, so the section is hidden for such
+-- runs.
 
 return [==[
 function logCell(log, index) {

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- notes.lua - a script of the HTML page: the notes of a scenario, as a
--- numbered list above the diagram and as numbers at their moments.
+-- notes.lua - a script of the HTML page that shows the texts passed to
+-- cluster:note, as a numbered list above the diagram and as markers on the time
+-- axis.
 
 return [==[
 const NOTEROWS = D.notes.length ? 1 : 0;
@@ -24,7 +25,7 @@ function drawNotes() {
     haloed = false;
   });
 }
-/* The operations of the counterexample, above the diagram. */
+/* Lists the operations of the counterexample above the diagram. */
 function listMarked() {
   const list = byId("marked");
   for (const o of MARKED) {

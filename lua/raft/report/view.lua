@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- view.lua - the last script of the HTML page: moving, zooming, filters and
+-- view.lua - the last script of the HTML page: panning, zooming, filters and
 -- links.
 --
--- Everything can be done with the mouse or with the keyboard. The address of
--- the page names the visible time, such as #t=1.25s&w=80ms, so that a link
--- leads back to it.
+-- Everything can be done with the mouse or with the keyboard. The URL stores
+-- the visible time range, such as #t=1.25s&w=80ms, so that a link restores the
+-- view.
 
 return [==[
 const map = byId("map"), mapCtx = map.getContext("2d");

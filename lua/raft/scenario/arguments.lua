@@ -2,8 +2,8 @@
 --
 -- arguments.lua - checks the arguments of the functions that scenarios call.
 --
--- Each function raises an error of one line at the user's line, or returns the
--- checked value. 'where' is the name of the called function, for the message.
+-- Each function returns the validated value, or raises an error that points to
+-- the user's code. 'where' is the name of the called function, for the message.
 
 local messages = require "raft.support.messages"
 local options = require "raft.support.options"
@@ -12,7 +12,7 @@ local user_line = require "raft.support.user_line"
 
 local arguments = {}
 
-arguments.CLIENTS = 0 -- stands for all clients among the ends of a link
+arguments.CLIENTS = 0 -- as an endpoint of a link, 0 means all clients
 
 --- Checks the id of a member.
 ---@param cluster Cluster
@@ -52,7 +52,8 @@ end
 ---@param given any nil: no options
 ---@param names string[] the known options
 ---@param aliases table<string, { alias: string }>? other names of options
----@return table given with the options' own names
+---@return table given the options, with aliases replaced by their canonical
+--- names
 function arguments.check_keys(where, given, names, aliases)
   if given == nil then
     return {}
@@ -83,7 +84,7 @@ end
 --- Converts a duration such as "150ms" to microseconds.
 ---@param where string
 ---@param name string name of the option
----@param value any nil: nil is returned
+---@param value any may be nil, in which case the result is nil
 ---@return integer?
 function arguments.read_duration(where, name, value)
   if value == nil then
@@ -96,7 +97,7 @@ function arguments.read_duration(where, name, value)
   return us
 end
 
---- Checks a pattern that events are searched with.
+--- Validates a Lua pattern for searching events.
 ---@param where string
 ---@param pattern any
 ---@return string

@@ -9,8 +9,8 @@
 --   cluster:crash(1)
 --   print(call:wait())                                  -- or call:try()
 --
--- A call waits in the coroutine of the process that made it, while the
--- simulated time goes on. A failed call raises an error at the user's line.
+-- A call suspends the calling coroutine while simulated time advances. A failed
+-- call raises an error at the user's line.
 
 local arguments = require "raft.scenario.arguments"
 local core = require "raft.core"
@@ -22,13 +22,13 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@class ClientOptions
 ---@field session boolean? default: true; its commands are applied exactly once
 ---@field only boolean? true: asks only the given member, not the others
----@field timeout string? longest time of a call, "3s"
+---@field timeout string? timeout of each call, such as "3s"
 
 ---@class QueryOptions
 ---@field read string? "linear" (the default), "lease", "follower" or "stale"
 ---@field max_age string? maximum age of the data that a stale read may see,
 --- "100ms"
----@field timeout string? longest time of this call
+---@field timeout string? timeout of this call
 
 ---@class Call a call that was started and may have ended
 ---@field client Client
@@ -86,7 +86,7 @@ local function finish(call, results)
   call.waiting = {}
 end
 
---- Whether the call has ended.
+--- Returns whether the call has ended.
 ---@return boolean
 function Call:is_done()
   return self.results ~= nil
@@ -107,7 +107,7 @@ function Call:try()
   return unpack(self.results, 1, self.results.n)
 end
 
---- Waits until the call has ended. Raises if it failed.
+--- Waits until the call has ended. Raises an error if it failed.
 ---@return any result
 function Call:wait()
   local ok, result, code = self:try()
@@ -132,8 +132,8 @@ end
 
 -- ---- clients ---------------------------------------------------------------
 
--- The kind of a call in the terms of raft.core, and the greatest age of the
--- data it may see.
+-- Returns raft.core's name for this kind of call, and the maximum age of the
+-- data that a stale read may see.
 local function kind_of(where, verb, given)
   if verb ~= "query" then
     return "write"

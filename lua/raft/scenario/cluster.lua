@@ -8,7 +8,7 @@
 -- simulated, or real processes (lua/raft/chaos/cluster.lua); both are used
 -- through the same methods of 'handle'.
 --
--- A mistake in a call raises an error of one line, at the user's line.
+-- An invalid argument raises a one-line error that points to the user's code.
 
 local arguments = require "raft.scenario.arguments"
 local cycle = require "raft.nemesis.cycle"
@@ -32,7 +32,7 @@ local user_line = require "raft.support.user_line"
 ---@field processes Processes
 ---@field recorded History
 ---@field counts table<string, integer> faults by method
----@field initial table the options that the network begins with
+---@field initial table the initial network options
 ---@field notes table[]
 ---@field has_rare_fault table<integer, boolean> by member
 ---@field skews table<integer, integer> offsets of wall clocks, by member
@@ -52,7 +52,7 @@ local check_id = arguments.check_id
 
 -- ---- members --------------------------------------------------------------
 
---- The ids of all members, spares included.
+--- Returns the ids of all members, spares included.
 ---@return integer[]
 function Cluster:members()
   local list = {}
@@ -62,8 +62,8 @@ function Cluster:members()
   return list
 end
 
---- The ids of the spares: processes that are not members at the beginning, and
---- can be added with cluster:set_members.
+--- Returns the ids of the spares: processes that are not members at the
+--- beginning, and can be added with cluster:set_members.
 ---@return integer[]
 function Cluster:spares()
   local list = {}
@@ -73,13 +73,13 @@ function Cluster:spares()
   return list
 end
 
---- The current leader.
+--- Returns the current leader.
 ---@return integer? id nil: there is none
 function Cluster:leader()
   return self.handle:leader()
 end
 
---- Waits for a leader. Raises if there is none in time.
+--- Waits for a leader. Raises an error if there is none in time.
 ---@param timeout string? longest time to wait; default: "30s"
 ---@return integer id
 function Cluster:await_leader(timeout)
@@ -93,8 +93,8 @@ function Cluster:await_leader(timeout)
   return self:leader() --[[@as integer]]
 end
 
---- All members except the given ones: others(1), others(1, 2) or others { 1, 2
---- }.
+--- Returns all members except the given ones: others(1), others(1, 2) or others
+--- { 1, 2 }.
 ---@param ... integer|integer[]
 ---@return integer[]
 function Cluster:others(...)
@@ -119,8 +119,8 @@ local SHOWN = { "id", "state", "paused", "role", "term", "leader", "last",
                 "commit", "applied", "snapshot_index", "log_base",
                 "result_hash", "machine_version", "code", "detail" }
 
---- The state of a member: { id = 1, state = "up", role = "leader", term = 2,
---- leader = 1, commit = 7, … }, or { id = 1, state = "down" }.
+--- Returns the state of a member: { id = 1, state = "up", role = "leader",
+--- term = 2, leader = 1, commit = 7, … }, or { id = 1, state = "down" }.
 ---@param id integer
 ---@return table
 function Cluster:status(id)
@@ -134,7 +134,7 @@ end
 
 -- ---- time, random decisions -----------------------------------------------
 
---- The clock of the run, in microseconds.
+--- Returns the clock of the run, in microseconds.
 ---@return integer
 function Cluster:now()
   return self.handle:now()
@@ -160,7 +160,7 @@ end
 --- Waits until a function returns true. It is called once per millisecond.
 ---@param condition fun(): boolean
 ---@param timeout string? longest time to wait; default: "60s"
----@return boolean holds false: the time is over
+---@return boolean holds false: the timeout expired
 function Cluster:wait_until(condition, timeout)
   local where = "cluster:wait_until"
   processes.check_function(where, condition)
@@ -192,8 +192,8 @@ end
 
 -- ---- processes, clients ---------------------------------------------------
 
---- Starts fn(...) as a process that runs concurrently. A scenario ends when
---- all its processes have ended.
+--- Starts fn(...) as a concurrent coroutine, called a process. A scenario ends
+--- when all its processes have ended.
 ---@param fn function
 ---@param ... any arguments for the function
 ---@return Process process has the methods wait(), stop() and is_done()
@@ -218,13 +218,13 @@ function Cluster:client(member, given)
   return scenario_client.new(self, member, given)
 end
 
---- The history to which the clients of a workload write what they did.
+--- Returns the history to which the clients of a workload write what they did.
 ---@return History
 function Cluster:history()
   return self.recorded
 end
 
---- Whether the clients of a workload should continue.
+--- Returns whether the clients of a workload should continue.
 ---@return boolean is_running false: the duration is over
 function Cluster:is_running()
   return not self.is_stopping
@@ -232,13 +232,13 @@ end
 
 -- ---- the end of all faults ------------------------------------------------
 
---- Removes all blocks that cluster:cut and cluster:partition have set.
+--- Restores all links that cluster:cut and cluster:partition have blocked.
 function Cluster:heal()
   self.handle:heal()
 end
 
---- Ends all faults: of the network, processes, disks and clocks. Members that
---- are down start.
+--- Ends all network, process, disk and clock faults, and restarts the members
+--- that are down.
 function Cluster:heal_all()
   self.handle:heal()
   for _, field in ipairs(NETWORK_OPTIONS) do
@@ -256,8 +256,9 @@ function Cluster:heal_all()
   end
 end
 
---- Ends all faults and waits until all members agree, one leader stays, and
---- every call has ended. If that does not happen, the run fails: "liveness".
+--- Ends all faults and waits until all members agree, the leader is stable, and
+--- every call has ended. If that does not happen, the run fails with a
+--- "liveness" violation.
 function Cluster:settle()
   self.processes:current("cluster:settle")
   self.is_settled = true
@@ -276,8 +277,9 @@ function Cluster:not_applicable(text)
           .. tostring(text) }, 0)
 end
 
---- Changes the machine's code, and waits for the outcome. Without a machine it
---- would replace a member's program, which the simulator cannot do.
+--- Changes the machine's code, and waits for the outcome. A call without a
+--- machine asks for an upgrade of luaraft itself, which the simulator does not
+--- support.
 ---@param machine string a module name or a Lua file
 ---@param given ScenarioUpgrade?
 ---@return true?
@@ -296,8 +298,7 @@ for name, method in pairs(events) do
   Cluster[name] = method
 end
 
--- The result of a run says how often each method that causes a fault was
--- called.
+-- Wraps a fault method so that its calls are counted for the run's result.
 local function counted(name, method)
   return function (self, ...)
     self.counts[name] = (self.counts[name] or 0) + 1
@@ -311,9 +312,9 @@ for _, part in ipairs { devices, faults } do
   end
 end
 
--- How many arguments each method takes at most. Methods that take groups of
--- members or a text accept any number, because gsub returns more than one
--- value.
+-- The maximum number of arguments of each method. Methods that take groups of
+-- members have no maximum. Neither do methods that take a text, so that callers
+-- can pass the two results of gsub directly.
 local MOST = { await = 3, await_leader = 1, client = 2, clock = 2, crash = 1,
   cut = 2, disk = 2, heal = 0, heal_all = 0, history = 0, is_running = 0,
   kill = 1, leader = 0, lose_names = 1, machine = 2, members = 0, mend = 2,
@@ -342,7 +343,7 @@ local scenario_cluster = {}
 ---@field seed integer
 ---@field bound integer when the run must have ended, in microseconds
 ---@field place string "file.lua:1: ", where the scenario is defined
----@field options table the options that the network begins with
+---@field options table the initial network options
 ---@field history History
 ---@field ties Ties? records which call belongs to which operation
 ---@field versions ScenarioVersions

@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- devices.lua - the methods of a scenario's cluster that break clocks, disks
--- and machines: cluster:disk(1, { slow = "100ms" }).
+-- and machines, such as cluster:disk(1, { slow = "100ms" }).
 --
--- Over a run, only a minority of disks is wiped or damaged, and only disks of
--- members that all others have connected to: so a quorum can always recover.
+-- To ensure that a quorum can always recover, only a minority of disks is wiped
+-- or damaged in a run. A member's disk is eligible only after all other members
+-- have connected to that member.
 
 local arguments = require "raft.scenario.arguments"
 local messages = require "raft.support.messages"
@@ -49,7 +50,7 @@ end
 ---@field drift string|false? speed of the monotonic clock, which times
 --- elections: "-3%" is too slow; at most 5 %; false: correct
 
---- Makes the clocks of a member wrong.
+--- Injects clock faults into a member.
 ---@param id integer
 ---@param given ClockFaults
 function Cluster:clock(id, given)
@@ -90,9 +91,9 @@ end
 ---@field slow string|boolean? how much longer each sync takes; true: "100ms"
 ---@field full string|boolean? free space, "4KiB"; true: none; false: no limit
 ---@field fail integer|boolean? the Nth write or sync from now on fails, and the
---- member stops; start it again with cluster:restart. false: none
----@field lies boolean? syncs do nothing, which no real disk may do: data will
---- be lost
+--- member stops; start it again with cluster:restart. false cancels the failure
+---@field lies boolean? the disk acknowledges syncs without performing them, so
+--- a crash loses data
 
 --- Makes the disk of a member slow, full or faulty.
 ---@param id integer
@@ -127,8 +128,8 @@ function Cluster:disk(id, given)
   end
 end
 
---- Makes the Nth request of a member's machine from now on run out of memory.
---- The member stops; start it again with cluster:restart.
+--- Makes a member's machine run out of memory on its Nth request from now. The
+--- member stops; start it again with cluster:restart.
 ---@param id integer
 ---@param given { fail: integer|true }
 function Cluster:machine(id, given)
@@ -177,7 +178,8 @@ function Cluster:set_back(id)
   return true
 end
 
---- Gives a member that has stopped with rolled_back its own directory again.
+--- Restores the original directory of a member that has stopped with the error
+-- rolled_back.
 ---@param id integer
 ---@return boolean is_done false in the simulator, which does not keep the
 --- original directory

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- events.lua - the methods of a scenario's cluster that read its events or add
--- notes: cluster:await "^raft%.role to=leader".
+-- notes, such as cluster:await "^raft%.role to=leader".
 
 local reasons = require "raft.compat.reasons"
 local arguments = require "raft.scenario.arguments"
@@ -16,8 +16,8 @@ local function event_line(text, time, member, term)
   return ("%12.3f ms  %d t%d  %s"):format(time / 1000, member, term, text)
 end
 
---- The events so far as text: "   1.250 ms  2 t3  raft.role to=leader" is an
---- event of member 2 in term 3.
+--- Returns the events so far as text: "   1.250 ms  2 t3  raft.role to=leader"
+--- is an event of member 2 in term 3.
 ---@param pattern string? a Lua pattern for the text of an event
 ---@return string[] lines
 function Cluster:events(pattern)
@@ -36,10 +36,9 @@ function Cluster:events(pattern)
   end
 end
 
--- Finds the first event from number 'at' on that matches the pattern.
--- @param wanted the member whose events count; nil: all
--- @return the number after it, its line and its member; if none matches, only
--- the number after the last event
+-- Finds the first event, starting at number 'at', that matches the pattern. If
+-- 'wanted' is given, only that member's events count. Returns the number at
+-- which to continue searching and, after a match, the event's line and member.
 local function next_event(self, at, pattern, wanted)
   at = math.max(at, (self.handle:trace_span())) -- older ones are deleted
   while true do
@@ -56,9 +55,9 @@ local function next_event(self, at, pattern, wanted)
 end
 
 --- Waits for the next event that matches a pattern. Past events do not count.
---- Raises if there is none in time.
+--- Raises an error if there is none in time.
 ---@param pattern string a Lua pattern for the text of an event
----@param member integer? whose events count; nil: those of all members
+---@param member integer? only this member's events count; default: all members
 ---@param timeout string? longest time to wait; default: "30s"
 ---@return string line the event as text
 ---@return integer member
@@ -85,8 +84,8 @@ function Cluster:await(pattern, member, timeout)
   return line --[[@as string]], member --[[@as integer]]
 end
 
---- Adds a note to the run. It is shown at this moment in the text of the
---- conversation and above the picture.
+--- Adds a note at the current time. It appears in the text trace and above the
+--- diagram of the HTML report.
 ---@param text string
 function Cluster:note(text)
   if type(text) ~= "string" then

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- faults.lua - the methods of a scenario's cluster that break the network and
--- processes, or send admin requests: cluster:crash(1).
+-- processes, or send admin requests, such as cluster:crash(1).
 --
 -- Faults of disks, clocks and machines are in lua/raft/scenario/devices.lua;
 -- lua/raft/scenario/cluster.lua puts all methods together.
@@ -29,8 +29,8 @@ local function each_pair(self, from, to, call)
   end
 end
 
---- Blocks all messages in one direction. Blocks add up: each needs its own
---- cluster:mend, or cluster:heal for all.
+--- Blocks all messages in one direction. Cuts are counted, so each cut needs
+--- its own cluster:mend. cluster:heal removes all cuts at once.
 ---@param from Ends
 ---@param to Ends
 function Cluster:cut(from, to)
@@ -38,7 +38,7 @@ function Cluster:cut(from, to)
     check_side(self, "cluster:cut", to), self.handle.cut)
 end
 
---- Removes one block that cluster:cut has set.
+--- Undoes one call of cluster:cut.
 ---@param from Ends
 ---@param to Ends
 function Cluster:mend(from, to)
@@ -86,7 +86,8 @@ end
 --- Delays all messages in one direction.
 ---@param from Ends
 ---@param to Ends
----@param by string|false how much longer each takes, "100ms"; false: normal
+---@param by string|false extra delay for each message, such as "100ms"; false
+--- removes the delay
 function Cluster:slow_link(from, to, by)
   local where = "cluster:slow_link"
   local us = by and arguments.read_duration(where, "by", by) or 0
@@ -148,7 +149,8 @@ end
 --- most
 ---@field corrupt string|integer|false? share with flipped bits
 ---@field delay string|string[]|false? { "1ms", "20ms" }: shortest and longest
----@field tail string|integer|false? share that take far longer, in order
+---@field tail string|integer|false? share of messages that are delayed much
+--- longer, without being reordered
 ---@field tail_by string|false? the extra delay of 'tail' messages; twice this
 --- delay is half as frequent
 
@@ -184,8 +186,8 @@ function Cluster:crash(id)
   self.handle:crash(check_id(self, "cluster:crash", id))
 end
 
---- Cuts the power of a member whose disk keeps the contents of all files, but
---- loses every creation, renaming and removal of a file that was not synced.
+--- Cuts the power of a member. Its disk keeps the contents of all files, but
+--- loses all unsynced directory changes (created, renamed and removed files).
 ---@param id integer
 function Cluster:lose_names(id)
   self.handle:crash(check_id(self, "cluster:lose_names", id), "contents")
@@ -215,7 +217,7 @@ function Cluster:pause(id)
   self.handle:pause(check_id(self, "cluster:pause", id))
 end
 
---- Continues the process of a paused member.
+--- Resumes the process of a paused member.
 ---@param id integer
 function Cluster:resume(id)
   self.handle:resume(check_id(self, "cluster:resume", id))
@@ -223,8 +225,8 @@ end
 
 -- ---- admin requests -------------------------------------------------------
 
--- Sends an admin request to the leader. Events show what comes of it.
--- @return true; or nil and a message if there is no leader
+-- Sends an admin request to the leader. The outcome appears only in the trace
+-- events. Returns true, or nil and a message if there is no leader.
 local function request_leader(self, method, ...)
   local leader = self:leader()
   if not leader then
@@ -243,8 +245,9 @@ function Cluster:transfer(id)
     id ~= nil and check_id(self, "cluster:transfer", id) or nil)
 end
 
---- Asks the leader for a new list of members. Members beyond the first ones
---- must be declared as spares: sim_options = { spares = 2 }.
+--- Asks the leader to change the membership. Members that are not in the
+--- initial configuration must be declared as spares:
+--- sim_options = { spares = 2 }.
 ---@param voters integer|integer[]
 ---@param learners integer|integer[]|nil members that do not vote
 ---@return true? is_sent nil: there is no leader
@@ -266,8 +269,8 @@ local CATCH_UP = "10s" -- how long a snapshot waits for a member that lags
 --- Says why a member cannot take a snapshot now.
 ---@param self Cluster
 ---@param id integer
----@return string? reason nil: it can
----@return boolean? is_lagging whether the reason ends when it has caught up
+---@return string? reason nil: a snapshot is possible
+---@return boolean? is_lagging true if the member only needs to catch up first
 local function snapshot_obstacle(self, id)
   local status = self.handle:status(id)
   if status.paused then
@@ -285,7 +288,7 @@ local function snapshot_obstacle(self, id)
   end
 end
 
---- Asks for a snapshot, or notes in the trace why there is none.
+--- Requests a snapshot, or adds a note to the trace that explains the obstacle.
 ---@param self Cluster
 ---@param id integer
 ---@param obstacle string?
@@ -302,10 +305,12 @@ local function request_snapshot(self, id, obstacle)
 end
 
 --- Asks a member to take a snapshot of its machine, without waiting. When it is
---- done, cluster:status(id).snapshot_index has grown. A member that still opens
---- its log, or has yet to apply a new entry, is asked as soon as it has.
+--- done, cluster:status(id).snapshot_index has grown. If the member is still
+--- opening its log or has yet to apply a new entry, the request is delayed
+--- until the member is ready.
 ---@param id integer
----@return true? is_asked nil: it does not run, or has nothing new to save
+---@return true? is_asked nil: the member is not running, or has nothing new to
+--- save
 ---@return string? message
 function Cluster:snapshot(id)
   check_id(self, "cluster:snapshot", id)

@@ -4,8 +4,8 @@
 --
 -- A scenario sees no global that could differ between two runs: random numbers
 -- and time come from the cluster, pairs iterates in the order of the keys, and
--- tostring shows no address. Such functions raise an error that names the
--- replacement.
+-- tostring shows no address. Calling a function such as os.time raises an error
+-- that names its replacement.
 --
 -- Modules that a scenario requires are searched beside its file first, and see
 -- the same globals. Modules of this library are loaded as usual.
@@ -86,7 +86,7 @@ local function find(name, templates)
   end
 end
 
-local LOADING = {} -- marks a module that has not returned yet
+local LOADING = {} -- marks a module that is still loading
 
 local function new_require(env, folder)
   ---@type table<string, any>

@@ -35,7 +35,8 @@ scenario_machine.find = find
 ---@param folder string? directory of the scenario's file, with a slash at the
 ---  end
 ---@param place string "file.lua:1: "
----@return table? machine nil: the simulator's own register, or a service
+---@return table? machine nil: the simulator's own register, or an external
+--- service
 function scenario_machine.of(read, folder, place)
   if read.driver or read.machine == "register" then
     return nil

@@ -24,23 +24,25 @@ scenario_options.NO_PLACE = 1000000
 ---@field machine string? the replicated machine; default: "raft.kv"
 ---@field machine_options any what the machine's new() receives
 ---@field sandbox boolean? false: the machine runs without the sandbox
----@field memory string? most memory of the machine, "64MiB"
----@field instructions integer? most Lua instructions for one request
+---@field memory string? memory limit of the machine, "64MiB"
+---@field instructions integer? maximum number of Lua instructions for one
+--- request
 ---@field run fun(cluster: Cluster)?
 ---@field workload Workload? clients that run for the duration
----@field nemesis Nemesis|ScenarioNemesis? faults beside the workload
+---@field nemesis Nemesis|ScenarioNemesis? faults to inject during the workload
 ---@field duration string? duration of a workload; default: "10s"
 ---@field concurrency integer? clients of a workload; default: 5
 ---@field schedule table[]? a recorded run, see lua/raft/schedule.lua
----@field starts boolean? schedule: false: members do not start by themselves
----@field of string? schedule: the file of the scenario that was recorded
----@field live boolean? schedule: runs that scenario again, and takes only the
---- random decisions from the schedule
+---@field starts boolean? with 'schedule': if false, members do not start
+--- automatically
+---@field of string? with 'schedule': the file of the scenario that was recorded
+---@field live boolean? with 'schedule': runs the scenario in 'of' again, and
+--- takes only the random decisions from the schedule
 ---@field seed integer? the seed, unless the caller names one
 ---@field driver any runs a service other than luaraft, see
 --- lua/raft/chaos/driver.lua
 ---@field sim_options table? options of the simulator, see raft.sim.options()
----@field timeout string? longest run; default: "10min"
+---@field timeout string? time limit of the run; default: "10min"
 ---@field settle boolean? false: the cluster need not settle at the end
 ---@field bug string? a known bug to switch on
 
@@ -71,9 +73,9 @@ local SCHEMA = {
   bug = { "string" },
 }
 
---- Gives the options of a scenario the names that they have inside of this
---- module and in schedules: nodes and options.
----@param given table options with any of their names
+--- Renames the public options 'members' and 'sim_options' to 'nodes' and
+--- 'options', which are the names used internally and in schedules.
+---@param given table the options, under their public or internal names
 ---@return table renamed
 function scenario_options.internal(given)
   local renamed, message = options.rename(given, SCHEMA)
@@ -120,8 +122,8 @@ local function check_kinds(read)
   end
 end
 
--- Reports a wrong model now, not when the history is checked after the whole
--- run.
+-- Validates the model up front, so that an error does not surface only after
+-- the whole run.
 local function check_model(workload)
   if not workload or workload.model == nil then
     return
@@ -133,7 +135,7 @@ local function check_model(workload)
   end
 end
 
--- The most members of a simulated cluster, spares included.
+-- The maximum size of a simulated cluster, spares included.
 local MEMBERS_MAX = 15
 
 --- Raises an error if a cluster with these options would have too many members.
@@ -147,8 +149,8 @@ function scenario_options.check_members(flat)
   end
 end
 
--- Reports a wrong schedule now, not during the run. With the option "of", the
--- other file may set the number of members, so the check has to wait.
+-- Validates the schedule up front. With the option 'of' the check is postponed,
+-- because the original scenario may set the number of members.
 local function check_schedule(read, flat)
   local ok, message = true, nil ---@type any, string?
   if read.schedule and not read.of then
@@ -159,8 +161,8 @@ local function check_schedule(read, flat)
   end
 end
 
---- Checks the options of a scenario and fills in defaults. Raises for a
---- mistake.
+--- Checks the options of a scenario and fills in defaults. Raises an error for
+--- an invalid option.
 ---@param given ScenarioOptions
 ---@return table read
 function scenario_options.read(given)

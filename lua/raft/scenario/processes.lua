@@ -2,11 +2,11 @@
 --
 -- processes.lua - runs the functions of a scenario concurrently, as coroutines.
 --
--- A process runs until it waits. When all processes wait, the clock of the run
--- advances to the moment at which the next one continues. Processes continue
--- in the order in which they became ready, and sleepers of the same moment in
--- the order in which they began to sleep, so a run depends only on the seed
--- and on its code.
+-- Each coroutine is called a process, and runs until it waits. When all
+-- processes are waiting, the clock advances to the next wake-up time. Processes
+-- resume in the order in which they became ready. Processes with the same
+-- wake-up time resume in the order in which they went to sleep. So a run
+-- depends only on the seed and the scenario's code.
 --
 -- A run always ends: support/limits.lua limits the instructions between two
 -- waits, and 'bound' limits the time of the run. The clock itself is passed in
@@ -46,9 +46,9 @@ local processes = {}
 local RESUMES_MAX = 100000
 
 --- Creates the processes of one run.
----@param driver { now: function, advance: function }? now() returns the time;
----  advance(time) lets it pass up to 'time' at most and returns whether the
----  run goes on; nil: no process waits
+---@param driver { now: function, advance: function }? now() returns the time.
+--- advance(time) advances the clock no further than 'time', and returns whether
+--- the run continues. The driver may be nil if no process ever waits.
 ---@param given { limits: table?, bound: integer? } limits between two waits,
 ---  and the time at which the run must have ended
 ---@return Processes
@@ -63,8 +63,8 @@ end
 
 -- ---- inside a process ------------------------------------------------------
 
--- What a process yields to the loop below. Any other value comes from a
--- coroutine.yield of the user, which nothing would resume.
+-- The values that a process yields to the scheduler. Any other value means that
+-- the user's code called coroutine.yield, and would never be resumed.
 local WAITS, STOPS = {}, {}
 
 --- Returns the process that runs now. Raises in a coroutine that is not a
@@ -80,7 +80,7 @@ function Processes:current(where)
   return process --[[@as Process]]
 end
 
---- Waits until the clock of the run shows a time.
+--- Suspends the current process until the run's clock reaches 'time'.
 ---@param time integer microseconds
 ---@param where string name of the called function
 function Processes:sleep_until(time, where)
@@ -91,7 +91,7 @@ function Processes:sleep_until(time, where)
   yield(WAITS)
 end
 
---- Waits until another process passes this one to Processes:wake.
+--- Suspends the current process until Processes:wake is called for it.
 ---@param where string name of the called function
 function Processes:wait(where)
   local process = self:current(where)
@@ -105,7 +105,7 @@ function Processes:wake(process)
   self.ready[#self.ready + 1] = process
 end
 
---- Returns the process that runs now. If it was stopped, it ends here.
+--- Returns the current process, or terminates it if process:stop was called.
 ---@param where string name of the called function
 ---@return Process
 function Processes:check_stop(where)
@@ -133,7 +133,7 @@ function Processes:spawn(place, fn, ...)
   return process
 end
 
---- Whether the process has ended.
+--- Returns whether the process has ended.
 ---@return boolean
 function Process:is_done()
   return self.is_over == true
@@ -149,7 +149,7 @@ function Process:wait()
   end
 end
 
---- Ends the process at its next wait. A call that it has started still
+--- Ends the process when it next waits. A client call that it has started still
 --- completes.
 function Process:stop()
   self.is_stopping = true
@@ -255,8 +255,8 @@ local function wake_sleepers(self)
   end
 end
 
--- The message when the time is over. It names the line where the oldest
--- process that has not ended waits.
+-- Builds the error for a run that exceeds its time limit. The message names the
+-- line at which the oldest unfinished process is waiting.
 local function run_out(self)
   local place = ""
   for _, process in ipairs(self.alive) do

@@ -3,19 +3,22 @@
 -- recorder.lua - keeps the history of a workload together with a recorded run.
 --
 -- A recorded run (a schedule) lists the calls of its clients, but not which
--- operation of the workload each call was. This module adds that while a run
--- is recorded, so that a replay has a history too, and can be checked:
+-- operation of the workload each call was. This module adds that information
+-- while a run is recorded, so that a replay has a history too, and can be
+-- checked:
 --
 --   { at = "1.6s", "invoke", 1, "write", { "set", "register/3", 8 },
 --     op = { f = "write", key = 3, value = 8, saw = "nothing" } }
 --
--- op has f, key and value as in the history, and process if that is a name.
--- 'saw' says what the history took from the answer: "nothing", the "value"
--- itself, or, if absent, the result. A workload with observe(self, f, result)
--- decides that itself.
+-- 'op' has the fields f, key and value of the history's operation, and
+-- 'process' if the process has a name instead of a number. 'saw' selects the
+-- output to record in the history. It is "nothing" for nil, "value" for the
+-- operation's input, and absent for the machine's result. If the workload has a
+-- method observe(self, f, result), that method computes the output instead.
 --
--- The Nth call of a client is its Nth row "invoke", also if the call was
--- refused. A failed call whose effect is uncertain has the outcome "unknown".
+-- The Nth call of a client corresponds to its Nth "invoke" row, even if the
+-- call was refused. A failed call whose effect is uncertain has the outcome
+-- "unknown".
 
 local core = require "raft.core"
 local history = require "raft.history"
@@ -23,7 +26,7 @@ local refusal = require "raft.support.refusal"
 
 local recorder = {}
 
----@class Ties which call of a client belongs to which operation
+---@class Ties maps the calls of clients to the operations of a history
 ---@field history History
 ---@field calls table<integer, (table|false)[]> by client
 local Ties = {}
@@ -36,8 +39,8 @@ function recorder.new(recorded)
   return setmetatable({ history = recorded, calls = {}, last = 0 }, Ties)
 end
 
---- Records a call. It belongs to the operation that began last, unless that
---- already has a call.
+--- Records a call, and links it to the most recently started operation unless
+--- that operation already has a call.
 ---@param client integer number of the client
 ---@param call Call
 function Ties:made(client, call)
@@ -102,8 +105,8 @@ end
 
 -- ---- rows ------------------------------------------------------------------
 
--- Calls a function for each row "invoke", with its client and its number among
--- the rows of that client.
+-- Calls a function for each "invoke" row, passing the row, its client, and its
+-- position among that client's rows.
 local function each_invoke(rows, call)
   local counts = {}
   for _, row in ipairs(rows) do
@@ -115,7 +118,7 @@ local function each_invoke(rows, call)
   end
 end
 
---- Adds the operation to each recorded row "invoke".
+--- Sets the field 'op' of each recorded "invoke" row.
 ---@param rows table[] rows of the schedule
 function Ties:mark(rows)
   local calls = {} -- a list without holes
@@ -136,8 +139,8 @@ function Ties:mark(rows)
   end)
 end
 
---- Copies the operations from the rows of one run to those that its replay
---- recorded.
+--- Copies the 'op' fields from the rows of a schedule to the rows that were
+--- recorded while it was replayed.
 ---@param rows table[]
 ---@param recorded table[]
 function recorder.carry(rows, recorded)
@@ -150,7 +153,7 @@ function recorder.carry(rows, recorded)
   end)
 end
 
---- Whether the rows of a schedule name operations.
+--- Returns whether the rows of a schedule name operations.
 ---@param rows table[]
 ---@return boolean
 function recorder.has_operations(rows)
@@ -164,8 +167,8 @@ end
 
 -- ---- the history of a replay -----------------------------------------------
 
--- The beginnings and ends of all operations, in their order. An end follows
--- the youngest operation that had begun by then.
+-- Lists the invocations and completions of all operations in order. Each
+-- completion is placed after the last invocation that preceded it.
 local function moments(rows, operations)
   local ops, counts, list = {}, {}, {}
   each_invoke(rows, function(row, client, at)
@@ -223,7 +226,8 @@ local GENERATION = 100 -- as in workload.lua
 
 --- Makes the history of a replay.
 ---@param rows table[] rows of the schedule, with 'op' in them
----@param operations table[] operations of the world, see world:operations
+---@param operations table[] the simulator's client operations, see
+--- world:operations
 ---@param workload Workload its model, initial and observe are used
 ---@return History
 function recorder.of(rows, operations, workload)

@@ -17,7 +17,7 @@ local run = {}
 -- How long to wait for calls that are still open after a replay.
 local LAST_CALLS_US = 10000000
 
--- The network's options at the beginning, which cluster:heal_all restores.
+-- Returns the initial network options, which cluster:heal_all restores.
 local function initial_network(flat)
   local initial = {}
   for _, row in ipairs(core.sim_options()) do
@@ -26,8 +26,8 @@ local function initial_network(flat)
   return initial
 end
 
---- Reads the simulator's options of a run. Raises at the scenario's line if
---- they are wrong.
+--- Builds the simulator options for a run. Invalid options raise an error that
+--- points to the scenario's definition.
 ---@param self Scenario
 ---@param read table the options of the scenario
 ---@param given table the options of Scenario:run
@@ -101,8 +101,9 @@ local function new_cluster(self, read, runtime)
   }
 end
 
--- Runs the clients of a workload beside a nemesis, for the duration. Then all
--- faults end, the cluster settles, and the workload makes its last reads.
+-- Runs the clients of a workload and the nemesis concurrently for the
+-- scenario's duration. Then all faults end, the cluster settles, and the
+-- workload makes its last reads.
 local function run_workload(cluster, read)
   local workload, nemesis = read.workload, read.nemesis
   local clients, faults = {}, nil
@@ -156,9 +157,9 @@ local function has_open(handle)
   return false
 end
 
--- Replays a schedule. The simulator does what the rows say, without any
--- process in Lua. If the operations are to be checked, the run continues until
--- the last call has ended.
+-- Replays a schedule. The simulator executes the rows itself, without running
+-- the scenario's Lua code. If the operations are to be checked, the run
+-- continues until the last call has ended.
 local function replay(self, read, handle)
   handle:run()
   if recorder.has_operations(read.schedule) then
@@ -182,14 +183,14 @@ function run.play(self, read, runtime)
   return verdict.of_cluster(cluster, read), cluster
 end
 
---- Large states are compared at random indexes. If a run has found a difference
---- in that way, this function repeats the run and compares after each command
---- that may have caused it.
+--- The simulator compares large machine states only at random log indexes. If
+--- such a comparison found a divergence, this function repeats the run and
+--- compares after each suspect command, to find the exact entry.
 ---@param self Scenario
 ---@param source Scenario as for run.new_runtime
 ---@param read table the options of the scenario
 ---@param flat table options of the simulator
----@param result SimResult its violation gets the more exact text
+---@param result SimResult its violation text is updated to name the exact entry
 function run.find_first_difference(self, source, read, flat, result)
   local violation = result.violation
   local first = violation and violation.name == "states_equal"
@@ -219,8 +220,8 @@ function run.schedule_of(self, read, runtime, cluster)
   return made
 end
 
---- Returns the scenario's options with another duration.
----@param duration integer? nil: that of the scenario
+--- Returns a copy of the scenario's options with the duration replaced.
+---@param duration integer? nil: keeps the scenario's duration
 ---@return table read
 function run.lasting(read, duration)
   if not duration then

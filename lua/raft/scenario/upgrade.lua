@@ -16,9 +16,10 @@ local WHERE = "cluster:upgrade"
 local READY_US = 10 * 1000 * 1000
 
 ---@class ScenarioUpgrade
----@field machine_options any? default: those of the version in force
+---@field machine_options any? default: the options of the active version
 ---@field close_first boolean?
----@field timeout string? how long members may convert; default "60s"
+---@field timeout string? how long members may take to convert their state;
+--- default "60s"
 
 local SCHEMA = {
   close_first = { "boolean" },
@@ -26,16 +27,17 @@ local SCHEMA = {
   timeout = { "duration", default = "60s" },
 }
 
---- What a cluster knows of its machine.
+--- The machine versions of a scenario's cluster.
 ---@class ScenarioVersions
 ---@field machine table? as scenario_machine.of returns it
 ---@field folder string? folder of the scenario's file
----@field is_supported boolean the members store versions
----@field is_needed boolean? the scenario asked for an upgrade, but the members
---- store no versions
+---@field is_supported boolean the cluster's stored format supports upgrades
+---@field is_needed boolean? the scenario asked for an upgrade, but the stored
+--- format does not support upgrades
 ---@field codes table<string, string> the code of each proposed version, by hash
 
--- Waits for a leader that has applied a version and the entries of its term.
+-- Waits for a leader that has applied a machine version and the entries of its
+-- term.
 ---@param cluster Cluster
 ---@return table? status
 local function await_version(cluster)

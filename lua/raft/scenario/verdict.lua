@@ -2,9 +2,9 @@
 --
 -- verdict.lua - decides whether a run of a scenario succeeded.
 --
--- The first failure counts, in this order: the simulator's own checks, an
--- error raised by the scenario's code, the history of its clients, and the
--- judge method of its workload.
+-- Only the first failure is reported. The sources are examined in this order:
+-- the simulator's own checks, an error raised by the scenario's code, the
+-- history of its clients, and the judge method of its workload.
 
 local user_line = require "raft.support.user_line"
 local nemesis = require "raft.nemesis"
@@ -36,7 +36,7 @@ local function by_model(history, result)
   end
 end
 
--- The message for a judge that returned neither true nor a message.
+-- Returns the message for a judge that returned neither true nor a message.
 local function missing_message(judge, answer)
   return user_line.function_place(judge) .. "judge: " .. select(2,
     messages.expected("true, or nil and a message", answer))
@@ -55,8 +55,8 @@ local function by_judge(history, workload, result)
   end
 end
 
--- Models and judges are code of the user. It runs as a process does, so that
--- its errors are reported at the user's line.
+-- Checks the history. Models and judge functions are user code, so they run in
+-- a scenario coroutine, which reports errors at the user's line.
 local function by_history(place, get_history, read, result)
   local alone = processes.new(nil, { limits = run_limits.LIMITS.judge })
   alone:spawn(place, function()
@@ -88,7 +88,7 @@ local function needs_history(workload)
   return workload and (workload.model ~= nil or workload.judge ~= nil)
 end
 
---- Completes the result of a run with processes.
+--- Completes the result of a run that executed the scenario's code.
 ---@param cluster Cluster
 ---@param read table the options of the scenario
 ---@return SimResult

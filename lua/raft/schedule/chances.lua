@@ -2,26 +2,28 @@
 --
 -- chances.lua - the fault rates with which a schedule was recorded.
 --
--- Fault rates are the options that matter only when the simulator makes random
--- decisions: how often messages are lost, how long things take at most. A
--- schedule that is replayed as recorded does not need them. With redraw = true
--- only its actions are repeated, and the random decisions are made anew with
--- the same rates: then the schedule's field 'weather' has them.
+-- Fault rates are the options that affect only the simulator's random
+-- decisions, such as the loss rate or the maximum delay. An exact replay does
+-- not need them. With redraw = true, only the actions are replayed and fresh
+-- random decisions are made, using the rates stored in the schedule's field
+-- 'weather'.
 
 local core = require "raft.core"
 
 local chances = {}
 
--- Longest times that belong to the fault rates, each with its calmest value: a
--- number, or the option that is its lower bound. false: the time has no effect
--- if its fault rate is 0.
+-- Maximum delays, which also count as fault rates. Each maps to its least
+-- disruptive value, given as a number or as the name of the option that is its
+-- lower bound. false marks a delay that has no effect once the probability of
+-- its fault is 0.
 local LONGEST = {
   delay_max_us = "delay_min_us", sync_max_us = "sync_min_us", write_us = 1,
   apply_us = 1, skew_us = 0, reorder_us = false, slow_sync_us = false,
   slow_apply_us = false, tail_us = false,
 }
 
--- Rates of a workload, or of a fault that is recorded as an action.
+-- These rates do not count as fault rates, because their effects are recorded
+-- as actions.
 local OTHERS = { reads = true, stale_reads = true, drift_ppm = true }
 
 local DEFAULTS, names = {}, {}
@@ -71,7 +73,7 @@ function chances.options(schedule)
   return mixed
 end
 
---- Returns the value of a fault rate that disturbs a run least.
+--- Returns the least disruptive value of a fault rate.
 ---@param name string
 ---@param options table
 ---@return number? value nil: the rate has no effect by itself

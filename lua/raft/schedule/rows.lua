@@ -4,8 +4,8 @@
 --
 -- It accepts exactly the rows that core/sim can replay as they are written.
 -- Rows with unknown or misplaced parts are refused, because core/sim would
--- ignore them. lua/raft/schedule.lua describes the rows; it has converted
--- times and commands before.
+-- ignore them. lua/raft/schedule.lua describes the rows, and converts times and
+-- commands before it calls this module.
 
 local core = require "raft.core"
 local quantity = require "raft.support.quantity"
@@ -38,8 +38,8 @@ local function is_set(value, least, most)
   return true
 end
 
--- The kinds of arguments. Each has a function that checks a value, with the
--- number of members, and a description, where "%d" stands for that number.
+-- The argument types. Each is a pair of a validator, function(value, member
+-- count), and a description in which "%d" stands for the member count.
 local KINDS = {
   member = { function(value, members)
     return is_whole(value, 1, members)
@@ -76,7 +76,7 @@ local KINDS = {
   end, "a command" },
 }
 
--- A kind of argument that allows certain words.
+-- Returns an argument type that accepts only the words in 'text'.
 local function word(text)
   local list, is_one = {}, {}
   for one in text:gmatch("%S+") do
@@ -109,7 +109,7 @@ KINDS.option[2] = "an option of the simulator"
 -- ---- rows ------------------------------------------------------------------
 
 -- Parses the description of a row: the kinds of its arguments, then its fields
--- as "name=kind". With "?" a part may be missing.
+-- as "name=kind". "?" marks an optional part.
 local function shape(text)
   local made = { fields = {} }
   for part in text:gmatch "%S+" do
@@ -171,8 +171,8 @@ subjects(SUBJECTS, shape "client=client member=?other", [[connect connected
 subjects(SUBJECTS, shape "member=other", [[sync write change apply claim process
   run]])
 
--- TIMED: fields of every action. COUNTED: fields of every decision. OWN: fields
--- that only schedule.lua uses.
+-- TIMED lists the fields common to all actions, and COUNTED the fields common
+-- to all decisions. OWN lists the fields that only schedule.lua uses.
 local TIMED = shape("at=number after=?number").fields
 local COUNTED = shape("nth=number").fields
 local OWN = { op = true, bytes = true }
@@ -290,7 +290,7 @@ function schedule_rows.check_list(rows)
   return true
 end
 
---- Checks one row whose times are numbers.
+--- Checks one row. Its times must already be converted to microseconds.
 ---@param row table
 ---@param members integer how many members there are, spares included
 ---@return true? ok

@@ -36,8 +36,8 @@ local function text_of_key(key)
     or number.text(key))
 end
 
--- Writes a string so that every Lua version reads it alike: control characters
--- and bytes above 127 as numbers.
+-- Quotes a string so that every Lua version reads it the same way. Control
+-- characters and bytes above 127 become decimal escapes.
 local function text_of_string(value)
   return '"' .. value:gsub('[%c"\\\128-\255]', function (byte)
     return ("\\%03d"):format(byte:byte())
@@ -128,10 +128,10 @@ end
 local FIELDS = { "name", "bug", "check", "of", "live", "nodes", "machine",
                  "seed", "seeds", "starts", "duration", "concurrency" }
 
--- Names that files have for fields of a schedule.
+-- Maps internal field names to the names used in scenario files.
 local NAMES = { nodes = "members", options = "sim_options" }
 
--- The fields of a table constructor, one per line.
+-- Formats the fields of a table constructor, one per line.
 local function body_of(given, lines)
   for _, name in ipairs(FIELDS) do
     if given[name] ~= nil and not (name == "starts" and given.starts) then

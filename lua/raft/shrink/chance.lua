@@ -2,11 +2,11 @@
 --
 -- chance.lua - steps of the shrinker that deal with random decisions.
 --
--- In a run with thousands of random decisions, removing one row moves all that
--- comes later. So these steps repeat only the actions of a run: first with no
--- random decisions at all, then in a part of the time, with new decisions. The
--- random bits that members use then depend on the time (bits_by_time) and not
--- on how many they have used before.
+-- In a run with thousands of random decisions, removing one row changes
+-- everything that follows. So these steps replay only the actions, first
+-- without any random decisions, and then within a time window and with fresh
+-- decisions. To keep such runs similar, the members' random numbers are derived
+-- from the current time (bits_by_time) instead of from a sequence.
 
 local cut = require "raft.shrink.cut"
 local rows = require "raft.shrink.rows"
@@ -18,7 +18,8 @@ local count_of, is_action, is_decision = rows.count_of, rows.is_action,
 ---@class Shrinker
 local Shrinker = {}
 
---- A candidate with the same actions and new random decisions.
+--- Returns a copy of the candidate that keeps the actions but makes fresh
+-- random decisions.
 ---@param candidate Schedule
 ---@return Schedule
 function Shrinker.drawn(candidate)
@@ -39,8 +40,8 @@ local CALM = {
 
 local MANY = 60 -- threshold of has_many_decisions
 
---- Whether a run has so many random decisions that removing one of them would
---- change all later ones.
+--- Returns whether a run has so many random decisions that removing one of them
+--- would change all later ones.
 ---@return boolean
 function Shrinker:has_many_decisions()
   return count_of(self.best, is_decision) > MANY
@@ -84,8 +85,8 @@ local function is_shorter(made, best)
     and #made.schedule <= #best.schedule
 end
 
--- Chooses new random decisions, or none: many failures are as frequent when
--- all messages take the same time.
+-- Alternates between attempts with fresh random decisions and attempts with
+-- none. Many failures are just as likely when all messages take the same time.
 local function set_chance(candidate, number)
   candidate.options.bits_by_time = 1
   candidate.redraw = candidate.weather and number % 2 == 0 or nil
@@ -94,10 +95,11 @@ local function set_chance(candidate, number)
   end
 end
 
---- Tries the actions of a part of the run alone. Every other attempt takes the
---- last part, because the reason of a failure is usually there. Some attempts
---- take snapshots sooner, because less is written in less time.
----@param part integer the run is divided into so many parts
+--- Tries to reproduce the failure with only the actions of one time window.
+--- Every second attempt uses the last window, which usually contains the cause.
+--- Some attempts lower the snapshot threshold, because a shorter run writes
+--- less data.
+---@param part integer the run is divided into this many windows
 ---@param events integer how many events the attempts may take
 ---@return boolean has_found
 function Shrinker:try_windows(part, events)
@@ -129,7 +131,7 @@ function Shrinker:try_windows(part, events)
   return false
 end
 
---- Shortens the run to a part of its time, again and again.
+--- Repeatedly narrows the run to a shorter time window that still fails.
 ---@param events integer how many events the attempts for one length may take
 function Shrinker:narrow(events)
   local is_narrower
@@ -146,7 +148,7 @@ end
 
 -- ---- fault rates ----------------------------------------------------------
 
--- Sets one fault rate after the other to its calmest value.
+-- Tries to set each fault rate in turn to its least disruptive value.
 function Shrinker:lower_rates()
   for _, name in ipairs(chances.names) do
     local best = self.best
@@ -160,7 +162,7 @@ function Shrinker:lower_rates()
   end
 end
 
--- Removes actions while the random decisions are made anew in each attempt.
+-- Tries to remove actions, with fresh random decisions in each attempt.
 function Shrinker:thin_out()
   self.is_drawing = true
   self:drop_classes(rows.client_of)

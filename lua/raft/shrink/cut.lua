@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- cut.lua - the single reductions of a schedule: fewer rows, plainer options,
--- shorter times, smaller values. members.lua has those of members and clients.
+-- cut.lua - the individual reductions of a schedule: fewer rows, default
+-- options, shorter times, smaller values. The reductions that remove members
+-- and clients are in members.lua.
 --
--- A reduction returns a new schedule and never changes the given one. A
--- function such as plainer_options returns a list of reductions, made from the
--- best schedule at that time. Each is later applied to whichever schedule is
--- best by then, and returns nil if it no longer fits.
+-- A reduction is a function that returns a smaller copy of a schedule.
+-- Functions such as plainer_options return a list of reductions. The schedule
+-- may shrink further before a reduction is applied, so a reduction returns nil
+-- if it no longer applies.
 
 local rows = require "raft.shrink.rows"
 
@@ -109,7 +110,8 @@ local function sorted_names(options)
   return names
 end
 
---- Reductions that set the seed to 1, and each option and limit to its default.
+--- Returns reductions that set the seed to 1, and each option and limit to its
+-- default.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.plainer_options(schedule)
@@ -144,8 +146,8 @@ end
 local HALVINGS = 5
 local SMALLEST = { { "snapshot_bytes", 128 }, { "segment_bytes", 2048 } }
 
---- Reductions that lower the size at which a snapshot is taken or a segment is
---- full, so that fewer commands are needed for one.
+--- Returns reductions that lower the snapshot threshold and the segment size,
+--- so that fewer commands trigger a snapshot or fill a segment.
 ---@return function[]
 function shrink_cut.sooner_snapshots()
   local list = {}
@@ -166,7 +168,7 @@ end
 
 -- ---- times ----------------------------------------------------------------
 
--- Moves a row to an earlier time, and all later rows by as much.
+-- Moves a row to an earlier time, and shifts all later rows by the same amount.
 local function move(schedule, at, time)
   local from = schedule.schedule[at].at
   if time >= from then
@@ -188,8 +190,8 @@ local function floor_to(time, unit)
   return time - time % unit
 end
 
---- Reductions that move each action to an earlier time: that of the action
---- before, after a part of the pause, or a round time.
+--- Returns reductions that move each action earlier. They remove the pause
+--- before the action, shorten that pause, or round the time down.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.shorter_times(schedule)
@@ -261,7 +263,7 @@ local function unpad(row)
   end
 end
 
---- Reductions that shorten delays and remove the padding of commands.
+--- Returns reductions that shorten delays and remove the padding of commands.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.smaller_values(schedule)

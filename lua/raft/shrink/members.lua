@@ -2,8 +2,8 @@
 --
 -- members.lua - reductions of a schedule to fewer members and clients.
 --
--- Members and clients that are left get new numbers, without a gap. See cut.lua
--- for what a reduction is.
+-- The remaining members and clients are renumbered without gaps. See cut.lua
+-- for the definition of a reduction.
 
 local cut = require "raft.shrink.cut"
 
@@ -79,8 +79,8 @@ local function drop_member(schedule, gone)
   return copy
 end
 
---- Reductions that remove two members, which keeps an odd cluster size odd;
---- then reductions that remove one member.
+--- Returns reductions that remove members. Pairs of members are tried first, so
+--- that an odd cluster size stays odd.
 ---@param schedule Schedule
 ---@return function[]
 function members.fewer_members(schedule)
@@ -130,8 +130,8 @@ local function give_client(schedule, from, to)
   end)
 end
 
---- Reductions that remove the clients of the workload, then single clients, or
---- give their requests to the first one.
+--- Returns reductions that remove clients, or move a client's requests to
+--- client 1.
 ---@param schedule Schedule
 ---@return function[]
 function members.fewer_clients(schedule)

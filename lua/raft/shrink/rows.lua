@@ -6,38 +6,38 @@ local schedule_rows = require "raft.schedule.rows"
 
 local shrink_rows = {}
 
---- Whether a row is a random decision.
+--- Returns whether a row is a random decision.
 ---@return boolean
 function shrink_rows.is_decision(row)
   return row.at == nil
 end
 
---- Whether a row is an action.
+--- Returns whether a row is an action.
 ---@return boolean
 function shrink_rows.is_action(row)
   return row.at ~= nil
 end
 
---- The kind of a decision, such as "drop"; false for an action.
+--- Returns the kind of a decision, such as "drop"; false for an action.
 ---@return string|false
 function shrink_rows.kind_of(row)
   return shrink_rows.is_decision(row) and row[1]
 end
 
---- The kind and subject of a decision, such as "drop append"; false for an
---- action.
+--- Returns the kind and subject of a decision, such as "drop append"; false for
+--- an action.
 ---@return string|false
 function shrink_rows.kind_and_subject(row)
   return shrink_rows.is_decision(row) and row[1] .. " " .. tostring(row[2])
 end
 
---- The name of an action, such as "crash"; false for a decision.
+--- Returns the name of an action, such as "crash"; false for a decision.
 ---@return string|false
 function shrink_rows.action_of(row)
   return shrink_rows.is_action(row) and row[1]
 end
 
---- The client of an action "invoke"; false for other rows.
+--- Returns the client of an action "invoke"; false for other rows.
 ---@return integer|false
 function shrink_rows.client_of(row)
   return row[1] == "invoke" and row[2]
@@ -55,8 +55,8 @@ function shrink_rows.count_of(schedule, is_meant)
   return count
 end
 
---- Counts the spares that a schedule needs: members that its rows name beyond
---- its nodes.
+--- Counts the spares that a schedule needs, from the member ids above
+--- schedule.nodes that appear in its rows.
 ---@param schedule Schedule
 ---@return integer
 function shrink_rows.spares_of(schedule)
@@ -70,8 +70,8 @@ function shrink_rows.spares_of(schedule)
   return spares
 end
 
---- Makes a filter for some of the rows that another filter selects: from the
---- first to the last, counted from 1.
+--- Returns a filter that accepts only matches number 'first' to 'last' of the
+--- filter 'is_meant', counted from 1.
 ---@param is_meant fun(row: table): boolean
 ---@param first integer
 ---@param last integer

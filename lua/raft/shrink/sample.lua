@@ -1,15 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- sample.lua - a step of the shrinker for long runs: it tries a few of the
--- actions, at other times.
+-- sample.lua - a shrinking step for long runs, which tries random subsets of
+-- the actions with new timings.
 --
 -- Most failures need few actions, but with the right timing between them, for
 -- example a change of members just before the first commit of a leader.
--- Removing a row from a long run moves all later moments, so hardly any row can
--- be removed alone. Here each attempt chooses at random which actions stay,
--- when they happen, and the random decisions. Most attempts pass, and short
--- ones take less than a millisecond; one that fails is much smaller than the
--- run before.
+-- Removing a row from a long run changes the timing of everything after it, so
+-- hardly any row can be removed alone. Here each attempt chooses at random
+-- which actions stay, when they happen, and the random decisions. Most attempts
+-- pass, and short ones take less than a millisecond. An attempt that fails is
+-- much smaller than the original run.
 
 local cut = require "raft.shrink.cut"
 local random = require "raft.support.random"
@@ -20,7 +20,7 @@ local Shrinker = {}
 
 -- ---- what stays ------------------------------------------------------------
 
--- Groups the numbers of rows by the kind of their action.
+-- Groups the row indexes by the kind of action.
 local function by_kind(list)
   local kinds, order = {}, {}
   for at, row in ipairs(list) do
@@ -39,8 +39,8 @@ local PARTS = 5 -- how often a run is halved at most
 
 -- Ways to choose the rows that stay. Each returns a set of row numbers.
 local KEEP = {
-  -- A few rows, of any kind with equal probability: most rows are requests of
-  -- clients, which most failures do not need.
+  -- Keeps a few rows. Each kind of action is equally likely, because otherwise
+  -- client requests would dominate, and most failures do not need them.
   function (list, drawn)
     local kinds, kept = by_kind(list), {}
     for _ = 1, drawn:number(FEW) do
@@ -49,7 +49,8 @@ local KEEP = {
     end
     return kept
   end,
-  -- At least half of the kinds, and some rows of each.
+  -- Keeps some rows of each kind of action, but drops up to about half of the
+  -- kinds entirely.
   function (list, drawn)
     local kept, lost = {}, drawn:number(50)
     for _, kind in ipairs(by_kind(list)) do
@@ -62,7 +63,8 @@ local KEEP = {
     end
     return kept
   end,
-  -- A part of the run: the last one, where the reason is most often, or any.
+  -- Keeps a contiguous range of rows. Half of the time this is the end of the
+  -- run, which usually contains the cause.
   function (list, drawn)
     local kept, length = {}, math.ceil(#list / 2 ^ drawn:number(PARTS))
     local last = drawn:number(2) == 1 and #list
@@ -76,8 +78,8 @@ local KEEP = {
 
 -- ---- when ------------------------------------------------------------------
 
--- Sends an admin request to the leader of the new run, not to the member that
--- led in the recorded one.
+-- Redirects an admin request to whichever member leads in the new run, since
+-- that may not be the leader of the recorded run.
 local function to_leader(row)
   if row[1] == "set_members" or row[1] == "transfer" then
     row[2] = 0
@@ -88,7 +90,8 @@ end
 local FIRST_US = 1000000 -- latest time of the first action
 local HALVINGS = 8
 
--- Keeps the pauses between actions, or halves each of them some times.
+-- Shortens the pauses between actions by halving each a random number of times,
+-- possibly zero.
 local function hurry(list, kept, drawn)
   local made, time, before = {}, 0, nil
   local halvings = drawn:number(HALVINGS)
@@ -107,7 +110,8 @@ end
 
 -- ---- tries -----------------------------------------------------------------
 
-local SLOWEST_US = { 0, 2000, 10000 } -- shortest time of a message or a sync
+-- Candidate values for the minimum duration of a message or a sync.
+local SLOWEST_US = { 0, 2000, 10000 }
 
 local function draw(actions, number, is_calm)
   local drawn, candidate = random.new(number), cut.copy(actions)
@@ -132,11 +136,12 @@ local function is_smaller(made, best)
       < rows.count_of(best, rows.is_action)
 end
 
--- The search ends after this many events without a result, or after this many
--- runs as long as the best one.
+-- The search gives up if it makes no progress within EVENTS events, or within
+-- RUNS times the events of the smallest failing run, whichever is less.
 local EVENTS, RUNS = 2000000, 400
 
---- Tries samples until few actions are left, or nothing more is found.
+--- Tries random subsets until few actions are left or no smaller failure is
+-- found.
 ---@return boolean has_found
 function Shrinker:pick_some()
   local number, ends = 0, 0

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- client.lua - a client of a simulated cluster that a program steps itself.
+-- client.lua - a client of a simulated cluster that is run step by step.
 --
 --   local client = world:client()
 --   local number = client:propose { "set", "x", 1 }
 --   local done = client:wait(number)      --> { number = 1, ok = true, … }
 --
--- A scenario has another client, whose calls wait in coroutines:
--- lua/raft/scenario/client.lua.
+-- Scenarios use a different client, whose calls wait in coroutines
+-- (lua/raft/scenario/client.lua).
 
 local core = require "raft.core"
 local options = require "raft.support.options"
@@ -20,7 +20,7 @@ Client.__index = Client
 
 local MINUTE_MS = 60000
 
---- Creates a client in a world.
+--- Creates a client in a simulation.
 ---@param world SimWorld
 ---@param has_session boolean whether its commands are applied exactly once
 ---@return SimClient
@@ -37,7 +37,7 @@ local SCHEMA = {
   timeout = { "duration", min = 1 },
 }
 
--- Reads of raft.core with other names than in the options.
+-- Maps a value of the option 'read' to raft.core's name, where the two differ.
 local KINDS = { linear = "read" }
 
 local function invoke(client, kind, value, timeout_us, max_age_us)
@@ -66,7 +66,7 @@ end
 ---@param given raft.client.QueryOptions|string|nil { read = "stale", max_age =
 --- "1s", timeout = "5s" }; or the simulator's name of the kind: "read"
 --- (linearizable, the default), "stale", "lease", "follower" or "bounded"
----@param timeout_us integer? with a kind: how long it may take
+---@param timeout_us integer? the timeout, if 'given' is a string
 ---@return integer? number of the call; nil: it was refused
 ---@return string? message
 ---@return string? code
@@ -94,7 +94,7 @@ function Client:take()
   return done
 end
 
---- Runs the world until a call of this client has finished.
+--- Runs the simulation until a call of this client has finished.
 ---@param number integer? the call that must be the next to finish
 ---@return table? done as Client:take returns it; nil: the run has ended, or a
 --- minute of simulated time has passed

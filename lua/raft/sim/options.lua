@@ -26,7 +26,7 @@ for _, row in ipairs(core.sim_options()) do
   ROWS[row.name] = row
   SCHEMA[row.name] = SCHEMA[row.name] or { "any" }
 end
--- Other names of options, as raft.node and raft.scenario spell them.
+-- Aliases for options, as raft.node and raft.scenario spell them.
 local ALIASES = {
   check_quorum = { alias = "check_quorum_us" },
   duration = { alias = "duration_us" },
@@ -57,7 +57,7 @@ end
 --- Converts the value of one option to a number.
 ---@param name string an option of the simulator
 ---@param value any as the user wrote it
----@param level integer stack level that an error names, as in error()
+---@param level integer stack level at which to report an error, as in error()
 ---@return any
 function sim_options.value_of(name, value, level)
   if name == "heal" and type(value) == "string" then
@@ -88,8 +88,8 @@ local function is_group(name)
   return false
 end
 
--- Options may be given in groups, { faults = { crash = 3 } }, or directly, and
--- by other names.
+-- Flattens groups of options such as { faults = { crash = 3 } }, and resolves
+-- aliases.
 local function flatten(given)
   local flat = {}
   for name, value in pairs(given or {}) do
@@ -106,7 +106,7 @@ local function flatten(given)
 end
 
 --- Merges option tables. Where two tables set the same option, the later one
---- wins. Groups are resolved first.
+--- wins. Nested groups of options are flattened first.
 ---@param ... table?
 ---@return table flat
 function sim_options.mix(...)
@@ -119,8 +119,8 @@ function sim_options.mix(...)
   return mixed
 end
 
--- Adds the options that the seed decides, where "swarm" or "uses" is set. An
--- option that the user gave keeps its value.
+-- If the option "swarm" or "uses" is set, adds options chosen at random from
+-- the seed. Options that the user gave keep their values.
 local function add_drawn(given)
   local seed = tonumber(given.seed) or 1
   if given.swarm == 1 then
@@ -140,10 +140,12 @@ function sim_options.members_of(read)
     + (tonumber(read.spares) or 0)
 end
 
---- Checks options and converts them to plain numbers. Raises for a mistake.
+--- Checks options and converts them to plain numbers. Raises an error for an
+-- invalid option.
 ---@param where string name of the called function, for messages
 ---@param given table? options as people write them
----@param level integer stack level that an error names; 1: the caller's caller
+---@param level integer stack level at which to report an error; 1: the caller's
+--- caller
 ---@return table flat
 function sim_options.read(where, given, level)
   if type(given) == "table" then

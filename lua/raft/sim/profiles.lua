@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- profiles.lua - option tables for sim.run, each with another mix of faults.
+-- profiles.lua - option tables for sim.run, each with a different mix of
+-- faults.
 --
--- A profile is general: none is tuned to find one particular bug. Weights such
--- as crash = 6 say how often a fault is drawn compared with the others; loss,
--- duplicate and similar rates are permille of all messages.
+-- No profile is tuned to find one particular bug. Weights such as crash = 6 say
+-- how often a fault is chosen compared with the others; loss, duplicate and
+-- similar rates are permille of all messages.
 
 local MS = 1000
 
@@ -74,9 +75,10 @@ profiles.slow = {
   set_back = 1, crash = 1, kill = 1, isolate = 1, transfer = 1,
 }
 
---- Values at the ends of their ranges: no entry is kept before a snapshot, a
---- state has several snapshot blocks, a link is slower than the 16 heartbeats
---- that leases remember, and members forge the sender of messages.
+--- Tests extreme values. No entries are kept before a snapshot, and the state
+--- spans several snapshot blocks. A link's delay can exceed the 16 heartbeat
+--- rounds that a leader tracks for its lease. Members also forge the sender of
+--- messages.
 profiles.extremes = {
   clients = 4, keys = 24, key_padding_bytes = 6000, operation_us = 60 * MS,
   lease_us = 600 * MS, lease_reads = 500, check_quorum_us = 3000 * MS,
@@ -87,8 +89,8 @@ profiles.extremes = {
     snapshot_window = 2 },
 }
 
--- Election timeouts as short as message delays: leaders change all the time,
--- and late messages belong to a term two terms back.
+-- Election timeouts are as short as message delays, so leaders change
+-- constantly and a delayed message can be two terms old.
 local function contested(more)
   local profile = {
     clients = 6, burst = 3, reads = 300, operation_us = 3 * MS,
@@ -118,7 +120,8 @@ profiles.contested_five = contested {
 }
 
 --- Disks fill up while snapshots and large entries are written, and power
--- fails: terms, snapshots and log segments become durable at different times.
+-- fails. As a result, terms, snapshots and log segments become durable at
+-- different times.
 profiles.full_disks = contested {
   members = 5, disk_full = 12, padding_bytes = 1024, burst = 6,
   slow_sync = 100, slow_sync_us = 30 * MS, crash = 10, crash_all = 1,
@@ -128,7 +131,7 @@ profiles.full_disks = contested {
     snapshot_bytes = 16384, retained_entries = 8 },
 }
 
---- Reads that reach a leader after the others have elected another one.
+--- Reads reach a deposed leader after the other members have elected a new one.
 profiles.reads = {
   members = 5, clients = 10, burst = 3, reads = 600, keys = 1,
   operation_us = 20 * MS, heartbeat_us = 40 * MS, election_us = 80 * MS,
@@ -137,7 +140,7 @@ profiles.reads = {
   isolate = 5, pause = 5,
 }
 
--- All kinds of reads, with leases that last longer than an election.
+-- Mixes all kinds of reads, with leases that last longer than an election.
 local function leased(more)
   local profile = {
     members = 3, clients = 8, burst = 2, reads = 600, keys = 1,
@@ -155,8 +158,8 @@ local function leased(more)
 end
 
 --- Leases last longer than elections, and leaders stay longer than leases.
---- Clocks are as wrong as the options declare. Voters restart within a lease,
---- or sync slowly.
+--- Clocks drift by as much as the lease settings allow. Voters restart within a
+--- lease, or sync slowly.
 profiles.leases = leased {
   lease_us = 1500 * MS, check_quorum_us = 4000 * MS, duration_us = 12000 * MS,
   slow_sync = 20, slow_sync_us = 400 * MS,
@@ -210,9 +213,10 @@ profiles.bulk = {
     snapshot_bytes = 65536, retained_entries = 16 },
 }
 
---- Limits below what the clients need: sessions are evicted, and expire soon
---- by clocks that differ; requests are refused; slow disks and machines count
---- as stalled. calm_us = 0, because no client can be sure of an answer.
+--- The limits are too low for the load. Sessions are evicted or expire early
+--- under clock skew, requests are refused, and slow disks and machines count as
+--- stalled. The quiet phase is off (calm_us = 0), because clients cannot count
+--- on an answer even without faults.
 profiles.tight = {
   members = 3, clients = 6, burst = 4, operation_us = 5 * MS, calm_us = 0,
   slow_sync = 30, slow_sync_us = 200 * MS, slow_apply = 30,
@@ -225,7 +229,7 @@ profiles.tight = {
     apply_entries = 2, apply_stall_us = 60 * MS, sync_stall_us = 60 * MS },
 }
 
---- Every fault at once. Each seed also draws the features that its cluster
+--- Every fault at once. Each seed also selects the features that its cluster
 --- uses: leases, kinds of reads, priorities, members of older versions
 --- (sim/swarm.lua).
 profiles.everything = {
@@ -266,8 +270,8 @@ local function changing(more)
   return profile
 end
 
---- Membership changes. At the end, the leader is asked for a transfer and must
---- complete it (obey).
+--- Changes the membership. With obey = 1, the leader must also complete a
+--- leadership transfer at the end of the run.
 profiles.members = changing { obey = 1, heal = "some", wrong_expected = 1 }
 
 --- Membership changes, with members that have different priorities as leaders.
@@ -286,7 +290,8 @@ profiles.upgrades = changing {
   disk_failure = 1, machine_death = 1, rot = 1, wipe = 1, jump = 1,
 }
 
---- Requests are rare, so that faults of all kinds meet idle members.
+--- Requests are rare, so that faults of all kinds hit members while they are
+-- idle.
 profiles.idle = changing {
   idle_after_us = 200 * MS, uses = 1, spares = 2, clients = 2, burst = 1,
   operation_us = 4000 * MS, duration_us = 40000 * MS, calm_us = 12000 * MS,
@@ -295,7 +300,7 @@ profiles.idle = changing {
   crash = 10, pause = 4,
 }
 
---- Other faults, limits and times for each seed (sim/swarm.lua).
+--- Each seed selects its own faults, limits and timings (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
 --- The order in which profiles are listed and run.

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- swarm.lua - draws the options of a simulation from its seed.
+-- swarm.lua - chooses random options for a simulation from its seed.
 --
--- A fault that is always present can hide a bug, because it resets the state
--- in which the bug would show. So each seed leaves out about half of the
--- faults (Groce et al., "Swarm Testing", ISSTA 2012). The profile "swarm"
--- draws everything here; the profile "everything" draws only the features that
--- a cluster uses, such as leases.
+-- A fault that is always present can hide a bug, because it resets the state in
+-- which the bug would show. So each seed leaves out about half of the faults
+-- (Groce et al., "Swarm Testing", ISSTA 2012). The profile "swarm" randomizes
+-- all options in this file; the profile "everything" randomizes only the
+-- features that a cluster uses, such as leases.
 
 local random = require "raft.support.random"
 
@@ -14,8 +14,9 @@ local MS = 1000
 
 local swarm = {}
 
--- The highest value that is drawn for each option: rates in permille, then
--- weights of faults, then limits as { name, lowest, highest }.
+-- The three tables below give the range of each random option. The first has
+-- the maximum rates in permille, the second the maximum fault weights, and the
+-- third the limits as { name, lowest, highest }.
 local CHANCES = {
   { "loss", 40 }, { "duplicate", 60 }, { "reorder", 100 }, { "corrupt", 4 },
   { "tail", 20 }, { "slow_sync", 10 }, { "slow_apply", 10 },
@@ -82,7 +83,8 @@ local function draw_times(generator, options)
   end
 end
 
--- Half of the runs change their members, starting from one member or more.
+-- Chooses the cluster size. Half of the runs also get membership changes, and
+-- may start with a single member.
 local function draw_members(generator, options)
   options.members = 1 + generator:number(4)
   if generator:number(2) == 1 then
@@ -93,8 +95,8 @@ local function draw_members(generator, options)
   end
 end
 
--- Features that only some clusters use: other kinds of reads, leases,
--- priorities, limits in bytes, members of older versions, and upgrades.
+-- Randomly enables optional features: other kinds of reads, leases, priorities,
+-- limits in bytes, members of older versions, and upgrades.
 local function draw_uses(generator, options)
   if generator:number(2) == 1 then
     options.follower_reads = 50 * generator:number(6)
@@ -138,8 +140,8 @@ local function laid_over(under, over)
   return mixed
 end
 
---- Adds features that only some clusters use, decided by the seed. An option
---- that is given keeps its value.
+--- Enables optional features such as leases at random, based on the seed.
+--- Options in 'given' keep their values.
 ---@param given table options without groups
 ---@param seed integer
 ---@return table options
@@ -156,7 +158,7 @@ function swarm.add_uses(given, seed)
   return mixed
 end
 
---- Draws all options of one seed: { members = 3, clients = 5, crash = 4,
+--- Chooses all options for one seed: { members = 3, clients = 5, crash = 4,
 --- limits = { … }, … }.
 ---@param seed integer
 ---@return table options

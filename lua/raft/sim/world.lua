@@ -20,11 +20,11 @@ local sim_options = require "raft.sim.options"
 ---@class SimWorld
 ---@field handle raft.core.Sim
 ---@field members integer how many members start at the beginning
----@field read table? the options that the world was created with
+---@field read table? the options that the simulation was created with
 local World = {}
 World.__index = World
 
---- Wraps a world of raft.core.
+--- Wraps a raft.core simulation in a SimWorld object.
 ---@param read table? options as sim_options.read returns them
 ---@return SimWorld
 function World.of(handle, members, read)
@@ -90,7 +90,7 @@ function World:await_leader(bound_us)
   return self:leader()
 end
 
---- Frees the world.
+--- Frees the simulation.
 function World:close()
   return self.handle:close()
 end
@@ -131,7 +131,7 @@ function World:pause(id)
   return self.handle:pause(id)
 end
 
---- Continues the process of a paused member.
+--- Resumes the process of a paused member.
 ---@param id integer
 function World:resume(id)
   return self.handle:resume(id)
@@ -139,15 +139,15 @@ end
 
 -- ---- network ---------------------------------------------------------------
 
---- Blocks messages in one direction. Blocks add up: each needs its own
---- world:mend, or world:heal for all.
+--- Blocks messages in one direction. Cuts are counted, so each cut needs its
+--- own world:mend. world:heal removes all cuts at once.
 ---@param from Side
 ---@param to Side
 function World:cut(from, to)
   return self.handle:cut(from, to)
 end
 
---- Removes one block that world:cut has set.
+--- Undoes one call of world:cut.
 ---@param from Side
 ---@param to Side
 function World:mend(from, to)
@@ -168,7 +168,7 @@ function World:join(one, other)
   return self.handle:join(one, other)
 end
 
---- Removes all blocks of the network.
+--- Removes all cuts and partitions.
 function World:heal()
   return self.handle:heal()
 end
@@ -206,9 +206,10 @@ function World:fail_memory(id, nth, count)
   return self.handle:fail_memory(id, nth, count)
 end
 
---- Makes a member lack memory for converting its state in upgrades.
+--- Makes a member run out of memory when it converts its state in an upgrade.
 ---@param id integer
----@param which string "copy": beside the old state; "any"; or "off"
+---@param which string "copy" fails only conversions that keep the old state in
+--- memory, "any" fails all, and "off" fails none
 function World:short_memory(id, which)
   return self.handle:short_memory(id, which)
 end
@@ -243,8 +244,8 @@ function World:rot(id, how, where)
   return self.handle:rot(id, how, where)
 end
 
---- Makes the syncs of a disk do nothing, which no real disk may do. Data will
---- be lost.
+--- Makes a disk acknowledge syncs without performing them, so that a crash
+--- loses data.
 ---@param id integer
 ---@param state string? "on" or "off" (the default)
 function World:lie(id, state)
@@ -291,14 +292,15 @@ end
 --- Asks a member for an upgrade; needs the options format = 2 and editions = 1.
 --- Its status shows the answer as upgrade_code and upgrade_text.
 ---@param id integer
----@param edition string a name of core/sim/member/editions.c, such as "third"
+---@param edition string a machine defined in core/sim/member/editions.c, such
+--- as "third"
 ---@param way string? "beside" (the default) or "close_first"
 ---@param timeout_us integer?
 function World:upgrade(id, edition, way, timeout_us)
   return self.handle:upgrade(id, edition, way, timeout_us)
 end
 
---- Changes an option while the world runs.
+--- Changes an option while the simulation runs.
 ---@param name string such as "loss"
 ---@param value any as in the options
 function World:set(name, value)
@@ -315,26 +317,26 @@ end
 
 -- ---- looking at the run ----------------------------------------------------
 
---- The simulated clock, in microseconds.
+--- Returns the simulated clock, in microseconds.
 ---@return integer
 function World:now()
   return self.handle:now()
 end
 
---- The member that leads in the highest term.
+--- Returns the member that leads in the highest term.
 ---@return integer? id nil: there is no leader
 function World:leader()
   return self.handle:leader()
 end
 
---- The state of a member: role, term, commit index and more.
+--- Returns the state of a member: role, term, commit index and more.
 ---@param id integer
 ---@return table
 function World:status(id)
   return self.handle:status(id)
 end
 
---- All members except the given ones.
+--- Returns all members except the given ones.
 ---@return integer[]
 function World:others(...)
   local without, rest = {}, {}
@@ -349,21 +351,22 @@ function World:others(...)
   return rest
 end
 
---- The outcome of the run so far, as sim.run returns it.
+--- Returns the outcome of the run so far, as sim.run returns it.
 ---@return SimResult
 function World:result()
   return self.handle:result()
 end
 
---- What happened so far, for a world with record = 1: a schedule that
---- sim.replay can run again, see lua/raft/schedule.lua.
+--- Returns the run so far as a schedule for sim.replay (see
+--- lua/raft/schedule.lua). Requires the option record = 1.
 ---@return Schedule
 function World:schedule()
   return schedule.of(self.handle, self.read)
 end
 
---- The trace as records: { { number = 7, time = 1259791, member = 1, term = 2,
---- kind = "raft.role", level = "info", fields = { to = "leader", … } }, … }.
+--- Returns the trace as records: { { number = 7, time = 1259791, member = 1,
+--- term = 2, kind = "raft.role", level = "info", fields = { to = "leader",
+--- … } }, … }.
 ---@param pattern string? a Lua pattern for the kind, such as "^raft%.role"
 ---@param first integer? number of the first record
 ---@param last integer? number of the last record
@@ -374,14 +377,15 @@ end
 
 --- The operations of all clients, oldest first: { { number = 1, client = 1,
 --- kind = "write", value = { "set", "x", 1 }, from = 1300000, to = 1304100,
---- code = "ok", result = 2 }, … }. Without an answer: no to, code and result.
+--- code = "ok", result = 2 }, … }. An unanswered operation lacks the fields
+--- 'to', 'code' and 'result'.
 ---@return table[]
 function World:operations()
   return recorded.operations(self.handle)
 end
 
---- The trace as text: "     1.250 ms  2 t3  raft.role from=…" is an event of
---- member 2 in term 3.
+--- Returns the trace as text: "     1.250 ms  2 t3  raft.role from=…" is an
+--- event of member 2 in term 3.
 ---@param pattern string? a Lua pattern for the text, such as "^raft%."
 ---@return string[] lines
 function World:conversation(pattern)

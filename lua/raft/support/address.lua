@@ -26,8 +26,8 @@ local function split_address(text)
   return text:match("^([%w_.-]+):(%d+)$")
 end
 
---- "127.0.0.1:7101" -> { host = "127.0.0.1", port = 7101 }. An IPv6 address is
--- written in brackets: "[::1]:7101".
+--- Parses an address: "127.0.0.1:7101" -> { host = "127.0.0.1", port = 7101 }.
+-- An IPv6 address is written in brackets: "[::1]:7101".
 ---@param value any
 ---@return { host: string, port: integer }?
 ---@return string? message
@@ -154,7 +154,7 @@ function address.members(value)
   return list
 end
 
--- "4" -> 4, "4=host:port" -> { 4, "host:port" }
+-- Parses one member: "4" -> 4, "4=host:port" -> { 4, "host:port" }
 local function wanted_member(item)
   if type(item) ~= "string" then
     return item
@@ -168,7 +168,7 @@ local function wanted_member(item)
   return ok and { id, at } or nil, why
 end
 
---- Parses the members after a change of the cluster, for admin:set.
+--- Parses the new member list for admin:set.
 ---@param value string|table "1,2,4=host:port", new members with their address;
 --- or a table as in the result, whose items the leader checks
 ---@return table? members { 1, 2, { 4, "host:port" } }

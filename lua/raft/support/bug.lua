@@ -9,10 +9,11 @@ local messages = require "raft.support.messages"
 
 local bug = {}
 
---- Whether this build contains a bug.
+--- Checks that this build contains the named bug.
 ---@param name string
 ---@return boolean|nil ok
----@return string|nil message how to make such a build, or a similar name
+---@return string|nil message explains how to build with bugs, or suggests a
+--- similar name
 function bug.check(name)
   local names = {}
   for i, row in ipairs(core.bugs) do
@@ -32,8 +33,8 @@ end
 --- Switches a bug on for all simulations and members that this thread makes
 -- later.
 ---@param name string|nil nil: no bug
----@param level integer|nil stack level that an error names, 1: the caller of
---- the function that calls this one; nil: none
+---@param level integer|nil stack level at which to report an error, 1: the
+--- caller of the function that calls this one; nil: none
 function bug.set(name, level)
   if name then
     local ok, message = bug.check(name)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- change.lua - parses the parts of a membership change, for admin:set and for
--- luaraft members: both accept the same texts.
+-- luaraft members, which accept the same syntax.
 
 local address = require "raft.support.address"
 local list = require "raft.support.list"
@@ -9,10 +9,10 @@ local quantity = require "raft.support.quantity"
 
 local change = {}
 
---- Parses the members after a change.
+--- Parses the new member list of a membership change.
 ---@param value any "1,2,4=host:port", "none", or a table { 1, 2, { 4,
 --- "host:port" } }, whose items the leader checks
----@return table? members in the form of the table
+---@return table? members as a table like the one above
 ---@return string? message
 function change.members(value)
   if value == "none" then
@@ -32,7 +32,7 @@ end
 
 local PRIORITIES = { noun = "priorities", example = "1=200,3=0" }
 
--- "1=200" -> { 1, 200 }
+-- Parses one priority: "1=200" -> { 1, 200 }
 local function one_priority(item)
   if type(item) ~= "string" then
     return item
@@ -49,7 +49,7 @@ end
 --- Parses priorities of members.
 ---@param value any "1=200,3=0", or a table { { 1, 200 }, { 3, 0 } }, whose
 --- items the leader checks
----@return table? priorities in the form of the table
+---@return table? priorities as a table like the one above
 ---@return string? message
 function change.priorities(value)
   return list.read(value, PRIORITIES, one_priority)

@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- configuration.lua - the members in a stored configuration, in the form in
--- which a member's status and luaraft members show them.
+-- configuration.lua - converts the members of a stored configuration to the
+-- format of a member's status and of `luaraft members`.
 
 local configuration = {}
 
 local VOTER, LEARNER, OUTGOING = 1, 2, 4 -- as in core/wire/configuration.h
 local PRIORITY = 100 -- default for a member without a stored priority
 
--- Whether the sum of roles contains the role.
+-- Returns whether the bit mask 'roles' contains 'role'.
 local function has(roles, role)
   return roles % (2 * role) >= role
 end
@@ -18,7 +18,7 @@ end
 --- "host:port", 1 }, … }, … }
 ---@return table[]? members { { id = 1, address = "host:port", voter = true,
 --- learner = false, outgoing = false, priority = 100 }, … }; nil: the value is
---- no configuration
+--- not a configuration
 function configuration.members(value)
   if type(value) ~= "table" or type(value.members) ~= "table" then
     return nil

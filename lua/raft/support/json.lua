@@ -2,9 +2,9 @@
 --
 -- json.lua - converts Lua values to JSON and back.
 --
--- encode is written here, because the JSON libraries for Lua round whole
--- numbers of 16 digits. decode uses dkjson and refuses what dkjson would accept
--- although it is not JSON.
+-- The encoder is our own, because the JSON libraries for Lua round 16-digit
+-- integers. The decoder uses dkjson, with extra checks for invalid JSON that
+-- dkjson would accept.
 --
 -- decode(encode(value)) returns an equal value, except that number keys of maps
 -- become strings. Values that JSON lacks are written as special objects: a
@@ -25,8 +25,8 @@ local ESCAPES = {
   ["\t"] = "\\t",
 }
 
--- Whether a string is valid UTF-8: then the MessagePack encoder writes it as
--- str and not as bin, which the first byte shows.
+-- Returns whether a string is valid UTF-8. The MessagePack encoder writes all
+-- other strings with the type bin, so the first encoded byte gives the answer.
 local function is_text(value)
   local ok, bytes = core.encode(value)
   local head = ok and bytes:byte(1) or 0
@@ -101,7 +101,7 @@ end
 
 local NUMBERS = { nan = 0 / 0, inf = 1 / 0, ["-inf"] = -1 / 0 }
 
--- The value of a special object, {"$number":…} or {"$bytes":…}; or nil.
+-- Returns the value of a special object, {"$number":…} or {"$bytes":…}; or nil.
 local function special_value(object)
   local key, value = next(object)
   if next(object, key) ~= nil or type(value) ~= "string" then
@@ -166,7 +166,7 @@ function decoded(value)
   return list
 end
 
--- The position after the string that begins at 'at'.
+-- Returns the position after the string that begins at 'at'.
 local function after_string(text, at)
   at = at + 1
   while true do
@@ -180,8 +180,8 @@ local function after_string(text, at)
   end
 end
 
--- Searches the first comment, which dkjson would skip, and the first bracket
--- that exceeds the limit of levels.
+-- Finds the first comment, which dkjson would silently skip, or the first
+-- bracket that exceeds the nesting limit.
 ---@return integer? position
 ---@return string? message
 local function forbidden(text)
@@ -205,7 +205,7 @@ local function forbidden(text)
   end
 end
 
--- Searches the first whole number that this Lua would round.
+-- Finds the first integer that this Lua version cannot represent exactly.
 ---@return string? number
 ---@return integer? position
 local function rounded_number(text)
@@ -228,14 +228,15 @@ local function rounded_number(text)
   end
 end
 
--- Missing and superfluous commas that dkjson accepts, as patterns for a text in
--- which \1 replaces the content of strings.
+-- Patterns for the missing and extra commas that dkjson accepts. They are
+-- matched against a copy of the text in which \1 replaces the content of
+-- strings.
 local COMMA_MISTAKES = {
   '[%w%]}\1]%s*()[%[{"]', "[%]}\1]%s*()[%w-]", "%w%s+()[%w-]",
   ",%s*()[%]}]",
 }
 
--- The position of the first missing or superfluous comma, or nil.
+-- Returns the position of the first missing or superfluous comma, or nil.
 local function comma_mistake(text)
   local parts, at = {}, 1
   while true do
@@ -257,8 +258,8 @@ local function comma_mistake(text)
   return first
 end
 
-local SHOWN = 20 -- bytes of the text that a message quotes before a mistake,
-                 -- and after it
+local SHOWN = 20 -- bytes of context that an error message quotes before
+                 -- and after the position of the mistake
 
 -- Returns nil and a message that quotes the text around the mistake.
 local function mistake(text, position, message)
@@ -272,7 +273,7 @@ local function mistake(text, position, message)
     (place:gsub("%c", " ")))
 end
 
---- Decodes a JSON text. null inside of an array or object becomes raft.null; a
+--- Decodes a JSON text. null inside an array or object becomes raft.null; a
 -- text that is only null becomes nil.
 ---@param text string
 ---@return true?

@@ -2,12 +2,11 @@
 --
 -- limits.lua - runs user code with limits on instructions, memory and time.
 --
--- Scenarios, models and checks are Lua code of users. The limits apply to each
--- run of this code: from its start or the last wait until it waits, returns or
--- raises. An endless loop and an endless table raise an error at their line. A
--- C function that does not return, such as a long string.find, cannot be
--- stopped: then a command such as luaraft sim prints the line of the call and
--- exits.
+-- Scenarios, models and checks are written by users. The limits apply each time
+-- such code is resumed, until it waits, returns or raises an error. An endless
+-- loop or a table that grows without bound raises an error at the offending
+-- line. A long-running C function such as string.find cannot be interrupted, so
+-- in that case luaraft prints the line of the call and exits.
 
 local user_line = require "raft.support.user_line"
 local core = require "raft.core"
@@ -15,8 +14,8 @@ local messages = require "raft.support.messages"
 
 local limits = {}
 
--- Memory of the whole lua_State. Every computer has this much, and a scenario
--- needs far less.
+-- The memory limit for the whole lua_State. It fits any computer, yet is far
+-- more than a scenario needs.
 local BYTES = 2 ^ 30
 
 ---@class raft.support.Limit
@@ -28,27 +27,29 @@ local BYTES = 2 ^ 30
 --- The limits of each kind of user code.
 ---@type table<string, raft.support.Limit>
 limits.LIMITS = {
-  -- A scenario between two waits, or a file until it returns.
+  -- For scenario code between two waits, and for loading a file.
   run = { instructions = 10000000, bytes = BYTES, patience = 1 },
-  -- A function that checks a finished run; it may search.
+  -- For a function that checks a finished run, which may need a long search.
   judge = { instructions = 1000000000, bytes = BYTES, patience = 10 },
-  -- A model during a search; memory also holds the search's results.
+  -- For a model during a linearizability search. The memory limit is higher
+  -- because it includes the search's own data.
   search = { instructions = 100000000, bytes = 2 * BYTES, patience = 1,
              has_steps = true },
 }
 
---- Seconds of processor time after which user code ends even if it runs no Lua
--- instructions.
+--- User code is aborted after this many seconds of processor time, even if it
+-- is inside a C function.
 limits.SECONDS = 30
 
---- Stands for the line of the call in the message of limits.last_words.
+--- A marker in the message given to limits.last_words. It is replaced with the
+-- location of the call that hangs.
 limits.CALL = "<the call>"
 
 local current -- the limits of the user code that runs now; nil: none runs
 
---- Resumes a coroutine with user code, with limits.
+--- Resumes a coroutine of user code under the given limits.
 ---@param limit raft.support.Limit
----@param source string? "@file.lua": the file stack level that an error names
+---@param source string? the file that an error should point to, as "@file.lua"
 ---@param thread thread
 ---@return boolean ok as from coroutine.resume
 ---@return any result the first value, or the error
@@ -65,15 +66,15 @@ function limits.resume(limit, source, thread, ...)
   return ok, what, has_met and not ok
 end
 
---- Begins a new step of a search: the limits apply to each step by itself. Does
--- nothing for code whose limits have no steps.
+--- Resets the limits at the start of a search step, so that each step has its
+-- own budget. Does nothing unless the current limits set has_steps.
 function limits.step()
   if current and current.has_steps then
     core.sim_watch_step()
   end
 end
 
--- The text of an error that is a table with __tostring, which is user code.
+-- Calls the __tostring of an error object, if it has one. This runs user code.
 local function own_text(problem)
   local meta = getmetatable(problem)
   return type(meta) == "table" and meta.__tostring and tostring(problem)
@@ -104,8 +105,8 @@ function limits.text(problem, limit)
     or "raised " .. messages.describe(problem)
 end
 
---- Calls a function without LuaJIT's compiler: compiled code does not call the
--- hooks that count instructions.
+--- Calls a function with LuaJIT's compiler off, because compiled code does not
+-- call the hooks that count instructions.
 ---@param fn function
 ---@param ... any arguments for the function
 ---@return any result
@@ -125,14 +126,15 @@ function limits.interpreted(fn, ...)
   return result, more
 end
 
---- Whether an error is the one that the Lua interpreter raises for Ctrl-C.
+--- Returns whether an error is the one that the Lua interpreter raises for
+-- Ctrl-C.
 ---@param raised any
 ---@return boolean
 function limits.is_interrupt(raised)
   return type(raised) == "string" and raised:find("interrupted!$") ~= nil
 end
 
---- Calls a function of a user with limits. The function cannot wait.
+--- Calls a user's function under the given limits. The function must not yield.
 ---@param limit raft.support.Limit
 ---@param source string? as for limits.resume
 ---@param fn function

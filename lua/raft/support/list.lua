@@ -3,7 +3,7 @@
 -- list.lua - parses a list that a user wrote: the text of an option, or a Lua
 -- table.
 --
--- If one item is invalid, the whole list is refused: in a list of members,
+-- If one item is invalid, the whole list is refused. In a list of members,
 -- skipping an item would remove a member.
 
 local messages = require "raft.support.messages"
@@ -27,8 +27,8 @@ local function parts_of_text(text)
   return parts
 end
 
--- The items of a table. A nil among them is refused: it may come from a
--- misspelt variable, and Lua's # could end the list there.
+-- Returns the items of a table. A nil item is refused, because it may come from
+-- a misspelt variable and Lua's # could silently end the list there.
 local function parts_of_table(given, kind)
   local parts, count, last = {}, 0, 0
   for key in pairs(given) do

@@ -3,13 +3,13 @@
 -- messages.lua - parts of error messages: "expected …, got …" and "did you
 -- mean".
 --
--- The texts have one line and no memory addresses.
+-- Each message is a single line and contains no memory addresses.
 
 local shorten = require "raft.support.shorten"
 
 local messages = {}
 
-local SHOWN = 40 -- messages quote at most so many bytes of a string
+local SHOWN = 40 -- messages quote at most this many bytes of a string
 
 --- Describes a value: 'the string "abc"', "the number 7", "nothing", "a table".
 ---@param value any
@@ -37,15 +37,15 @@ end
 --- Returns nil and a message, for use as a parser's result:
 -- return messages.expected("a number", value)
 ---@param what string
----@param value any the value that came instead
+---@param value any the actual value
 ---@return nil
 ---@return string message "expected a number, got nothing"
 function messages.expected(what, value)
   return nil, "expected " .. what .. ", got " .. messages.describe(value)
 end
 
--- The Levenshtein distance of two words. If their lengths differ by more than
--- 'limit', the result is only known to be above the limit.
+-- Returns the Levenshtein distance of two words. If their lengths differ by
+-- more than 'limit', the result is only known to be above the limit.
 local function distance(a, b, limit)
   if math.abs(#a - #b) > limit then
     return limit + 1
@@ -67,8 +67,8 @@ local function distance(a, b, limit)
   return row[#b]
 end
 
---- The highest index of a list. Unlike # and ipairs, this does not end at a nil
--- inside of the list, so that the caller can report it.
+--- Returns the highest index of a list. Unlike # and ipairs, this does not end
+-- at a nil inside the list, so that the caller can report it.
 ---@param list table
 ---@return integer
 function messages.length(list)
@@ -79,7 +79,7 @@ function messages.length(list)
   return length
 end
 
---- The number of keys of a table.
+--- Returns the number of keys of a table.
 ---@param t table
 ---@return integer
 function messages.count(t)

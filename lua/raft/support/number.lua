@@ -4,11 +4,11 @@
 -- a program whose locale has a decimal comma.
 --
 -- string.format and, on some Lua versions, tonumber use the locale of the
--- process, which belongs to the program around luaraft.
+-- process, which the host program controls.
 
 local number = {}
 
--- "." or, in a locale such as de_DE, ",".
+-- Returns the decimal separator of the current locale, such as "," in de_DE.
 local function decimal_point()
   return (("%.1f"):format(0.5):match "^0(.-)5$")
 end
@@ -22,9 +22,9 @@ local function with_point(text)
   return first and text:sub(1, first - 1) .. "." .. text:sub(last + 1) or text
 end
 
---- The number that a text such as "2.5" stands for.
+--- Parses a number such as "2.5", regardless of the locale.
 ---@param text string
----@return number? value nil if the text is no number
+---@return number? value nil if the text is not a number
 function number.parse(text)
   local value = tonumber(text)
   if value == nil and text:find(".", 1, true) then
@@ -33,7 +33,8 @@ function number.parse(text)
   return value
 end
 
---- The shortest text of 15 or 17 digits that stands for this very number.
+--- Formats a number with 15 significant digits, or with 17 if they are needed
+-- to read the same value back.
 ---@param value number finite
 ---@return string
 function number.text(value)

@@ -2,8 +2,8 @@
 --
 -- options.lua - checks a table of options against a schema.
 --
--- An unknown name or a wrong value raises an error at the line of the caller,
--- which says what was expected and what came.
+-- An unknown name or an invalid value raises an error at the caller's line. The
+-- message states the expected and the actual value.
 
 local address = require "raft.support.address"
 local change = require "raft.support.change"
@@ -62,7 +62,7 @@ local function one_of(value, row)
   return expected("one of " .. table.concat(row.words, ", "), value)
 end
 
--- A zero byte would end the path early in C.
+-- Refuses a path with a zero byte, which would truncate it in C.
 local function path(value)
   if type(value) ~= "string" or value == ""
      or value:find("\0", 1, true) then
@@ -111,9 +111,9 @@ local TYPES = {
   whole = whole,
 }
 
--- The options of a schema, sorted.
+-- Returns the options of a schema, sorted.
 ---@param which "public"|"own"|"all" "own" leaves out aliases; "public" leaves
---- out inner options too
+--- out test-only (inner) options too
 local function names_of(schema, which)
   local names = {}
   for name, row in pairs(schema) do
@@ -140,7 +140,7 @@ local function unknown_key(key, schema)
     table.concat(names, ", "))
 end
 
--- Whether two values are equal; tables, if their contents are.
+-- Compares two values. Tables are compared by content.
 local function is_same(one, other)
   if type(one) ~= "table" or type(other) ~= "table" then
     return one == other
@@ -167,8 +167,8 @@ end
 ---@param given table the user's options; not changed
 ---@param schema table<string, table> rows without 'alias' are ignored
 ---@return table? renamed nil: an option was given twice, with two values
----@return string|table<string, string> written the name that the user wrote for
---- an option, if it was another one; or the error message
+---@return string|table<string, string> written maps an option to the alias that
+--- the user wrote, if any; on failure: the error message
 function options.rename(given, schema)
   local renamed, written = {}, {}
   for key, value in pairs(given) do
@@ -211,14 +211,15 @@ end
 -- The types are any, address, addresses, boolean, duration, function, id,
 -- lease, list (a text or a table), members, microseconds, one_of, path, size,
 -- string, table and whole (a whole number). A default is written in the form
--- that a user would write. A row such as deadline = { alias = "timeout" } is
--- another name of an option; the result has only the option's own name. A row
--- with inner = true is an option for tests, which no message and no page names.
+-- that a user would write. A row such as deadline = { alias = "timeout" }
+-- defines an alias, which the result replaces with the canonical name. A row
+-- with inner = true is an option for tests, which error messages and the manual
+-- do not mention.
 ---@param where string name of the public function; each message begins with it
 ---@param given table? the user's options
 ---@param schema table<string, table>
----@param level integer? stack level that an error names, as for error();
---- default 1: the caller of the function that calls this one
+---@param level integer? stack level at which to report an error, as for
+--- error(); default 1: the caller of the function that calls this one
 ---@return table options durations in microseconds, sizes in bytes
 function options.check(where, given, schema, level)
   level = (level or 1) + 2

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- output.lua - writes the files with results of commands.
+-- output.lua - writes the output files of luaraft's subcommands.
 --
 -- A mistyped command must not destroy a source file. So a result replaces a
--- file only if that file is an earlier result of the same kind. Names that
--- luaraft chooses itself are always new.
+-- file only if that file is an earlier result of the same kind. When luaraft
+-- chooses a file name itself, it picks an unused name.
 
 local core = require "raft.core"
 
@@ -13,8 +13,8 @@ local output = {}
 -- Bytes read from an existing file to recognise its kind.
 local HEAD_BYTES = 65536
 
--- Kind of result -> its name in messages, and a function that recognises the
--- beginning of such a file.
+-- Maps each kind of output file to its name in messages, and to a function that
+-- recognises such a file by its first bytes.
 local KINDS = {
   page = { "a page of luaraft", function (text)
     return text:find('<html lang="en" data-theme="light">', 1, true)
@@ -36,7 +36,7 @@ local KINDS = {
   backup = { "a backup", function (text)
     return text:sub(1, 8) == "luasnap\0"
   end },
-  -- Any file: for directories that only luaraft writes to.
+  -- Matches any file. Use it in directories that only luaraft writes to.
   own = { "a file", function ()
     return true
   end },
@@ -54,8 +54,8 @@ local function read(path, bytes)
   return text or "", message
 end
 
---- Whether a result may be written to a path. Commands also check this before a
--- long run, so that its result is not lost at the end.
+--- Returns whether a result may be written to a path. Commands also check this
+-- before a long run, so that its result is not lost at the end.
 ---@param path string
 ---@param kind string a key of KINDS: "page", "schedule", "history", …
 ---@param inputs string[]? files that the same command reads
@@ -82,7 +82,8 @@ function output.check(path, kind, inputs)
   return true
 end
 
--- Makes an iterator over the strings of a list; a function is one already.
+-- Returns an iterator over a list of strings. If 'chunks' is already an
+-- iterator, it is returned unchanged.
 local function each(chunks)
   local at = 0
   return type(chunks) == "function" and chunks or function ()
@@ -91,7 +92,8 @@ local function each(chunks)
   end
 end
 
---- Writes a result. It replaces an earlier one of the same kind.
+--- Writes an output file. An existing file is replaced only if it is of the
+-- same kind.
 ---@param path string
 ---@param kind string a key of KINDS
 ---@param chunks string[]|fun(): string? the text, in parts
@@ -121,7 +123,7 @@ function output.write(path, kind, chunks)
   return true, path
 end
 
--- "a/fail.lua" and 2 -> "a/fail-2.lua"
+-- Adds a number to a file name: "a/fail.lua" and 2 -> "a/fail-2.lua"
 local function numbered(path, number)
   local stem, extension = path:match "^(.*[^/])(%.[^./]+)$"
   return ("%s-%d%s"):format(stem or path, number, extension or "")

@@ -11,7 +11,7 @@ local parse_number = require("raft.support.number").parse
 
 local quantity = {}
 
-quantity.MAX = 2 ^ 53 - 1 -- every Lua represents whole numbers up to here
+quantity.MAX = 2 ^ 53 - 1 -- integers up to this are exact in every Lua
 
 local expected = messages.expected
 
@@ -47,7 +47,8 @@ local function with_unit(value, units)
   return math.floor(number + 0.5)
 end
 
---- "150ms" -> 150000. The units are us, ms, s, min, h and d.
+--- Parses a duration into microseconds: "150ms" -> 150000. The units are us,
+-- ms, s, min, h and d.
 ---@param value any
 ---@return integer? microseconds
 ---@return string? message
@@ -59,7 +60,8 @@ function quantity.duration(value)
   return number
 end
 
---- "64MiB" -> 67108864. The units are B, KiB, MiB, GiB and TiB, powers of 1024.
+--- Parses a size into bytes: "64MiB" -> 67108864. The units are B, KiB, MiB,
+-- GiB and TiB, powers of 1024.
 ---@param value any a number without a unit is a number of bytes
 ---@return integer? bytes
 ---@return string? message
@@ -84,14 +86,14 @@ local function with_largest(number, names, units)
   end
 end
 
---- 150000 -> "150ms"
+--- Formats a duration: 150000 -> "150ms"
 ---@param us integer microseconds
 ---@return string
 function quantity.duration_text(us)
   return with_largest(us, { "h", "min", "s", "ms", "us" }, DURATIONS)
 end
 
---- 67108864 -> "64MiB"
+--- Formats a size: 67108864 -> "64MiB"
 ---@param bytes integer
 ---@return string
 function quantity.size_text(bytes)

@@ -24,13 +24,14 @@ function random.new(seed)
     a = math.floor(seed % (FIRST.modulus - 1) + 1),
     b = math.floor(math.floor(seed / 7919) % (SECOND.modulus - 1) + 1),
   }, Random)
-  for _ = 1, 8 do -- similar seeds give similar first numbers: skip them
+  -- Skips the first numbers, because they are similar for similar seeds.
+  for _ = 1, 8 do
     self:draw()
   end
   return self
 end
 
---- The next random number, from 0 to 2^31 - 86.
+--- Returns the next random number, from 0 to 2^31 - 86.
 ---@return integer
 function Random:draw()
   self.a = self.a * FIRST.factor % FIRST.modulus
@@ -38,7 +39,7 @@ function Random:draw()
   return (self.a - self.b) % (FIRST.modulus - 1)
 end
 
---- A random number from 1 to 'bound', all with the same probability.
+--- Returns a random number from 1 to 'bound', all with the same probability.
 ---@param bound integer
 ---@return integer
 function Random:number(bound)
@@ -46,8 +47,8 @@ function Random:number(bound)
     error(("random: expected a bound from 1 to %.0f, got %s"):format(random.MAX,
       tostring(bound)), 2)
   end
-  -- A draw above the last multiple of 'bound' is repeated: it would make small
-  -- numbers more likely.
+  -- Numbers above the last multiple of 'bound' are rejected to avoid modulo
+  -- bias.
   local range = FIRST.modulus - 1
   local limit = range - range % bound
   local drawn

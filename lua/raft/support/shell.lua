@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- shell.lua - runs commands in a shell. No other module does.
+-- shell.lua - the only module that runs shell commands.
 --
 -- A command is a format such as "rm -r %s". Each argument is quoted, so that a
 -- file name can never be run as a command. The format itself must be a constant
--- in the source; scripts/rules/shell.lua checks that.
+-- in the source; scripts/rules/once.lua checks that.
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
@@ -25,7 +25,8 @@ function shell.quoted(word)
   return "'" .. word:gsub("'", "'\\''") .. "'"
 end
 
---- Quotes a word only if necessary: for commands that the user is told to type.
+--- Quotes a word only if necessary. Use it for commands that the user is told
+-- to type.
 ---@param word string
 ---@return string
 function shell.typed(word)
@@ -62,9 +63,10 @@ local function formatted(format, ...)
 end
 
 --- Builds a command, or a part of one. Without further arguments the format is
--- used unchanged, also if it contains "%".
+-- used unchanged, even if it contains "%".
 ---@param format string "mkdir -p -- %s"
----@param ... string|number|table words; a table is a list of words, or a line
+---@param ... string|number|table words; a table is a list of words, or a result
+--- of shell.line
 ---@return raft.support.shell.Line
 function shell.line(format, ...)
   return setmetatable({ text = formatted(format, ...) }, Line)

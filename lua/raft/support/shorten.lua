@@ -1,23 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
--- shorten.lua - shortens texts between two characters.
+-- shorten.lua - truncates UTF-8 text without splitting a character.
 --
--- Texts are UTF-8. Half a character would make a line of JSON invalid, and a
--- terminal would show a wrong sign. Sizes are bytes.
+-- A partial character would make JSON output invalid and garble the terminal.
+-- All sizes are in bytes.
 
 local shorten = {}
 
-local SEQUENCE = 4 -- the most bytes of one character
+local SEQUENCE = 4 -- maximum length of a UTF-8 character, in bytes
 
--- Whether a character ends before this byte. Also true at the end of the text.
+-- Returns whether a character ends before this byte. Also true at the end of
+-- the text.
 local function is_boundary(value, at)
   local byte = value:byte(at)
   return not byte or byte < 0x80 or byte >= 0xc0
 end
 
---- The beginning of a text.
+--- Returns the longest prefix that fits in 'size' bytes.
 ---@param value string
----@param size integer the most bytes
+---@param size integer maximum length in bytes
 ---@return string
 function shorten.keep_first(value, size)
   for less = 0, math.min(SEQUENCE - 1, size) do
@@ -28,9 +29,9 @@ function shorten.keep_first(value, size)
   return value:sub(1, size) -- this is not UTF-8
 end
 
---- The end of a text.
+--- Returns the longest suffix that fits in 'size' bytes.
 ---@param value string
----@param size integer the most bytes
+---@param size integer maximum length in bytes
 ---@return string
 function shorten.keep_last(value, size)
   local from = math.max(#value - size, 0) + 1

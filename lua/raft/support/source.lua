@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- source.lua - reads Lua files of users, as editors save them.
+-- source.lua - reads users' Lua files, allowing a byte-order mark and a "#!"
+-- line.
 --
--- load accepts neither a byte-order mark nor a first line with "#!", and
--- loadfile of Lua 5.1 no byte-order mark.
+-- Lua's load accepts neither of these, and loadfile in Lua 5.1 rejects a
+-- byte-order mark.
 
 local source = {}
 

@@ -6,8 +6,9 @@ local core = require "raft.core"
 
 local tls = {}
 
---- The option 'tls' of a client that acts for a member: the member's own
--- certificate if the folder has it, otherwise the path as it is.
+--- Returns the 'tls' option for a client that acts on behalf of a member. This
+-- is the member's own certificate if the folder contains it, and otherwise
+-- 'path'.
 ---@param path string? a folder of certificates, or one certificate
 ---@param id integer
 ---@return string?

@@ -2,24 +2,24 @@
 --
 -- user_line.lua - finds the line in a user's file that caused an error.
 --
--- Scenarios, models and drivers are Lua code of users, which luaraft calls and
--- which calls luaraft. An error message names the innermost line that belongs
--- to the user's code, however many functions of luaraft are between.
+-- Scenarios, models and drivers are user code, so a stack can mix user frames
+-- and luaraft frames. An error message should point to the innermost user
+-- frame.
 
 local user_line = {}
 
 local getinfo, pairs, rawget, type = debug.getinfo, pairs, rawget, type
 
--- The most stack levels that are searched. An endless recursion has very many,
--- and searching them all would take long.
+-- The maximum number of stack levels to search. Searching the whole stack of an
+-- infinite recursion would be slow.
 local LEVELS = 250
 
---- How the field 'source' of debug.getinfo begins for functions of luaraft:
--- "@lua/raft/".
+--- The prefix, such as "@lua/raft/", that identifies luaraft's own functions in
+-- the field 'source' of debug.getinfo.
 user_line.prefix = getinfo(1, "S").source:match("^(.*/)[^/]*/[^/]*$")
   or "@raft/"
 
--- Whether a function belongs to luaraft.
+-- Returns whether a function belongs to luaraft.
 local function is_ours(info)
   return info.source:sub(1, #user_line.prefix) == user_line.prefix
 end
@@ -31,7 +31,7 @@ local function info_at(thread, level)
   return getinfo(level + 2, "Sl") -- skips this function and its caller
 end
 
---- The innermost line of user code on the stack.
+--- Returns the innermost line of user code on the stack.
 ---@param thread thread? a suspended or dead coroutine; default: the current one
 ---@return string? place "file.lua:12: "; nil: the stack has no user code
 function user_line.place(thread)
@@ -45,7 +45,7 @@ function user_line.place(thread)
   end
 end
 
---- The line where a function is defined.
+--- Returns the line where a function is defined.
 ---@param fn any
 ---@return string place "file.lua:12: "; "" if fn is not a Lua function
 function user_line.function_place(fn)
@@ -60,14 +60,15 @@ function user_line.raise(message)
   error((user_line.place() or "") .. message, 0)
 end
 
--- Whether a message begins with a line of luaraft. Lua shortens long file names
--- at the beginning: "...tree/share/lua/5.1/raft/processes.lua:62: ".
+-- Returns whether a message begins with a source location inside luaraft. Lua
+-- shortens long file names at the beginning:
+-- "...tree/share/lua/5.1/raft/processes.lua:62: ".
 local function begins_with_ours(text)
   local folder = text:match("^([^\n]-/)[^/\n]*:%d+: ")
   local cut = folder and folder:match("^%.%.%.(.+)")
   if cut then
-    -- The shortened file name begins within the prefix, and may go on to a
-    -- subdirectory.
+    -- The shortened name starts somewhere inside user_line.prefix, so it is
+    -- compared with each suffix of that prefix.
     for size = math.min(#cut, #user_line.prefix), #"/raft/", -1 do
       if cut:sub(1, size) == user_line.prefix:sub(-size) then
         return true
@@ -78,7 +79,7 @@ local function begins_with_ours(text)
   return text:sub(1, #user_line.prefix - 1) == user_line.prefix:sub(2)
 end
 
--- Removes a line of luaraft from the beginning of a message.
+-- Removes a leading "file:line: " from a message if it points into luaraft.
 local function without_ours(thread, text)
   if begins_with_ours(text) then
     return (text:gsub("^[^\n]-:%d+: ", ""))
@@ -95,8 +96,8 @@ local function without_ours(thread, text)
   return text
 end
 
--- The "file.lua:12: " at the beginning of a text, or nil. An address such as
--- "10.0.0.1:7000: " looks similar, but other words precede it.
+-- Returns the "file.lua:12: " at the beginning of a text, or nil. An address
+-- such as "10.0.0.1:7000: " looks similar, but other words precede it.
 local function place_before(text)
   local place = text:match("^[^\n]-:%d+: ")
   return place and not place:find(": .") and place or nil
@@ -106,7 +107,7 @@ end
 -- the file and line number in the user's code: "file.lua:12: ".
 ---@param thread thread
 ---@param text string the error message
----@param fallback string? place to name if the stack has no user code
+---@param fallback string? location to report if the stack has no user code
 ---@return string
 function user_line.explain(thread, text, fallback)
   text = without_ours(thread, text)
@@ -115,18 +116,19 @@ function user_line.explain(thread, text, fallback)
   end
   local place = place_before(text)
   if place and text:sub(#place + 1, 2 * #place) == place then
-    text = text:sub(#place + 1) -- on some VMs coroutine.wrap repeats the place
+    -- On some VMs, coroutine.wrap adds the same location a second time.
+    text = text:sub(#place + 1)
   end
   return (text:gsub("[\r\n]+", " "))
 end
 
--- Wrapper -> object. Both references are weak: the functions of the wrapper's
--- metatable keep the object. With a strong reference from here Lua 5.1, which
--- has no ephemeron tables, would never collect an object that refers to its
--- wrapper.
+-- Maps each wrapper to its object. Keys and values are both weak, and the
+-- closures in the wrapper's metatable keep the object alive. Lua 5.1 has no
+-- ephemeron tables, so with strong values it would never collect an object that
+-- refers to its own wrapper.
 local objects = setmetatable({}, { __mode = "kv" })
 
---- The object of a wrapper that user_line.wrap made; any other value is
+--- Returns the object behind a wrapper from user_line.wrap. Any other value is
 -- returned unchanged.
 function user_line.unwrap(wrapper)
   return objects[wrapper] or wrapper
@@ -135,7 +137,7 @@ end
 --- Makes a wrapper through which user code sees the methods of an object, but
 -- not its fields. Reading a field or setting one raises an error at the line
 -- that does it. Code of luaraft can access the fields.
----@param what string the object in error messages: "cluster"
+---@param what string the object's name in error messages: "cluster"
 ---@param object table
 ---@return table wrapper
 function user_line.wrap(what, object)
@@ -162,10 +164,10 @@ end
 --- Replaces each method of a class by one that accepts wrappers, and that
 -- raises an error if the user wrote a dot in place of the colon, or passed too
 -- many arguments.
----@param what string the object in error messages: "cluster"
+---@param what string the object's name in error messages: "cluster"
 ---@param class table<string, function>
----@param most table<string, integer>? the most arguments of a method; a method
---- that is not in the table takes any number
+---@param most table<string, integer>? the maximum argument count of each
+--- method; a method that is not in the table takes any number
 function user_line.check_calls(what, class, most)
   for name, method in pairs(class) do
     class[name] = type(method) ~= "function" and method
@@ -187,7 +189,7 @@ end
 
 --- Makes a function for __index that raises an error for an unknown name, and
 -- suggests a similar one.
----@param what string the table in error messages: "raft.nemesis"
+---@param what string the table's name in error messages: "raft.nemesis"
 ---@param names table<string, any> the names that exist
 ---@return fun(t: table?, key: any): nil
 function user_line.strict(what, names)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- fault.lua - finds the faults in the records of a run: what was broken from
--- when to when.
+-- fault.lua - derives the faults of a run, with their start and end times, from
+-- its trace records.
 --
 -- There is one entry for each time that a member was down or paused, or had a
 -- bad disk. Blocked links that begin and end together are one fault, such as a
@@ -98,7 +98,8 @@ Bands["sim.drift"] = function(self, record)
   end
 end
 
--- The members and the text for a link; 0 stands for all clients.
+-- Returns the members at the ends of a link, and a label for it. The id 0
+-- stands for all clients.
 local function pair_of(from, to, arrow)
   local function name(id)
     return id == 0 and "clients" or tostring(id)
@@ -129,8 +130,8 @@ Bands["sim.slow_link"] = function(self, record)
   end
 end
 
--- The record "sim.settle" ends all faults. There are no separate records for
--- disks and clocks.
+-- The record "sim.settle" ends all faults, including disk and clock faults,
+-- which get no end record of their own in this case.
 Bands["sim.settle"] = function(self, record)
   for _, name in ipairs { "slow disk", "full disk", "lying disk", "drift" } do
     for id = 1, self.nodes do
@@ -172,8 +173,7 @@ Bands["sim.heal"] = function(self, record)
   end
 end
 
--- Divides the members into groups that are connected within, directly or
--- through other members.
+-- Divides the members into the connected components of the network.
 local function sides(nodes, cut)
   local side, groups = {}, {}
   for id = 1, nodes do

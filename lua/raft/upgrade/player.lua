@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- player.lua - applies the log of a member's directory to a machine in this
--- process, with the version in force at each entry. The directory is only read.
+-- process, with the machine version that was active at each entry. The
+-- directory is only read.
 --
 -- A failure raises a raft.upgrade.Failure.
 
@@ -24,13 +25,14 @@ local player = {}
 ---@field directory raft.inspect.Directory
 ---@field sessions raft.core.Replay
 ---@field machine raft.core.Machine
----@field stored raft.upgrade.Stored? the version in force; nil: the file runs
----@field proposed table? the last entry, if it is a version
+---@field stored raft.upgrade.Stored? the active version; nil: the code comes
+--- from the machine's file
+---@field proposed table? the last entry, if it is a VERSION entry
 ---@field index integer index of the last entry
 local Player = {}
 Player.__index = Player
 
---- Returns a result, or raises the failure of a function that returned nil.
+--- Like assert, but raises the message and code as a raft.upgrade.Failure.
 ---@generic T
 ---@param result T?
 ---@param message any
@@ -61,7 +63,7 @@ end
 ---@return raft.core.Replay sessions
 ---@return string? state of the machine
 ---@return raft.upgrade.Stored?
----@return table? proposed the snapshot's last entry, if that is a version
+---@return table? proposed the snapshot's last entry, if that is a VERSION entry
 function player.snapshot(directory, index)
   local sessions = core.replay { cluster = directory.log.cluster }
   if index == 0 then
@@ -76,7 +78,7 @@ function player.snapshot(directory, index)
     current and player.stored(current.index, current.payload), versions.proposed
 end
 
---- Starts at a snapshot.
+--- Creates a player whose machine starts from a snapshot.
 ---@param directory raft.inspect.Directory
 ---@param index integer index of the snapshot; 0: at the first entry
 ---@param options table for core.machine_open
@@ -102,10 +104,11 @@ function player.new(directory, index, options, first)
   }, Player)
 end
 
---- Converts the state to other code.
+--- Upgrades the machine to 'code' and converts its state.
 ---@param code string
 ---@param entry { index: integer, time: integer, random: string? }
----@param is_trial boolean? with the checks that precede an activation
+---@param is_trial boolean? also runs the checks that a member makes before
+--- activating a version
 function Player:convert(code, entry, is_trial)
   need(self.machine:prepare { code = code, index = entry.index,
     number = (self.stored and self.stored.number or 1) + 1, trial = is_trial,
@@ -113,7 +116,8 @@ function Player:convert(code, entry, is_trial)
   need(self.machine:switch())
 end
 
---- Whether an entry activates the version before it.
+--- Returns whether an entry activates the version proposed by the previous
+-- entry.
 ---@param entry table
 ---@return boolean
 function player.is_switch(entry)
@@ -121,7 +125,7 @@ function player.is_switch(entry)
 end
 
 --- Applies the next entry.
----@param entry table a record of the survey
+---@param entry table a raw log record from raft.inspect
 ---@return table? result { status, value }, if the machine got a command
 function Player:apply(entry)
   need(entry.index == self.index + 1 or nil, ("expected entry %.0f, which the"

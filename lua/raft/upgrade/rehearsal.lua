@@ -7,9 +7,9 @@
 --   new     ●──────────────────────● converted ────────●
 --                                   answers are compared
 --
--- A log without a version does not say which code wrote it. Then the file
--- applies the entries between two snapshots, and must arrive at the hash of all
--- results that the second one contains.
+-- If the log has no VERSION entry, the old code is unknown. In that case the
+-- new code replays the entries between two snapshots, and must reproduce the
+-- result hash stored in the second snapshot.
 
 local core = require "raft.core"
 local inspect = require "raft.inspect"
@@ -21,11 +21,11 @@ local rehearsal = {}
 local need = player.need
 
 rehearsal.COMMANDS = 500 -- how many commands are compared by default
-local SHOWN = 10 -- the most differences that a report lists
+local SHOWN = 10 -- maximum number of differences in a report
 
 ---@class raft.upgrade.Report
 ---@field machine string
----@field version integer number of the version in force; 0: the log has none
+---@field version integer number of the active version; 0: the log has none
 ---@field first integer? the first entry whose answers were compared
 ---@field last integer the last entry
 ---@field commands integer how many commands were compared
@@ -34,7 +34,8 @@ local SHOWN = 10 -- the most differences that a report lists
 --- }, where an answer is { status = "ok" or "apply_failed", value }
 ---@field pause_us integer? how long the conversion of the last state took
 ---@field bytes integer? memory of the converted state
----@field matches boolean? without a version: the file gives the stored results
+---@field matches boolean? for a log without a version: whether the new code
+--- reproduces the stored results
 
 ---@class raft.upgrade.Run
 ---@field directory raft.inspect.Directory
@@ -52,8 +53,8 @@ local function each_entry(run, after, last, fn)
   need(run.directory:each({ from = after + 1, to = last, raw = true }, fn))
 end
 
--- Finds version 1, the latest commands of the version in force, and the
--- snapshots that the log continues.
+-- Scans the log for version 1, the latest commands of the active version, and
+-- the snapshots from which a replay can start.
 ---@param run raft.upgrade.Run
 local function survey(run)
   local log, most = run.directory.log, run.given.commands or rehearsal.COMMANDS
@@ -76,7 +77,8 @@ local function survey(run)
       run.starts[#run.starts + 1] = one.index
     end
   end
-  -- Other code may have applied the commands before version 1.
+  -- Avoids starting before version 1 was recorded, because the earlier commands
+  -- may have been applied by different code.
   while run.starts[2] and run.starts[1] < trusted do
     table.remove(run.starts, 1)
   end
@@ -142,7 +144,7 @@ end
 local function compare(report, entry, old, new)
   report.first, report.commands = report.first or entry.index,
     report.commands + 1
-  -- An error that only moved to another line is the same answer.
+  -- Errors that differ only in their source location count as the same answer.
   local function essence(result)
     return result.status == "ok" and version.encode { result.value }
       or (tostring(result.value):gsub("^[^:\n]*:%d+: ", ""))
@@ -189,7 +191,8 @@ local function compare_versions(run)
   return report
 end
 
---- Tries a machine's files on the state and the latest commands in a directory.
+--- Tests new machine code against the state and the latest commands in a
+-- directory.
 ---@param dir string directory of a member, which may be running
 ---@param given table machine, machine_options and sandbox as for admin:upgrade;
 --- commands: how many are compared; may_leave_sandbox: the old code may run

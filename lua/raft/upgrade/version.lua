@@ -7,8 +7,8 @@ local core = require "raft.core"
 
 local version = {}
 
--- Instruction limit for one call of a machine on the operator's computer; it
--- allows some seconds.
+-- The instruction limit for one call of a machine on the operator's computer.
+-- It amounts to a few seconds.
 version.INSTRUCTIONS = 2 ^ 30
 
 local ANSWER_US = 10 * 1000 * 1000
@@ -26,8 +26,8 @@ local RETRY_US = 50 * 1000
 ---@field index integer? index of the entry with this version
 ---@field code string? an encoded raft.machine.Code
 ---@field semantics integer? the highest semantics number that all members know
----@field code_max integer? the most bytes of code that an entry holds
----@field earlier table[]? the versions before the version in force
+---@field code_max integer? maximum size of the code in an entry, in bytes
+---@field earlier table[]? the versions before the active version
 
 ---@param value any
 ---@return string
@@ -42,8 +42,8 @@ function version.decode(bytes)
   return ok and type(value) == "table" and value or {}
 end
 
---- Loads a machine's files, without calling new(). Options and sandbox that are
--- not given are those of the version in force.
+--- Loads a machine's files, without calling new(). The options and the sandbox
+-- setting default to those of the active version.
 ---@param given { machine: string, machine_options: any, sandbox: boolean? }
 ---@param in_force { code: string?, semantics: integer? }
 ---@return string? code an encoded raft.machine.Code
@@ -89,7 +89,7 @@ local function largest_files(code)
   return table.concat(words, ", ")
 end
 
--- Refuses options that the version would not contain.
+-- Refuses machine options that would not be stored with the new version.
 ---@param given any
 ---@param code string
 ---@return string? message
@@ -104,7 +104,8 @@ local function check_shared(given, code)
   end
 end
 
---- For a dry run: why the leader would refuse an upgrade without trying it.
+--- Returns the reason, if any, why the leader would refuse this upgrade
+-- outright. Dry runs use this check.
 ---@param given table the options of admin:upgrade, checked
 ---@param now raft.upgrade.InForce
 ---@return string? message
@@ -127,7 +128,7 @@ end
 --- Proposes code, and waits for the outcome.
 ---@param ask raft.upgrade.Ask
 ---@param code string
----@param replaces integer? default: the version in force
+---@param replaces integer? default: the active version
 ---@param given table close_first, timeout, limits; forward: a follower sends
 --- the request to the leader
 ---@return true?
@@ -150,7 +151,7 @@ function version.propose(ask, code, replaces, given)
   return nil, result, why, detail
 end
 
---- Replaces the version in force by a machine's files.
+--- Upgrades the cluster to the code in a machine's files.
 ---@param ask raft.upgrade.Ask
 ---@param given table the options of admin:upgrade, checked
 ---@return true?
@@ -174,7 +175,8 @@ function version.upgrade(ask, given)
     end
     ok, result, why, detail = version.propose(ask, code,
       given.replaces or now.number, given)
-    -- A cluster that has just started is still writing version 1.
+    -- A cluster that has just started may still be writing version 1. Only in
+    -- that case is the request retried.
     if now.number > 0 or why ~= "busy" and why ~= "conflict"
        or core.now() > ends then
       return ok, result, why, detail

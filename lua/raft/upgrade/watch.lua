@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- watch.lua - compares the file that a member was started with to the version
--- in force. It reports a difference, or with the option 'upgrade' proposes the
--- file.
+-- watch.lua - compares the machine file that a member was started with to the
+-- cluster's active version. If they differ, it logs a warning or, with the
+-- option 'upgrade', proposes the file as a new version.
 --
--- A member that starts runs through the versions of its log. So the comparison
--- waits until it has applied its log, and sees the same version twice.
+-- A starting member passes through older versions while it replays its log. So
+-- the comparison waits until the member has applied its log and reports the
+-- same version twice in a row.
 
 local core = require "raft.core"
 local json = require "raft.support.json"
@@ -24,7 +25,7 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 ---@field given table the options of raft.node
 ---@field pause_us number time until the next step is useful
 ---@field due number
----@field seen table? the status at the step before
+---@field seen table? the status at the previous step
 ---@field code string? the encoded code to propose
 ---@field replaces integer?
 local Watch = {}
@@ -53,7 +54,8 @@ local function report(self, status, text)
   self.given.on_log(record)
 end
 
--- The hashes that the same files and options have under each semantics.
+-- Returns the set of hashes that this code has under each semantics number (see
+-- machine/semantics.lua).
 ---@param code string
 ---@return table<string, boolean>
 local function hashes_of(code)
@@ -66,7 +68,7 @@ local function hashes_of(code)
 end
 
 -- Finds the earlier version that equals the member's file, with either the
--- options in force or the member's own options.
+-- active version's options or the member's own options.
 ---@param given table
 ---@param code string
 ---@param now raft.upgrade.InForce

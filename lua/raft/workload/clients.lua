@@ -1,15 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- clients.lua - the clients of a workload, and the check of what they saw.
+-- clients.lua - the clients of a workload, and the check of their results.
 --
 -- workload/kinds.lua says which operations a workload has. Each client repeats
 -- them and writes them to the history of the cluster. When faults have ended,
 -- a last client, the process "final", reads everything.
 --
--- If the outcome of an operation is unknown, it stays unknown: its process
--- does nothing any more, and the client continues under another process
--- number, as in Jepsen. A workload keeps no state of a run, so one value can
--- serve many runs.
+-- As in Jepsen, an operation with an unknown outcome stays open forever, so its
+-- client continues under a new process number. A workload keeps no per-run
+-- state, so it can be reused for many runs.
 
 local cycle = require "raft.nemesis.cycle"
 local history = require "raft.history"
@@ -19,7 +18,7 @@ local refusal = require "raft.support.refusal"
 ---@class BuiltInWorkload: Workload
 ---@field name string such as "register"
 ---@field kind table its row of workload/kinds.lua
----@field options table as given, checked
+---@field options table the validated options
 ---@field weights table<string, integer> how often each operation is chosen
 ---@field total integer the sum of the weights
 ---@field concurrency integer
@@ -32,7 +31,7 @@ local GENERATION = 100
 
 -- ---- state of a run --------------------------------------------------------
 
----@class WorkloadRun what a workload has used in one cluster
+---@class WorkloadRun the state of a workload in one cluster
 ---@field last integer the last unique value
 ---@field keys integer[] the keys that were used
 ---@field writes table<integer, integer> how often each key was written
@@ -41,16 +40,16 @@ local GENERATION = 100
 local Run = {}
 Run.__index = Run
 
--- Cluster -> { [name of the workload there] = run }.
+-- Maps each cluster to its WorkloadRun objects, by workload name.
 local runs = setmetatable({}, { __mode = "k" })
 
 ---@class WorkloadPart a workload that shares its cluster with others
 ---@field name string its name in that cluster: "bank", or "bank2" for the
 --- second one
----@field room string the machine that it uses, of raft.machines.rooms
+---@field room string its sub-machine in raft.machines.rooms
 
 -- Returns the state of a workload in a cluster and creates it if necessary.
--- @param as its WorkloadPart; nil: it is the only workload
+-- 'as' is the WorkloadPart, or nil if the cluster has only this workload.
 local function run_of(self, cluster, as)
   local name = as and as.name or self.name
   runs[cluster] = runs[cluster] or {}
@@ -63,13 +62,13 @@ local function run_of(self, cluster, as)
   return run
 end
 
---- The name of a key in the machine. It begins with the name of the workload,
---- because other workloads may use the same machine.
+--- Returns the name of a key in the machine. It begins with the name of the
+--- workload, because other workloads may use the same machine.
 function Run:name(key)
   return ("%s/%.0f"):format(self.called, key)
 end
 
---- Notes a key, so that it is read at the end.
+--- Remembers a key, so that it is read at the end.
 function Run:note_key(key)
   if not self.known[key] then
     self.known[key], self.keys[#self.keys + 1] = true, key
@@ -78,11 +77,12 @@ end
 
 -- ---- operations ------------------------------------------------------------
 
--- Members measure the age of data by their clocks, the history by another
--- clock. So the history allows a slightly greater age.
+-- Members measure staleness with their own clocks, which may drift from the
+-- clock of the history. The check therefore allows slightly older data.
 local CLOCK_FACTOR, CLOCK_MARGIN_US = 17 / 16, 1000
 
--- The greatest age of data that a read may see; nil: any that its kind allows.
+-- Returns the maximum age of the data that a read may see, or nil if no such
+-- bound applies.
 local function max_age_of(self, process, operation)
   return operation.question and process ~= judges.FINAL
     and self.options.max_age or nil
@@ -110,7 +110,7 @@ local function raised(self, operation, message)
     .. " machine: %s"):format(self.name, operation.f, tostring(message)), 0)
 end
 
---- Returns what the history notes of an answer.
+--- Extracts the value to record in the history from an operation's result.
 ---@param f string the operation
 ---@param result any
 function Workload:observe(f, result)
@@ -200,7 +200,8 @@ end
 
 -- ---- checks ----------------------------------------------------------------
 
---- Extracts the operations of one workload from a history that several share.
+--- Extracts the operations of one workload from a history that several
+-- workloads share.
 ---@param whole History
 ---@param as { name: string, model: string|table|nil }|WorkloadPart
 ---@return History

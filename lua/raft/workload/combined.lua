@@ -2,8 +2,8 @@
 --
 -- combined.lua - several workloads on one cluster, made by workload.all.
 --
--- In the history, an operation begins with the name of its workload:
--- "bank.transfer".
+-- In the history, each operation name is prefixed with the name of its
+-- workload: "bank.transfer".
 
 ---@class CombinedWorkload: Workload
 ---@field parts { name: string, room: string, workload: BuiltInWorkload }[]
@@ -26,7 +26,7 @@ function All:finish(cluster)
   end
 end
 
---- Returns what the history notes of an answer.
+--- Extracts the value to record in the history from an operation's result.
 ---@param f string the operation, "bank.read"
 ---@param result any
 function All:observe(f, result)

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- judge.lua - what must hold of the history of each workload, in addition to
--- linearizability.
+-- judge.lua - the invariants of each workload's history, which are checked in
+-- addition to linearizability.
 --
--- These invariants find many errors sooner than the search for an order of the
--- operations, and name them more clearly. An operation whose outcome is
--- unknown may have been applied or not.
+-- These invariants find many errors sooner than the linearizability search, and
+-- explain them more clearly. An operation whose outcome is unknown may have
+-- been applied or not.
 
 local judge = {}
 
@@ -45,9 +45,8 @@ function judge.bank(operations, kind)
   return true
 end
 
--- Finds the operations that add elements. Returns those that may have been
--- applied, by the name of the element, and a list of those that were
--- acknowledged.
+-- Finds the operations that add elements. Returns the additions that may have
+-- been applied, keyed by element, and a list of the acknowledged additions.
 local function additions(operations, word)
   local tried, acknowledged = {}, {}
   for _, operation in ipairs(operations) do
@@ -61,7 +60,8 @@ local function additions(operations, word)
   return tried, acknowledged
 end
 
--- At the end, each acknowledged element is there once, and no other element is.
+-- The final reads must contain each acknowledged element exactly once, and no
+-- element that cannot have been added.
 local function collection(word)
   return function (operations)
     local tried, acknowledged = additions(operations, word)

@@ -12,8 +12,8 @@
 -- There is one shell command for each operation of the workload: get, set, cas,
 -- add. {id}, {host}, {port}, {dir}, {key}, {value} and {new} (of cas) are
 -- replaced by values that are quoted for the shell. {value} and {new} are
--- written as chaos/driver/values.lua says: the string "7" is "7", with quotes.
--- With exit code 0 the output is the answer. The exit code 'refused' says that
+-- encoded by chaos/driver/values.lua, so the string "7" keeps its quotes. With
+-- exit code 0 the output is the answer. The exit code 'refused' says that
 -- nothing was done; the client then tries another member. After any other exit
 -- code the outcome is unknown.
 
@@ -36,7 +36,8 @@ local function quoted(value)
   return (shell.quoted(tostring(value)):gsub("{", "{''"))
 end
 
--- Replaces names in braces. Unknown names stay, for a later step.
+-- Substitutes values for placeholders such as {key}. Placeholders that are not
+-- in 'given' are left for a later call.
 local function fill(line, given)
   return (line:gsub("{(%l+)}", function(name)
     local value = given[name]

@@ -2,8 +2,8 @@
 --
 -- etcd.lua - a driver for etcd, through the JSON gateway of its API v3.
 --
--- It has the commands get, set and cas of raft.kv. Reads are linearizable,
--- which is etcd's default.
+-- The driver supports the commands get, set and cas of raft.kv. Reads are
+-- linearizable, which is etcd's default.
 
 local json = require "raft.support.json"
 local values = require "raft.chaos.driver.values"
@@ -18,7 +18,7 @@ local function url(host, port)
 end
 
 --- The command line of one member. In etcd the address of a member is part of
---- its identity, so all others must use the same one.
+--- its identity, so all peers must reach the member at the same address.
 function etcd.start(place)
   local cluster = {}
   for id = 1, place.nodes do
@@ -115,8 +115,8 @@ end
 
 -- ---- answers --------------------------------------------------------------
 
--- Returns the body of an HTTP answer and the bytes after it; nil: it is
--- incomplete.
+-- Returns the body of an HTTP response and the bytes after it, or nil if the
+-- response is incomplete.
 local function body_of(bytes)
   local head, at = bytes:match("^(.-\r\n\r\n)()")
   local size = head and tonumber(head:match("[Cc]ontent%-[Ll]ength: (%d+)"))

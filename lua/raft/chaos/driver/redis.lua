@@ -3,8 +3,8 @@
 -- redis.lua - a driver for Redis with one primary and replicas.
 -- cluster:transfer(id) fails over to another primary.
 --
--- Clients ask only the primary, as Sentinel would tell them to. Its replicas
--- may lack writes that it has acknowledged.
+-- Clients send requests only to the primary, as they would with Redis Sentinel.
+-- Replicas may lack writes that the primary has acknowledged.
 
 local values = require "raft.chaos.driver.values"
 
@@ -24,7 +24,8 @@ end
 -- for TIMEOUT_S closes its connection, so pings must be more frequent.
 local TIMEOUT_S, PING_S = 5, 1
 
---- The command line of one member. Members that are not the primary follow it.
+--- Returns the command line of one member. Members that are not the primary
+-- follow it.
 function redis.start(place)
   local words = { "redis-server", "--bind", place.host, "--port",
     tostring(place.port), "--dir", place.dir, "--appendonly", "yes",
@@ -39,7 +40,8 @@ function redis.start(place)
   return words
 end
 
---- The requests that make one member the primary and the others its replicas.
+--- Returns the requests that make one member the primary and the others its
+-- replicas.
 function redis.promote(place)
   local requests = { { id = place.leader,
     bytes = resp { "REPLICAOF", "NO", "ONE" } } }

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- values.lua - writes the values of commands as text, for services that store
--- nothing else, and reads them back.
+-- values.lua - converts the values in commands to and from text, for services
+-- that store only text.
 --
 --   value     stored as
 --   7, 0.5    7, 0.5
@@ -10,9 +10,9 @@
 --   "007"     007
 --   "7"       "7"     the quotes tell it from the number
 --
--- A string gets quotes if it would be read as another value without them: if it
--- is written like a number in JSON, is true or false, is empty, has quotes or
--- white space at its ends. Nothing inside the quotes is escaped.
+-- A string is quoted if it could otherwise be read back as a different value.
+-- That applies if it looks like a JSON number or boolean, is empty, or has
+-- quotes or white space at its ends. Nothing inside the quotes is escaped.
 
 local json = require "raft.support.json"
 local messages = require "raft.support.messages"
@@ -22,7 +22,7 @@ local values = {}
 
 local WORDS = { ["true"] = true, ["false"] = false }
 
--- The number that a text stands for; nil if JSON has no number like it.
+-- Parses a number in JSON syntax. Returns nil for any other text.
 local function number_of(text)
   local whole, rest = text:match "^%-?(%d+)(.*)$"
   if not whole or whole:find "^0%d" then
@@ -39,8 +39,8 @@ local function needs_quotes(text)
     or text:find '^["%s]' ~= nil or text:find '["%s]$' ~= nil
 end
 
---- The text under which a service stores a value. A table and a missing value
---- end the run as not applicable.
+--- Encodes a value as text. Tables and nil cannot be encoded, and end the run
+--- with the result "not applicable".
 ---@param value string|number|boolean
 ---@return string
 function values.encode(value)
@@ -54,7 +54,7 @@ function values.encode(value)
     .. " booleans, got %s"):format(messages.describe(value)) }, 0)
 end
 
---- The value that a service has stored as this text.
+--- Decodes a text that values.encode produced.
 ---@param text string
 ---@return string|number|boolean
 function values.decode(text)
@@ -67,7 +67,8 @@ function values.decode(text)
   return number_of(text) or text
 end
 
---- The text of a key. A string stays as it is, so "7" and 7 are the same key.
+--- Returns the text of a key. A string stays as it is, so "7" and 7 are the
+-- same key.
 ---@param key string|number
 ---@return string
 function values.key(key)

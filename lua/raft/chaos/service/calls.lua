@@ -5,7 +5,7 @@
 --
 -- Each client has one connection and one request at a time. The driver encodes
 -- requests and decodes answers. A request that certainly had no effect is sent
--- again to another member. A write whose answer did not come has the code
+-- again to another member. A write that gets no answer fails with the code
 -- "timeout" or "unknown", because its outcome is unknown.
 
 local chaos_calls = require "raft.chaos.calls"
@@ -25,7 +25,8 @@ local wire = require "raft.chaos.service.wire"
 ---@field clients table[]
 ---@field kept table[] operations
 ---@field counts table<string, integer>
----@field longest integer duration of the longest call, in microseconds
+---@field longest integer longest time without an acknowledged write, in
+--- microseconds
 local Calls = {}
 Calls.__index = Calls
 
@@ -86,7 +87,7 @@ local function finish(self, client, ok, result, code)
   self.any = true
 end
 
--- Sends the request again later, to another member, because it had no effect.
+-- Schedules a retry on the next member, for a request that had no effect.
 local function again(self, client, why)
   disconnect(client)
   client.why, client.pause = why, self.now() + RETRY_US
@@ -202,7 +203,7 @@ function Calls:take(number)
   return done
 end
 
---- Adds the descriptors on which answers may arrive to a list.
+--- Appends to 'list' the descriptors on which an answer may arrive.
 ---@param list integer[]
 function Calls:descriptors(list)
   for _, client in ipairs(self.clients) do
@@ -212,14 +213,14 @@ function Calls:descriptors(list)
   end
 end
 
---- Continues every call, without waiting.
+--- Advances every call as far as possible without blocking.
 ---@return boolean any whether calls have ended
 function Calls:run_once()
   self.any = false
   for _, client in ipairs(self.clients) do
     step(self, client)
     if client.queue[1] and client.wire and not client.is_sent then
-      step(self, client) -- it has just been connected
+      step(self, client) -- sends the request on the new connection
     end
   end
   return self.any

@@ -3,10 +3,10 @@
 -- cluster.lua - a cluster of another service: processes of this computer,
 -- started by a driver (chaos/driver.lua).
 --
--- It has the methods of a simulation. Clients are in
+-- This cluster has the same methods as a simulated one. Clients are in
 -- chaos/service/calls.lua, links in links.lua, and the choice of a leader in
--- operators.lua. A fault that such a process cannot have ends the run as not
--- applicable. If a member ends by itself, that is a violation.
+-- operators.lua. A fault that cannot be injected into the service ends the run
+-- as not applicable. If a member exits on its own, that is a violation.
 
 local calls = require "raft.chaos.service.calls"
 local core = require "raft.core"
@@ -49,14 +49,15 @@ local SETTLE_US = 5 * 1000 * 1000
 
 -- ---- processes ------------------------------------------------------------
 
---- The host at which clients reach a member.
+--- Returns the host at which clients reach a member.
 ---@param id integer
 ---@return string
 function ServiceCluster:host_of(id)
   return self.hosts and self.hosts:address(id) or self.host
 end
 
---- What a driver's functions receive about a member; see chaos/driver.lua.
+--- Returns the description of a member that is passed to the driver's functions
+-- (see chaos/driver.lua).
 ---@param id integer
 ---@return table
 function ServiceCluster:place_of(id)
@@ -76,9 +77,9 @@ function ServiceCluster:place_of(id)
     end }
 end
 
--- A service may start further processes. A shell in their process group ends
--- them when this process exits. The shell is not a child of the service,
--- because the service may count its children.
+-- A service may start child processes. A watchdog shell in the service's
+-- process group kills the whole group when this process exits. The shell is not
+-- a child of the service, because the service may count its children.
 local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL 0) &);'
   .. ' exec 3<&-; exec "$0" "$@"'
 
@@ -104,8 +105,8 @@ local function last_words(member)
   return (shorten.keep_last(text, 300):gsub("%s+", " "):gsub(" $", ""))
 end
 
--- Waits until all members listen, because some services need seconds for that.
--- A service without TCP cannot be checked.
+-- Waits until all members listen, which takes seconds for some services. Does
+-- not wait if the service does not use TCP.
 local function await_ports(self)
   local ends = self:now() + OPENING_US
   for id, member in ipairs(self.driver.connect and {} or self.members) do
@@ -125,7 +126,7 @@ local function await_ports(self)
   end
 end
 
---- Starts a member, if it does not run.
+--- Starts a member unless it is already running.
 ---@param id integer
 function ServiceCluster:start(id)
   local member = self.members[id]
@@ -156,8 +157,8 @@ local function clean_up(self, member, state)
   end
 end
 
---- Ends the process of a member. Its writes cannot be held back, so a power
---- failure cannot be simulated.
+--- Kills the process of a member. This does not simulate a power failure,
+--- because the unsynced writes of another service cannot be discarded.
 ---@param id integer
 function ServiceCluster:kill(id)
   local member = self.members[id]
@@ -179,7 +180,7 @@ function ServiceCluster:pause(id)
   end
 end
 
---- Continues the process of a member.
+--- Resumes the process of a member.
 ---@param id integer
 function ServiceCluster:resume(id)
   local member = self.members[id]
@@ -192,7 +193,7 @@ end
 
 -- ---- state, loop ----------------------------------------------------------
 
---- The state of a member.
+--- Returns the state of a member.
 ---@param id integer
 ---@return table
 function ServiceCluster:status(id)
@@ -248,7 +249,7 @@ end
 -- ---- settling -------------------------------------------------------------
 
 --- Ends all faults and gives the service some time to recover.
----@return boolean ok false: the run has ended before
+---@return boolean ok false: the run had already ended
 function ServiceCluster:settle()
   self:heal()
   for id = 1, self.nodes do
@@ -281,8 +282,8 @@ local function refuse(self, name)
   not_applicable(("%s has no %s"):format(self.driver.name, name))
 end
 
--- A call that switches an unsupported fault off is allowed: the fault was never
--- on.
+-- Refuses to switch on an unsupported fault. Switching it off is harmless and
+-- therefore allowed.
 local function refuse_unless_off(self, name, value)
   if value and value ~= 0 and value ~= "off" then
     refuse(self, name)

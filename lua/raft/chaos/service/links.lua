@@ -23,7 +23,8 @@ local function link_key(from, to)
   return ("%d>%d"):format(from, to)
 end
 
---- Whether a link is cut in one direction; 0 stands for all clients.
+--- Returns whether a link is cut in one direction. The id 0 stands for all
+-- clients.
 ---@param from integer
 ---@param to integer
 ---@return boolean
@@ -88,14 +89,14 @@ end
 
 -- ---- ports ----------------------------------------------------------------
 
---- The port at which a member listens for the others.
+--- Returns the port at which a member listens for the others.
 ---@param id integer
 ---@return integer
 function ServiceCluster:peer_port(id)
   return self.port + id + (self.driver.peer_port or 0)
 end
 
--- The member that has connected to a port of the proxy which all members use.
+-- Returns the member that opened this connection to a shared proxy port.
 local function sender_of(self, link)
   local pids = {}
   for id, member in ipairs(self.members) do

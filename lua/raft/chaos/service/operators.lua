@@ -2,9 +2,9 @@
 --
 -- operators.lua - the leader of a service that does not elect one itself.
 --
--- The run decides who leads, as an operator would. The driver's function
--- 'promote' returns the requests for that. Each member gets them as soon as it
--- runs and is reachable.
+-- The test chooses the leader, as an operator would. The driver's function
+-- 'promote' returns the requests that announce the new leader. Each member is
+-- sent its requests as soon as it is running and reachable.
 
 local not_applicable = require("raft.chaos.process").not_applicable
 local wire = require "raft.chaos.service.wire"
@@ -14,8 +14,8 @@ local ServiceCluster = {}
 
 local CLIENTS = 0
 
---- The member that accepts writes, as the run has decided, also while it is
---- down. If the service elects its leader itself: any running member.
+--- Returns the member that the test has made the primary, even if it is down.
+--- For a service that elects its own leader, returns any running member.
 ---@return integer?
 function ServiceCluster:leader()
   if self.driver.has_leader then
@@ -28,7 +28,7 @@ function ServiceCluster:leader()
   end
 end
 
---- Queues the requests of the last promotion for a member.
+--- Queues the requests that tell a member who the current primary is.
 ---@param id integer? nil: all members
 function ServiceCluster:queue_promotion(id)
   local requests = self.driver.promote

@@ -2,16 +2,16 @@
 --
 -- owner.lua - finds the process at the other end of a local TCP connection.
 --
--- The proxy needs it for services in which each member has one address for all
--- others: it must know which member has connected. The information comes from
--- /proc, so it works only on Linux; if it is missing, the result is nil and
--- never a guess.
+-- If all peers reach a member through the same proxy port, the proxy uses this
+-- module to learn which peer has connected. The information comes from /proc,
+-- so this works only on Linux. Without that information the result is nil.
 
 local shell = require "raft.support.shell"
 
 local service_owner = {}
 
--- The inode of the socket with these ports, seen from its own side.
+-- Returns the inode of the socket with local port 'own' and remote port
+-- 'other'.
 local function inode_of(own, other)
   local wanted = (":%04X %%x+:%04X "):format(own, other)
   local file = io.open("/proc/net/tcp", "rb")
@@ -33,7 +33,7 @@ local function inode_of(own, other)
   file:close()
 end
 
---- Finds which of some processes made a connection.
+--- Finds which process in 'pids' opened a connection.
 ---@param port integer the port of this end
 ---@param other integer the port of the other end
 ---@param pids table<any, integer> { [1] = 4711 }

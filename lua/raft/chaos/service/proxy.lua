@@ -6,12 +6,12 @@
 --   member 2 ─► 127.1.2.3:40001 ("2>1") ─► member 1
 --   any member ─► 127.1.2.3:40001 (a shared port) ─► member 1
 --
--- Each ordered pair of members has a port of this process. If a service has
--- only one address for each member, there is a shared port per member instead;
--- then the socket tells which member has connected (chaos/service/owner.lua),
--- and connections from unknown processes are closed. A cut link holds bytes
--- back, as TCP does, and loses none. A reset closes the connections between two
--- members, in both directions.
+-- The proxy listens on one port for each ordered pair of members. If a service
+-- has only one address for each member, there is a shared port per member
+-- instead; then the socket tells which member has connected
+-- (chaos/service/owner.lua), and connections from unknown processes are closed.
+-- A cut link holds bytes back, as TCP does, and loses none. A reset closes the
+-- connections between two members, in both directions.
 
 local wire = require "raft.chaos.service.wire"
 
@@ -43,9 +43,10 @@ end
 
 --- Creates the ports of the proxy.
 ---@param given { host: string, nodes: integer, port: function,
----  is_cut: function, sender: function? } port(id): where a member listens;
----  is_cut(from, to); sender(connection): the member that has connected to a
----  shared port; nil: each pair has a port
+--- is_cut: function, sender: function? } port(id) returns the port of a member,
+--- and is_cut(from, to) whether a link is cut. sender(connection) returns the
+--- member that has connected to a shared port. Without 'sender', each pair of
+--- members gets its own port.
 ---@return Proxy
 function service_proxy.new(given)
   local self = setmetatable({ host = given.host, port = given.port,
@@ -64,7 +65,8 @@ function service_proxy.new(given)
   return self
 end
 
---- The port at which a member reaches another one; from nil: the shared port.
+--- Returns the proxy port at which member 'from' reaches member 'to'. If ports
+-- are shared, 'from' may be nil.
 ---@param from integer?
 ---@param to integer
 ---@return integer
@@ -93,7 +95,7 @@ local function accept(self, way)
     far = far }
 end
 
--- Passes the bytes of one end to the other, unless that direction is cut.
+-- Forwards bytes from 'source' to 'target', unless that direction is cut.
 local function pass(self, link, source, target, from, to)
   if self.is_cut(from, to) then
     return
@@ -105,7 +107,7 @@ local function pass(self, link, source, target, from, to)
   end
 end
 
---- Adds the descriptors on which something may arrive to a list.
+--- Appends to 'list' the descriptors that should be polled for input.
 ---@param list integer[]
 function Proxy:descriptors(list)
   for _, way in ipairs(self.listeners) do

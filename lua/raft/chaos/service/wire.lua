@@ -3,8 +3,8 @@
 -- wire.lua - TCP connections and listeners that never block, for other
 -- services. It uses luasocket and offers descriptors for polling.
 
--- A connection on this computer is accepted or refused by the kernel at once,
--- whatever the process does. This is the limit for a busy computer.
+-- The kernel accepts or refuses a local connection at once, even if the
+-- listening process is paused. This timeout matters only under heavy load.
 local CONNECT_SECONDS = 0.5
 local CHUNK = 65536
 

@@ -2,8 +2,8 @@
 --
 -- jobs.lua - runs the seeds of luaraft sim in several processes.
 --
--- Each process is the same command with a part of the seeds. The result is the
--- same as with one process: the failure of the lowest seed.
+-- Each worker process runs the same command on a share of the seeds. As with a
+-- single process, the failure with the lowest seed is reported.
 
 local core = require "raft.core"
 local json = require "raft.support.json"
@@ -19,7 +19,7 @@ local SEEDS_FIRST, SEEDS_MAX = 8, 512 -- seeds that one process runs at a time
 -- With this many seeds or more, all cores are used by default.
 local SEEDS_MANY = 200
 
--- The interpreter and the script of this command line.
+-- Returns the interpreter and the script of this command line.
 local function command()
   local arg = rawget(_G, "arg") or {}
   local words, at = {}, 0
@@ -30,9 +30,9 @@ local function command()
   return words
 end
 
---- How many processes run these seeds. Without --jobs that is one per core,
---- unless the run is short, must end on time, is itself such a process, or is
---- part of another program, which cannot be started again.
+--- Returns the number of processes to use. The default is one per core. A
+--- single process is used if there are few seeds, if --time is given, if this
+--- process is itself a worker, or if luaraft is embedded in another program.
 ---@param given table the parsed command line
 ---@param seeds { first: integer, last: integer }
 ---@return number
@@ -47,8 +47,7 @@ function jobs.count(given, seeds)
   return tonumber((select(2, shell.finish("nproc")))) or 1
 end
 
--- Starts a process. The shell prints its process id and then becomes the
--- command.
+-- Starts a process. The shell prints its process id and then execs the command.
 local function start(subject, seeds, given)
   local line = shell.line("%s", { command(), "sim", subject.words, "--lines",
     "--seeds", ("%.0f..%.0f"):format(seeds.first, seeds.last),
@@ -88,7 +87,7 @@ local function read_all(running, total)
   return failure
 end
 
--- Ends all processes that have not been read.
+-- Kills the processes whose output has not been read.
 local function stop(running)
   for _, job in ipairs(running) do
     if not job.is_read then
@@ -98,8 +97,8 @@ local function stop(running)
   end
 end
 
---- Divides seeds into parts of at most 'most', as equal as possible, so that
---- all processes are busy until the end.
+--- Divides the seeds into ranges of at most 'most' seeds. The ranges have
+--- nearly equal sizes, so that all processes stay busy until the end.
 ---@param seeds { first: integer, last: integer }
 ---@param count integer how many processes there are
 ---@param most integer
@@ -133,7 +132,7 @@ local function run_parts(subject, parts, total, given)
   return failure
 end
 
---- Runs the seeds of a subject in several processes.
+--- Runs the seeds of a scenario or profile in several processes.
 ---@param subject table see cli/sim/subjects.lua
 ---@param seeds { first: integer, last: integer }
 ---@param total table see cli/sim/totals.lua

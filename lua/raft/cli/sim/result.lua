@@ -2,16 +2,16 @@
 --
 -- result.lua - the lines that luaraft sim and luaraft chaos print with --json.
 --
--- Each is an object with type = "result", so that other lines can be told apart
--- from it. Times are microseconds. docs/reference.md lists the keys.
+-- Each line is an object with type = "result", which distinguishes it from
+-- other JSON output. Times are in microseconds. docs/reference.md lists the
+-- keys.
 
 local core = require "raft.core"
 local json = require "raft.support.json"
 
 local result = {}
 
--- Outcomes that are not real failures: nothing was wrong, but nothing was
--- proven.
+-- Inconclusive outcomes: the run neither found a violation nor passed.
 local UNDECIDED = { unknown = "unknown", ["not applicable"] = "not_applicable" }
 
 -- Copies the counts that are not zero. JSON shows the copy as an object even if
@@ -25,8 +25,8 @@ local function counts(given)
 end
 
 --- Makes the line of one result.
----@param failure { name: string, text: string, seed: integer,
---- time: integer? }? nil: everything held
+---@param failure { name: string, text: string, seed: integer, time: integer? }?
+--- nil: all checks passed
 ---@param more table further keys; 'faults' and 'nemeses' are counts by name
 ---@return string line
 function result.line(failure, more)

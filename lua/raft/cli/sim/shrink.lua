@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- shrink.lua - makes a failure of luaraft sim small and writes it to a file.
+-- shrink.lua - shrinks a failing run of luaraft sim to a small scenario file.
 --
--- The written scenario fails by the same check; if the scenario's own code
--- raised the error, also at the same line. There are three methods of
--- repeating a failure, and the first that works is used.
+-- The small scenario fails the same check as the original. If the scenario's
+-- own code raised the error, the line must match too. The three methods below
+-- try to reproduce the failure, and the first that succeeds is used.
 
 local output = require "raft.support.output"
 local processes = require "raft.scenario.processes"
@@ -30,7 +30,8 @@ end
 
 local METHODS = {}
 
--- A check of the simulator fails: the schedule alone is enough.
+-- If one of the simulator's own checks failed, replaying the schedule is
+-- enough.
 METHODS[1] = { name = "simulation", of = function(_, given)
   return copied(given, function(row)
     local plain = {}
@@ -41,13 +42,14 @@ METHODS[1] = { name = "simulation", of = function(_, given)
   end)
 end }
 
--- The history of the clients is wrong: the scenario's workload checks it.
+-- If the client history was wrong, the replay also needs the scenario's
+-- workload, which checks the history.
 METHODS[2] = { name = "history", of = function(_, given)
   return given
 end }
 
--- Only the scenario's own code fails: it runs again, with the recorded random
--- decisions.
+-- If the scenario's own code failed, that code must run again, with the
+-- recorded random decisions.
 METHODS[3] = { name = "story", of = function(subject, given)
   local made = copied(given, function(row)
     return row.at == nil and row or nil
@@ -64,7 +66,8 @@ end }
 
 local PLACE = "^[^\n]-:%d+: " -- "file.lua:12: "
 
--- Two failures are the same if this text is equal.
+-- Returns a key that identifies a failure. Failures with equal keys count as
+-- the same failure.
 local function identity_of(violation)
   return violation and violation.name .. " "
     .. (violation.name == "scenario" and violation.text:match(PLACE) or "")
@@ -90,7 +93,7 @@ end
 
 local SHARES = { 8, 4, 2 }
 
--- Tries less time and fewer clients.
+-- Tries to reproduce the failure with a shorter workload and fewer clients.
 local function shorten(subject, first, run)
   local own = subject.workload
   local best = first
@@ -114,8 +117,8 @@ end
 
 -- ---- command --------------------------------------------------------------
 
--- Finds a method that repeats the failure. Returns it, its schedule and the
--- function that runs schedules.
+-- Finds a method that reproduces the failure. Returns the method, its schedule
+-- and the function that runs schedules.
 local function find_method(subject, recorded, identity, watch)
   for _, method in ipairs(METHODS) do
     local candidate = method.of(subject, recorded)
@@ -126,7 +129,7 @@ local function find_method(subject, recorded, identity, watch)
   end
 end
 
---- Converts a recorded schedule to one that --record writes.
+--- Converts a recorded schedule to the form that --record writes.
 ---@param subject table see cli/sim/subjects.lua
 ---@param recorded Schedule
 ---@return Schedule
@@ -137,10 +140,10 @@ function shrink_command.plain(subject, recorded)
   return plain
 end
 
---- Makes the run of a failing seed small and writes it to a file.
+--- Shrinks the run of a failing seed and writes the result to a file.
 ---@param subject table see cli/sim/subjects.lua
 ---@param failure { name: string, text: string, seed: integer }
----@param path string gets a number if another file has this name
+---@param path string the file name; a number is added if the name is taken
 ---@param watch fun(schedule: Schedule) is called for every schedule that is
 ---  tried
 ---@return true? ok

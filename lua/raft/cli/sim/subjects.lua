@@ -3,15 +3,15 @@
 -- subjects.lua - what luaraft sim can run: scenarios, tables of options, and
 -- profiles.
 --
--- All of them become a subject:
+-- Each of these is wrapped in a common table, called a subject:
 --
 --   { label = "file.lua", words = { "file.lua" } for the command line, seed,
 --     start = the clock at the beginning, run = function(seed, watch, record),
 --     replay = function(schedule) }
 --
--- A scenario also has title, is_scenario, is_plain, options and workload.
--- watch(handle, result, cluster) is called before the cluster is closed;
--- without it, no events are kept.
+-- The subject of a scenario also has the fields title, is_scenario, is_plain,
+-- options and workload. watch(handle, result, cluster) is called before the
+-- cluster is closed. If 'watch' is nil, no events are kept.
 
 local bugs = require "raft.support.bug"
 local scenario = require "raft.scenario"
@@ -21,10 +21,10 @@ local messages = require "raft.support.messages"
 
 local subjects = {}
 
-local TRACES = 200000 -- records that are kept of a run that is shown
-local START_US = 1000000 -- the clock at the beginning of a run; the default
+local TRACES = 200000 -- trace records to keep when a run is displayed
+local START_US = 1000000 -- default clock value at the start of a run
 
---- Returns the options of the command line that change a run, as words.
+--- Returns the command-line options that affect a run, as a list of arguments.
 ---@param given table the parsed command line
 ---@return string[]
 function subjects.flags(given)
@@ -116,7 +116,7 @@ local function of_file(path, given)
   return of_options(path, { path }, loaded, given)
 end
 
---- Loads everything that a command line names.
+--- Loads the scenarios and profiles that the command line names.
 ---@param given table the parsed command line
 ---@return table[]? subjects
 ---@return string? message one line

@@ -3,13 +3,14 @@
 -- totals.lua - counts what happened in all runs of luaraft sim, and shows it:
 -- one line of progress, and the summary at the end.
 --
--- A total has only plain values, so that processes can send it as JSON.
+-- The totals contain only plain values, so that worker processes can send them
+-- as JSON.
 
 local core = require "raft.core"
 
 local totals = {}
 
--- This many seeds mean "no limit": only --time ends the command.
+-- This seed count stands for "no limit", so that only --time ends the command.
 local UNLIMITED = 2 ^ 53 - 1
 
 -- Faults that the simulator counts, in the order in which they are shown.
@@ -92,7 +93,7 @@ local function listed(names, counts)
   return parts[1] and table.concat(parts, ", ")
 end
 
--- Lists the counts of all names.
+-- Formats the counts, sorted by name.
 local function sorted(counts)
   local names = {}
   for name in pairs(counts) do
@@ -106,7 +107,7 @@ local function plural(count, word)
   return ("%d %s%s"):format(count, word, count == 1 and "" or "s")
 end
 
---- The summary that is printed at the end.
+--- Returns the summary that is printed at the end.
 ---@param self table the total
 ---@param subject table see cli/sim/subjects.lua
 ---@param real_us integer how long it took
@@ -123,11 +124,11 @@ function totals.summary(self, subject, real_us)
         self.commands_failed, self.commands))
 end
 
---- What all subjects of a command have in common.
+--- The totals over all scenarios and profiles of one command.
 ---@class raft.cli.sim.All
 ---@field totals table[] one for each subject that has begun
 ---@field asked integer how many seeds the command line names
----@field is_late boolean --time was over before the last seed
+---@field is_late boolean --time expired before the last seed
 ---@field failures table<string, integer> by the name of the check
 ---@field undecided table<string, integer> "unknown" or "not applicable"
 
@@ -146,8 +147,8 @@ function totals.add_failure(all, name, is_decided)
   counts[name] = (counts[name] or 0) + 1
 end
 
---- The last line of a command: how many seeds ran, and how many failures each
---- check has found.
+--- Returns the last line of a command: how many seeds ran, and how many
+--- failures each check has found.
 ---@param all raft.cli.sim.All
 ---@return string
 function totals.last_line(all)
@@ -167,7 +168,7 @@ end
 
 local PROGRESS_US = 200000 -- interval between two lines of progress
 
---- Makes a function that shows the progress of a total.
+--- Returns a function that prints a progress line from the current totals.
 ---@param io { progress: function }
 ---@param subject table
 ---@param seeds { first: integer, last: integer }

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- views.lua - the further output of luaraft sim for one run: counterexample,
--- history, trace, HTML page, recorded schedule, and the small scenario of a
--- failure. For these the run is repeated.
+-- views.lua - the optional output of luaraft sim for one run: counterexample,
+-- history, trace, HTML page, recorded schedule, and shrunk scenario. The seed
+-- is run again to produce this output.
 
 local shrink_command = require "raft.cli.sim.shrink"
 local output = require "raft.support.output"
@@ -11,7 +11,7 @@ local sim = require "raft.sim"
 
 local views = {}
 
--- "scripts/chaos/bank.lua" and 7 -> "bank-7"
+-- Builds a name from file and seed: "scripts/chaos/bank.lua" and 7 -> "bank-7".
 local function base_name(subject, seed)
   local name = subject.label:gsub("^.*/", ""):gsub("%.lua$", "")
     :gsub("[^%w_%-]", "_")
@@ -30,9 +30,9 @@ function views.of(result)
   end
 end
 
--- How much longer an operation of a history took than a call of a client; nil:
--- the call was not made for this operation, because it began earlier or ended
--- later.
+-- Returns how much longer the history's operation lasted than the client's
+-- call. Returns nil if the call began earlier or ended later than the
+-- operation, because it cannot belong to the operation then.
 local function difference(operation, call)
   local before = call.from - (operation.call_time or math.huge)
   local after = operation.end_time
@@ -42,8 +42,8 @@ end
 
 --- Marks the calls of a run that belong to a counterexample. In the simulator a
 --- call takes exactly as long as the operation of the history. On real
---- processes the history is written a little earlier and later, so the call
---- that fits best is marked.
+--- processes the operation starts slightly before the call and ends slightly
+--- after it, so the call that fits best is marked.
 ---@param run Run
 ---@param counterexample table
 function views.mark(run, counterexample)

@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- script.lua - the script of the live page: it asks /cluster once a second.
+-- script.lua - the script of the live page, which polls /cluster once a second.
 --
--- It writes only textContent, and only if the text has changed, so that a
--- screen reader keeps its place and announces the summary once.
+-- The script sets only textContent, and only when the text has changed. This
+-- way a screen reader keeps its position and does not repeat the summary.
 
 return [==[
 "use strict";
 const EVERY_MS = 1000, TIMEOUT_MS = 5000, POINTS = 60, NONE = "–";
-const WINDOW_US = 10e6; // latencies are those of this time
+const WINDOW_US = 10e6; // latencies are measured over this window
 const LAG_MOST = 10000; // entries, as in docs/deploy/alerts.yaml
 const byId = id => document.getElementById(id);
 const sum = list => list.reduce((a, b) => a + b, 0);
@@ -44,7 +44,7 @@ function quantile(buckets, part) {
   return left > 0 ? 2 ** buckets.findIndex(n => (left -= n) <= 0) : undefined;
 }
 
-// What the histograms of some members have counted since an earlier sample.
+// Sums the increase of the members' histograms since an earlier sample.
 function growth(members, earlier, key) {
   const total = [];
   for (const { id, status } of members) {
@@ -79,7 +79,7 @@ function troubles(status, leader) {
   ].filter(Boolean);
 }
 
-// Names the unreachable members, and warns if the majority has none to spare.
+// Names the unreachable members, and warns if one more would lose the quorum.
 function absences(members, leader) {
   const ids = members.filter(m => !m.status).map(m => String(m.id));
   const voters = members.filter(m => !m.learner);
@@ -158,7 +158,7 @@ function addRow(body) {
   });
 }
 
-// For each column: a text, a note, and their classes.
+// Returns the text, the note and the CSS classes for each column of a row.
 function cellsOf(member, leader) {
   const status = member.status ?? {}, wrong = troubles(status, leader);
   const lag = lagOf(member.id, leader);
@@ -239,7 +239,7 @@ async function update() {
   const member = samples.length ? `Member ${samples[0].id}` : "This member";
   let view, why = `${member} does not answer.`;
   try {
-    // fetch refuses a URL that inherits a password from the page's.
+    // A relative URL would inherit the page's password, which fetch refuses.
     const response = await fetch(
       new URL("cluster", location.origin + location.pathname),
       { signal: AbortSignal.timeout(TIMEOUT_MS) });

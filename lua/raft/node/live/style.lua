@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- style.lua - the style sheet of the live page. Colours only repeat what the
--- text says.
+-- style.lua - the style sheet of the live page. No information is conveyed by
+-- colour alone.
 
 return [[
 :root {
