@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** check.h - whether a concurrent history is linearizable.
+** check.h - decides whether a concurrent history is linearizable.
 **
 ** The search looks for an order of the operations that explains all results,
 ** with each operation between its call and its return. The actions below are
 ** the building blocks of models; lua/raft/check/models.lua translates
 ** operations of a history into them.
 **
-** A verdict is either proven or CHECK_UNKNOWN: running out of memory or
-** reaching a limit never gives another one.
+** Every verdict except CHECK_UNKNOWN is proven. Running out of memory or
+** reaching a limit always gives CHECK_UNKNOWN.
 **
 ** Sources: Wing & Gong 1993; Lowe 2017, "Testing for linearizability". */
 
@@ -51,11 +51,14 @@ enum check_verdict {
 
 struct check_operation {
   enum check_action action;
-  /* from 0; operations on different components do not affect each other */
+  /* The object that the operation acts on, numbered from 0. Operations on
+  ** different components do not affect each other. */
   uint32_t component;
-  /* a number from check_bytes; for CHECK_OBSERVE and CHECK_STEP any number */
+  /* The first argument, as a number returned by check_bytes. For CHECK_OBSERVE
+  ** and CHECK_STEP the caller may use any number. */
   uint32_t first;
-  /* like 'first'. Equal operations get equal answers from the model */
+  /* The second argument, in the same form as 'first'. The model must give equal
+  ** answers for equal operations. */
   uint32_t second;
 };
 
@@ -67,7 +70,8 @@ struct check_limits {
 struct check_counts {
   uint64_t states;     /* configurations visited */
   uint64_t peak_bytes; /* largest amount of memory used */
-  /* the reason of CHECK_UNKNOWN was memory, not the number of states */
+  /* True if CHECK_UNKNOWN was caused by lack of memory rather than by the limit
+  ** on states. */
   bool no_memory;
 };
 
@@ -75,46 +79,46 @@ struct check;
 
 RAFT_HIDDEN_BEGIN
 
-/* Makes a search without operations. It allocates from 'arena', which must not
-** be used for anything else until check_free. Returns RAFT_OK or
+/* Creates a search that has no operations yet. It allocates from 'arena', which
+** must not be used for anything else until check_free. Returns RAFT_OK or
 ** RAFT_ENOMEM. */
 int check_new (struct raft_arena *arena, const struct check_limits *limits,
                struct check **out);
 void check_free (struct check *check); /* NULL is ignored */
 
-/* Returns the number of a byte string in *number. Equal strings have equal
-** numbers. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Interns a byte string, and sets *number to the number that identifies it.
+** Equal strings have equal numbers. Returns RAFT_OK or RAFT_ENOMEM. */
 int check_bytes (struct check *check, const void *data, size_t size,
                  uint32_t *number);
 
 /* Adds an operation. Operations are numbered from 0 in the order of these
-** calls. Returns RAFT_OK, or RAFT_ENOMEM also if the limit of memory is
-** reached. */
+** calls. Returns RAFT_OK, or RAFT_ENOMEM if memory runs out or the memory limit
+** is reached. */
 int check_add (struct check *check, const struct check_operation *operation);
-/* Add the next event of the history: the call or the return of an operation.
-** An operation that never returns may take effect at any time after its call,
-** or never. Return RAFT_OK, RAFT_ENOMEM, or RAFT_EINVALID for a second call or
-** return, or a return without call. */
+/* These functions add the next event of the history: the call or the return of
+** an operation. An operation that never returns may take effect at any time
+** after its call, or never. The result is RAFT_OK, RAFT_ENOMEM, or
+** RAFT_EINVALID for a second call or return, or a return without call. */
 int check_call (struct check *check, uint32_t operation);
 int check_return (struct check *check, uint32_t operation);
 /* To be called after the last event. 'initial' is the first state of every
-** component: a number of check_bytes, or the caller's own number. Returns
-** RAFT_OK or RAFT_ENOMEM. */
+** component: a number returned by check_bytes, or a state number of the
+** caller's model. Returns RAFT_OK or RAFT_ENOMEM. */
 int check_begin (struct check *check, uint32_t initial);
 
-/* To be called before check_begin. The search then does not give up early when
-** a later read cannot succeed any more. It is slower, but the result of
-** check_furthest is exact; otherwise it may end too early. */
+/* Disables the pruning of branches in which a later read cannot succeed. The
+** search becomes slower, but the result of check_furthest is exact. With
+** pruning, that result may end too early in the history. Call this function
+** before check_begin. */
 void check_be_exact (struct check *check);
 
 /* Continues the search for at most 'budget' configurations. */
 enum check_verdict check_run (struct check *check, uint64_t budget);
 
 /* After CHECK_ASKING: check_question sets the state and the operation for which
-** the search needs the next state. The caller passes this state to
+** the search needs the next state. The caller passes the next state to
 ** check_answer, or CHECK_NONE if the operation is impossible. The search never
-** asks twice for the same pair. check_answer returns RAFT_OK or
-** RAFT_ENOMEM. */
+** asks twice for the same pair. check_answer returns RAFT_OK or RAFT_ENOMEM. */
 void check_question (const struct check *check, uint32_t *state,
                      uint32_t *operation);
 int check_answer (struct check *check, uint32_t next);
@@ -122,10 +126,11 @@ int check_answer (struct check *check, uint32_t next);
 void check_get_counts (const struct check *check,
                        struct check_counts *counts);
 
-/* Returns how far the search came. For CHECK_LINEARIZABLE this is an order of
-** all operations; otherwise it ends before a return that no order reaches. For
-** CHECK_NOT after check_be_exact, that return ends the shortest prefix of the
-** history that is not linearizable.
+/* Returns the order of operations that got furthest in the history. For
+** CHECK_LINEARIZABLE this is an order of all operations. Otherwise it ends
+** before a return event that the search could not get past. For CHECK_NOT after
+** check_be_exact, that return ends the shortest prefix of the history that is
+** not linearizable.
 **   order    array with space for all operations; *count are written
 **   states   the state of the operation's component after each of them
 **   blocked  the operation of that return; CHECK_NONE: none

@@ -97,7 +97,8 @@ enum check_verdict configuration_take (struct configuration *configuration,
 
 /* ---- observations and returns ------------------------------------------ */
 
-/* Lets an observation take effect if it is possible now. */
+/* Applies an observation (a read-only operation) if the current state allows
+** it. */
 static enum check_verdict observe (struct configuration *configuration,
                                    uint32_t operation, uint32_t *log,
                                    uint32_t *count) {
@@ -119,7 +120,7 @@ static enum check_verdict observe (struct configuration *configuration,
   return verdict == CHECK_NOT ? CHECK_RUNNING : verdict;
 }
 
-/* Tries all observations of a component that were under way when its state
+/* Retries the pending observations of a component after its state has
 ** changed. */
 static enum check_verdict observe_again (struct configuration *configuration,
                                          uint32_t changed, uint32_t *log,
@@ -135,7 +136,8 @@ static enum check_verdict observe_again (struct configuration *configuration,
       break;
     }
     if (one->end < event) {
-      /* the operation has returned, and another may be using its bit */
+      /* This operation has returned, so its bit may now belong to another
+      ** operation. */
       continue;
     }
     verdict = observe (configuration, plan->lists[at], log, count);

@@ -11,7 +11,8 @@
 #include "base/panic.h"
 
 #define PLACES_FIRST 256
-/* size in bytes; each block is twice as large as the one before */
+/* The sizes of the first and the largest memory block, in bytes. Each block is
+** twice as large as the previous block. */
 #define BLOCK_FIRST 4096
 #define BLOCK_MOST ((size_t)1 << 20)
 
@@ -94,8 +95,8 @@ static struct memo_entry *allocate_entry (struct memo *memo) {
   return entry;
 }
 
-/* Whether 'words' has used all operations without return that 'seen' has
-** used. */
+/* Returns whether every never-returning operation that has taken effect in
+** 'seen' has also taken effect in 'words'. */
 static bool uses_no_more (const struct memo *memo, const uint64_t *seen,
                           const uint64_t *words) {
   size_t i;

@@ -2,19 +2,20 @@
 **
 ** memo.h - the configurations that a search has visited.
 **
-** A configuration consists of the next event, the operations under way that
-** have taken effect, and the state of each component:
+** A configuration consists of the next event, the pending operations that have
+** taken effect, and the state of each component:
 **
 **   words:  event | places ...  | states, two in each ... | open places ...
 **           `----------- compared as a whole ------------'  `-- as a set --'
 **
+** A place is the bit that says whether a pending operation has taken effect.
 ** Open places belong to operations that never return. Such an operation can
-** take effect, but does not have to. So if two configurations are equal
-** otherwise, the one that has used fewer of them can do everything that the
-** other can. If it was visited, the other one is skipped.
+** take effect, but does not have to. Suppose that configurations A and B differ
+** only in that B has applied more of these operations. Then every step from B
+** is also possible from A, so B is skipped if A was visited.
 **
-** Each configuration is stored once with the one that it was reached from. So
-** the search can go back, and can list its steps at the end. */
+** Each configuration is stored once, with a pointer to its predecessor. The
+** search can therefore backtrack, and can list its steps at the end. */
 
 #ifndef RAFT_CHECK_MEMO_H
 #define RAFT_CHECK_MEMO_H
@@ -38,8 +39,8 @@ struct memo {
   size_t count;
   struct memo_block *blocks; /* newest first */
   size_t used;               /* bytes of the newest block that are in use */
-  size_t key_words;          /* words that are compared as a whole */
-  size_t words;              /* words of a configuration */
+  size_t key_words;          /* number of words that must match exactly */
+  size_t words;              /* number of words in a configuration */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -48,9 +49,9 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
 void memo_free (struct memo *memo);
 
-/* Stores a configuration. Sets *entry to NULL if it can be skipped, because the
-** search has visited it, or a configuration that allows all the same steps.
-** Returns RAFT_OK or RAFT_ENOMEM. */
+/* Stores a configuration. Sets *entry to NULL if the search can skip it, which
+** is the case if a visited configuration allows all the same steps. Returns
+** RAFT_OK or RAFT_ENOMEM. */
 int memo_add (struct memo *memo, const uint64_t *words,
               const struct memo_entry *parent, uint32_t operation,
               struct memo_entry **entry);

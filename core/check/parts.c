@@ -64,7 +64,8 @@ static struct parts_range *range_of (const struct check_parts *parts,
   return &parts->ranges[parts->is_united ? 0 : parts->operations[index].part];
 }
 
-/* Sets the ranges, still empty, from the numbers of operations and events. */
+/* Counts the operations and events of each part to find where its ranges start.
+** The ranges are left empty. */
 static void lay_out (struct check_parts *parts) {
   uint32_t members = 0, events = 0;
   size_t i;
@@ -131,7 +132,7 @@ static int copy_value (const struct check_parts *parts, struct check *check,
                        uint32_t *number) {
   const struct raft_pool_entry *entry;
   if (*number == CHECK_NONE) {
-    *number = 0; /* the action has no such value */
+    *number = 0; /* the action does not use this argument */
     return RAFT_OK;
   }
   entry = raft_pool_get (&parts->values, *number);

@@ -2,10 +2,11 @@
 **
 ** parts.h - a history divided into parts that do not affect each other.
 **
-** Each key of a history is a part. The parts are checked one after the other,
-** so that only one search needs memory at a time. Operations are added with the
-** actions that a model gives them, and with their numbers in the history, in
-** rising order. Parts, and the operations of a part, count from 0. */
+** The operations on each key form one part. The parts are checked one after the
+** other, so that only one search needs memory at a time. Operations must be
+** added in ascending order of their numbers in the history, each with the
+** action that the model assigns to it. Parts, and the operations within a part,
+** are numbered from 0. */
 
 #ifndef RAFT_CHECK_PARTS_H
 #define RAFT_CHECK_PARTS_H
@@ -22,7 +23,7 @@ struct parts_operation {
   enum check_action action;
 };
 
-/* Where the operations and events of a part are in their arrays. */
+/* The ranges that one part occupies in the arrays 'members' and 'events'. */
 struct parts_range {
   uint32_t members;
   uint32_t member_count;
@@ -32,20 +33,22 @@ struct parts_range {
 
 struct check_parts {
   struct raft_memory *memory;
-  struct raft_pool keys;   /* the number of a key is that of its part */
+  struct raft_pool keys;   /* a key's number in this pool is its part number */
   struct raft_pool values; /* the values of 'first' and 'second' */
   struct parts_operation *operations;
   size_t count;
   size_t capacity;
-  uint32_t *indexes; /* in 'operations', by number in the history */
+  /* Maps an operation's number in the history to its index in 'operations'. */
+  uint32_t *indexes;
   size_t index_count;
   size_t index_capacity;
-  /* index * 2, plus 1 for a return, in the order of the history. After
-  ** parts_finish: position * 2, plus 1 for a return, part by part. */
+  /* The events in the order of the history. Each is stored as the operation's
+  ** index * 2, plus 1 for a return. parts_finish groups the events by part, and
+  ** replaces each index with the operation's position in its part. */
   uint32_t *events;
   size_t event_count;
   size_t event_capacity;
-  uint32_t *members; /* indexes in 'operations', part by part */
+  uint32_t *members; /* indexes into 'operations', grouped by part */
   struct parts_range *ranges;
   size_t range_count;
   bool is_united;
@@ -57,8 +60,9 @@ RAFT_HIDDEN_BEGIN
 void parts_init (struct check_parts *parts, struct raft_memory *memory);
 
 /* Adds an operation to the part with this key. Its 'first' and 'second' are
-** numbers in parts->values, or for CHECK_OBSERVE and CHECK_STEP the caller's
-** own; 'part' and 'position' are set here. Errors: RAFT_ENOMEM. */
+** numbers in parts->values, except for CHECK_OBSERVE and CHECK_STEP, where the
+** caller defines their meaning. This function sets 'part' and 'position'.
+** Errors: RAFT_ENOMEM. */
 int parts_add (struct check_parts *parts, const void *key, size_t key_size,
                const struct parts_operation *operation);
 
@@ -76,7 +80,7 @@ int parts_finish (struct check_parts *parts, bool unite);
 int parts_fill (const struct check_parts *parts, uint32_t part,
                 struct check *check);
 
-/* The operation at a position of a part. */
+/* Returns the operation at the given position within a part. */
 const struct parts_operation *parts_get (const struct check_parts *parts,
                                          uint32_t part, uint32_t position);
 

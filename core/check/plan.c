@@ -99,7 +99,8 @@ static int compare_meaning (const struct plan_operation *a,
   return order != 0 ? order : compare (a->what.second, b->what.second);
 }
 
-/* Orders by meaning, then by return, then by call. */
+/* Sorts equal operations next to each other, ordered by their return and then
+** by their call. */
 static int compare_operations (const void *left, const void *right) {
   const struct plan_operation *a = *(struct plan_operation *const *)left;
   const struct plan_operation *b = *(struct plan_operation *const *)right;

@@ -2,17 +2,18 @@
 **
 ** plan.h - a history prepared for the search.
 **
-** The plan contains everything that can be computed before the search, which
-** does not depend on states.
+** The plan contains everything that does not depend on states and can therefore
+** be computed before the search.
 **
-** An operation that is under way has a place: the number of its bit in a
-** configuration. Operations that return use 'places', which are reused after
-** the return. The others use 'open_places'.
+** An operation is pending between its call and its return. Each pending
+** operation has a place, which is the number of its bit in a configuration.
+** Operations that return use 'places', which are reused after the return.
+** Operations that never return use 'open_places'.
 **
-** Of several equal operations under way, only the one that returns first has
-** to be tried: in any order that begins with another one, the two can be
-** exchanged. 'previous_equal' links equal operations in the order of their
-** returns. */
+** If several equal operations are pending, the search only has to try the
+** operation that returns first. Any order that starts with one of the others
+** stays valid if the two operations are swapped. 'previous_equal' links equal
+** operations in the order of their returns. */
 
 #ifndef RAFT_CHECK_PLAN_H
 #define RAFT_CHECK_PLAN_H
@@ -23,11 +24,12 @@ struct plan_operation {
   struct check_operation what;
   uint32_t call;   /* index of the call event */
   uint32_t end;    /* index of its return; CHECK_NONE: it never returns */
-  uint32_t place;  /* its bit while it is under way */
+  uint32_t place;  /* its bit in a configuration while it is pending */
   uint32_t class;  /* equal operations have equal classes */
   /* the equal operation that returns before this one */
   uint32_t previous_equal;
-  /* Positions at the time when this operation returns: */
+  /* The next two fields are list positions at the time when this operation
+  ** returns. */
   /* first operation in the component's list 'closed' that has not returned */
   uint32_t oldest;
   /* first operation in the component's list 'reads' that has not returned */
@@ -43,14 +45,16 @@ struct plan_component {
   uint32_t open, open_end;
   /* operations with action CHECK_READ, in order of their returns */
   uint32_t reads, reads_end;
-  /* operations that compare the state with 'first': CHECK_READ, CHECK_DIFFERS
-  ** and CHECK_SWAP. In order of their returns; last those that never return */
+  /* The viewers are the operations that compare the state with 'first':
+  ** CHECK_READ, CHECK_DIFFERS and CHECK_SWAP. They are sorted by their returns,
+  ** and viewers that never return come last. */
   uint32_t viewers, viewers_end;
-  /* CHECK_WRITE: the component has only viewers and writes. CHECK_APPEND or
-  ** CHECK_INSERT: it has that action too. CHECK_STEP: it has other actions */
+  /* Summarises the component's actions. It is CHECK_WRITE if there are only
+  ** viewers and writes. It is CHECK_APPEND or CHECK_INSERT if that one action
+  ** occurs as well, and CHECK_STEP in all other cases. */
   enum check_action kind;
-  /* CHECK_INSERT or CHECK_ADD: all changes use this action, so their order
-  ** does not matter. Otherwise CHECK_STEP */
+  /* CHECK_INSERT or CHECK_ADD if all changes of the state use that action, so
+  ** that their order does not matter. Otherwise CHECK_STEP. */
   enum check_action change;
 };
 
@@ -73,7 +77,7 @@ RAFT_HIDDEN_BEGIN
 void plan_init (struct plan *plan, struct raft_memory *memory);
 void plan_free (struct plan *plan);
 
-/* The same as check_add, check_call and check_return. */
+/* These functions implement check_add, check_call and check_return. */
 int plan_add (struct plan *plan, const struct check_operation *operation);
 int plan_call (struct plan *plan, uint32_t operation);
 int plan_return (struct plan *plan, uint32_t operation);

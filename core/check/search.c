@@ -3,21 +3,21 @@
 ** search.c - the search for an order that explains a history.
 **
 ** A depth-first search over configurations, with a stack of its own, because
-** histories can be longer than the C stack. Each configuration waits for the
-** return of an operation. Next, either this operation takes effect, or first
-** another one that is under way.
+** recursion would overflow the C stack on long histories. Each configuration
+** waits for the return of an operation. The next step applies either this
+** waiting operation or another pending operation.
 **
 ** These rules keep the search small without missing an order:
-** (1) Operations take effect only when a return waits for them (Lowe's
+** (1) Operations take effect only when a return event requires it (Lowe's
 **     just-in-time linearization). So the next event and a few bits identify a
 **     configuration.
-** (2) Only operations on the component of the waiting one are tried. Others do
-**     not affect it, and are tried when their own return is next.
+** (2) Only operations on the component of the waiting operation are tried.
+**     Others do not affect it, and are tried when their own return is next.
 ** (3) A change that commutes with all others takes effect first, unless an
-**     observation is under way.
+**     observation is pending.
 ** (4) Observations take effect at once (configuration.h), equal operations are
-**     tried once (plan.h), and a configuration is skipped if a visited one can
-**     do everything that it can (memo.h).
+**     tried once (plan.h), and a configuration is skipped if a visited
+**     configuration allows all the same steps (memo.h).
 ** (5) A configuration is dropped if the next read cannot succeed any more.
 **     States that no later operation can distinguish are merged (visible.h). */
 
@@ -31,8 +31,9 @@
 
 struct frame {
   const struct memo_entry *entry;
-  /* 0: try the waiting operation; 1: operations that return; 2: those that
-  ** never return; 3: finished */
+  /* Which operations to try next: 0 is the operation that returns next, 1 the
+  ** other operations that return, and 2 the operations that never return. 3
+  ** means that all have been tried. */
   uint32_t stage;
   uint32_t at;    /* index in the list of that stage */
 };
@@ -135,7 +136,8 @@ int check_begin (struct check *check, uint32_t initial) {
 
 /* ---- selecting the next operation -------------------------------------- */
 
-/* Of equal operations under way, only the first to return is tried. */
+/* If several equal operations are pending, only the operation that returns
+** first is tried. */
 static bool waits_for_equal (const struct check *check,
                              const struct plan_operation *operation) {
   uint32_t event = configuration_event (&check->now);
@@ -162,8 +164,8 @@ static bool may_be_tried (const struct check *check, uint32_t operation,
          && !waits_for_equal (check, one);
 }
 
-/* The next operation in the list up to 'end' that may be tried; CHECK_NONE:
-** none. */
+/* Returns the next operation before list position 'end' that may be tried, or
+** CHECK_NONE. */
 static uint32_t next_in (const struct check *check, struct frame *frame,
                          uint32_t end, uint32_t waiting) {
   const struct plan *plan = &check->plan;
@@ -178,8 +180,9 @@ static uint32_t next_in (const struct check *check, struct frame *frame,
   return CHECK_NONE;
 }
 
-/* Whether the waiting operation can take effect before all others without
-** loss: all changes commute, and no observation is under way. */
+/* Returns whether the waiting operation can be applied first without missing a
+** valid order. This is the case if all changes commute and no observation is
+** pending. */
 static bool comes_first (const struct check *check,
                          const struct plan_operation *waiting) {
   const struct plan *plan = &check->plan;
@@ -297,7 +300,7 @@ static enum check_verdict first (struct check *check) {
   return enter (check, NULL, CHECK_NONE);
 }
 
-/* Lets an operation take effect in the configuration in check->now. */
+/* Applies an operation to the configuration in check->now. */
 static enum check_verdict take (struct check *check,
                                 const struct memo_entry *from,
                                 uint32_t operation) {
@@ -332,7 +335,8 @@ static enum check_verdict step (struct check *check) {
   }
   verdict = take (check, entry, operation);
   if (verdict == CHECK_ASKING) {
-    check->stack[check->depth - 1] = before; /* try it again after the answer */
+    /* Repeat this step once the model has answered. */
+    check->stack[check->depth - 1] = before;
   }
   return verdict;
 }
@@ -402,14 +406,14 @@ static void replay_step (struct check *check, const struct memo_entry *from,
   } else {
     clear_words (check);
   }
-  /* the search has made the same step */
+  /* The step cannot fail, because it succeeded during the search. */
   raft_assert (verdict == CHECK_RUNNING);
   verdict = configuration_settle (&check->now, changed, order, count);
   raft_assert (verdict == CHECK_RUNNING);
 }
 
-/* Collects the configurations that lead to the furthest one. The stack is free
-** for this, because the search has ended. */
+/* Collects the configurations that lead to the furthest one. The search stack
+** is reused to hold them, because the search has ended. */
 static int collect_path (struct check *check, size_t *length) {
   const struct memo_entry *entry;
   size_t count = 0;

@@ -13,7 +13,8 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-#define STEPS_FIRST 64 /* a power of two, as are all later sizes */
+/* Initial size of the transition table, whose size is always a power of two. */
+#define STEPS_FIRST 64
 #define ELEMENT 4      /* size of an element of a set or queue, in bytes */
 #define SUM 8          /* size of a number, in bytes */
 
@@ -125,7 +126,8 @@ static int joined (struct states *states, const struct raft_pool_entry *head,
   return status;
 }
 
-/* The position of an element in a sorted set, or where it belongs. */
+/* Returns the position of an element in a sorted set, or the position at which
+** it would be inserted. */
 static size_t element_place (const struct raft_pool_entry *set,
                              const uint8_t *element) {
   size_t low = 0;
@@ -164,7 +166,8 @@ static int drop_front (struct states *states, const struct raft_pool_entry *old,
 static int apply_action (struct states *states,
                          const struct check_operation *operation,
                          uint32_t state, uint32_t *next) {
-  /* copied, because the list may move */
+  /* The entries are copied, because adding a state may reallocate the pool's
+  ** array. */
   struct raft_pool_entry old = states->pool.entries[state];
   struct raft_pool_entry more = states->pool.entries[operation->first];
   switch (operation->action) {

@@ -4,8 +4,8 @@
 ** them.
 **
 ** Each state is stored once, so two states are equal if and only if their
-** numbers are. A transition leads from a state, by a class of equal
-** operations, to another state. */
+** numbers are. A transition maps a state and a class of equal operations to the
+** next state. */
 
 #ifndef RAFT_CHECK_STATES_H
 #define RAFT_CHECK_STATES_H
@@ -15,11 +15,11 @@
 
 /* the transition has not been computed */
 #define STATES_UNKNOWN (CHECK_NONE - 1)
-/* a state that no operation can distinguish: see visible.h */
+/* Stands for all states that no later operation can tell apart (visible.h). */
 #define STATES_MERGED (CHECK_NONE - 2)
 
 struct state_step {
-  uint64_t from; /* state and class; all bits set: the place is free */
+  uint64_t from; /* state and class; all bits are set in an empty slot */
   uint32_t next;
 };
 
@@ -36,12 +36,13 @@ RAFT_HIDDEN_BEGIN
 void states_init (struct states *states, struct raft_memory *memory);
 void states_free (struct states *states);
 
-/* Returns the number of a state in *number. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Interns a state, and sets *number to the number that identifies it. Returns
+** RAFT_OK or RAFT_ENOMEM. */
 int states_number (struct states *states, const void *data, size_t size,
                    uint32_t *number);
 
-/* The stored transition from a state by a class of operations, or
-** STATES_UNKNOWN when none is stored. */
+/* Returns the stored next state for 'state' and a class of operations, or
+** STATES_UNKNOWN if none is stored. */
 uint32_t states_find (const struct states *states, uint32_t state,
                       uint32_t class);
 /* Stores a transition. Returns RAFT_OK or RAFT_ENOMEM. */
@@ -55,9 +56,10 @@ int states_step (struct states *states,
                  const struct check_operation *operation, uint32_t class,
                  uint32_t state, uint32_t *next);
 
-/* Whether 'state' equals 'later', or can become it by actions of one kind:
-** with CHECK_APPEND 'later' must begin with 'state', with CHECK_INSERT it must
-** contain all elements of 'state'. With CHECK_WRITE the two must be equal. */
+/* Returns whether 'state' equals 'later', or can be turned into 'later' by
+** actions of the given kind. For CHECK_APPEND, 'later' must begin with 'state'.
+** For CHECK_INSERT, 'later' must contain all elements of 'state'. For
+** CHECK_WRITE, the two states must be equal. */
 bool states_may_become (const struct states *states, uint32_t state,
                         uint32_t later, enum check_action kind);
 

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** visible.c - what later operations can still notice of a state. */
+** visible.c - prunes the search based on what later operations can observe. */
 
 #include "check/visible.h"
 
 #include "base/error.h"
 #include "base/panic.h"
 
-/* operations to examine; if there are more, the answer is "perhaps" */
+/* Maximum number of operations to examine. If there are more, the next read is
+** assumed to be still possible. */
 #define LOOK_AHEAD 256
 
 /* ---- states that no later operation can distinguish -------------------- */
@@ -18,8 +19,8 @@ static uint32_t until_of (const struct plan_operation *viewer) {
   return viewer->end == CHECK_NONE ? CHECK_NONE : viewer->end + 1;
 }
 
-/* A class that no operation has. It stands for "until when is this state
-** noticed?" in the table of transitions. */
+/* Returns a class number that no operation uses. Under this class, the
+** transition table caches the event until which each state can be observed. */
 static uint32_t until_class (const struct plan *plan, uint32_t component) {
   return plan->class_count + component;
 }
@@ -46,9 +47,9 @@ int visible_begin (struct configuration *configuration) {
   return RAFT_OK;
 }
 
-/* Finds the last operation that might notice 'state', or a state that it grows
-** to. Sets *until to the event after its return; to CHECK_NONE if it never
-** returns; to 0 if there is none. */
+/* Finds the last operation that might observe 'state' or an extension of it.
+** Sets *until to the event after that operation's return, to CHECK_NONE if the
+** operation never returns, or to 0 if there is no such operation. */
 static int seen_until (struct configuration *configuration,
                        uint32_t component, uint32_t state, uint32_t *until) {
   const struct plan *plan = configuration->plan;
@@ -60,8 +61,8 @@ static int seen_until (struct configuration *configuration,
     return RAFT_OK;
   }
   *until = 0;
-  /* With writes alone, visible_begin has already stored every state that an
-  ** operation notices. */
+  /* If the component has no appends or inserts, visible_begin has already
+  ** stored every state that an operation observes. */
   if (one->kind == CHECK_WRITE) {
     return RAFT_OK;
   }
@@ -95,7 +96,7 @@ int visible_merge_state (struct configuration *configuration,
 
 /* ---- states after which the next read cannot succeed ------------------- */
 
-/* Whether the state 'seen' can follow after the operation takes effect. */
+/* Returns whether applying the operation can lead to the state 'seen'. */
 static bool may_lead_to (const struct configuration *configuration,
                          const struct plan_operation *operation,
                          uint32_t seen, enum check_action kind) {
@@ -108,8 +109,9 @@ static bool may_lead_to (const struct configuration *configuration,
   return states_may_become (configuration->states, made, seen, kind);
 }
 
-/* Whether an operation of the list that has not taken effect yet, and is
-** called before 'read' returns, may lead to the state that 'read' returned. */
+/* Returns whether an operation in the list may lead to the state that 'read'
+** returned. Only operations that have not taken effect and are called before
+** 'read' returns are considered. */
 static bool one_may_lead (const struct configuration *configuration,
                           uint32_t at, uint32_t end,
                           const struct plan_operation *read) {

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** visible.h - what later operations can still notice of a state.
+** visible.h - prunes the search based on what later operations can observe.
 **
 ** This shortens the search on components whose actions are all known (see
 ** 'kind' in plan.h).
 **
-** A write hides everything before it. With many appends under way before the
-** write there are as many states as orders of the appends, but no read can
-** tell them apart. All states that no later operation can distinguish are
-** replaced by one, STATES_MERGED. */
+** A write hides everything before it. If many concurrent appends precede a
+** write, each order of the appends gives a different state, but no read can
+** tell these states apart. All states that no later operation can distinguish
+** are replaced by one, STATES_MERGED. */
 
 #ifndef RAFT_CHECK_VISIBLE_H
 #define RAFT_CHECK_VISIBLE_H
@@ -26,9 +26,9 @@ int visible_begin (struct configuration *configuration);
 int visible_merge_state (struct configuration *configuration,
                          uint32_t component);
 
-/* Whether the next read of the component cannot succeed any more: the state
-** cannot grow to the one that was read, and no operation that is called before
-** the read returns can set it. */
+/* Returns whether the next read of the component can no longer succeed. This is
+** the case if the current state cannot grow into the value that was read, and
+** no operation called before the read returns can produce that value. */
 bool visible_read_is_impossible (const struct configuration *configuration,
                                  uint32_t component, uint32_t waiting);
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** clock.h - a faulty clock: a layer above another port/clock.
+** clock.h - a wrapper that injects faults into a port_clock.
 **
-** The wall clock can jump, and the monotonic clock can be too fast or too
-** slow. The monotonic clock never runs backwards. Random numbers come from the
-** clock below. */
+** The wall clock can jump, and the monotonic clock can be too fast or too slow.
+** The monotonic clock never runs backwards. Random numbers come from the
+** wrapped clock. */
 
 #ifndef RAFT_FAULT_CLOCK_H
 #define RAFT_FAULT_CLOCK_H
@@ -14,12 +14,12 @@
 #define FAULT_CLOCK_PPM_MAX 50000 /* 5 %, more than real clocks drift */
 
 struct fault_clock {
-  struct port_clock port; /* first member */
+  struct port_clock port; /* must be the first field */
   struct port_clock *below;
   int64_t wall_us;        /* added to the wall clock */
   int64_t ppm; /* drift of the monotonic clock; positive: too fast */
-  raft_time since;        /* time of the clock below when 'ppm' was set */
-  raft_time ours;         /* time of this clock at that moment */
+  raft_time since;        /* time of the wrapped clock when 'ppm' was set */
+  raft_time ours;         /* time of this clock when 'ppm' was set */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** disk.c - delaying requests, and letting them fail.
+** disk.c - delays disk requests and makes them fail.
 **
 **   submit ─► | waiting … | ─► below ─► done
 **                 └ a slow sync delays all requests after it
 **
-** A request that fails is replaced by a listing of the directory below. This
-** changes nothing, and completes in order. If memory runs out, an assertion
-** fails, since this code is for tests only. */
+** In place of a request that is to fail, the wrapped port receives FS_LIST.
+** Listing the directory changes nothing, but keeps the completions in order. If
+** memory runs out, an assertion fails, since this code is for tests only. */
 
 #include "fault/disk.h"
 
@@ -17,16 +17,17 @@
 #include "base/memory.h"
 #include "base/panic.h"
 
-/* A request of the caller, and the request that was submitted for it to the
-** port below. */
+/* Pairs a request of the caller with the request that is submitted to the
+** wrapped port on its behalf. */
 struct fault_task {
-  struct fs_request request; /* submitted below */
+  struct fs_request request; /* submitted to the wrapped port */
   struct fault_task *next;   /* in the queue */
   struct fault_task *older;  /* in the list of all tasks */
   struct fault_task *newer;
   struct fault_disk *fault;
   struct fs_request *above;
-  int status; /* error that it fails with; RAFT_OK: the result from below */
+  /* The injected error; RAFT_OK: use the result of the wrapped port. */
+  int status;
   struct raft_buffer nothing;
 };
 
@@ -36,7 +37,7 @@ struct fault_file {
 };
 
 struct fault_disk {
-  struct port_fs port; /* first member */
+  struct port_fs port; /* must be the first field */
   struct port_fs *below;
   struct port_clock *clock;
   struct fault_task *first; /* queue of requests that are not submitted yet */
@@ -236,7 +237,7 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   pump (fault);
 }
 
-/* ---- making and setting faults ----------------------------------------- */
+/* ---- construction and fault settings ----------------------------------- */
 
 struct fault_disk *fault_disk_new (struct port_fs *below,
                                    struct port_clock *clock) {

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** disk.h - a faulty disk: a layer above another port/fs that delays requests,
-** reports a full disk, or lets writes and syncs fail.
+** disk.h - a wrapper around a port_fs that delays requests, reports a full
+** disk, or makes writes and syncs fail.
 **
-** The port below can be libuv's, the simulator's, or fault/fs.h. Requests
-** reach it in the order of their submission, and complete in that order, never
-** inside submit().
+** The wrapped port ('below') can be the real disk, the simulated disk, or the
+** wrapper in fault/fs.h. Requests reach it in the order of their submission,
+** and complete in that order, never inside submit().
 **
-** A request that fails here is not performed below. The callback of
-** fault_disk_on_sync_failed reports failed syncs to fault/fs.h, which then
-** drops the unsynced changes. */
+** A request with an injected failure never reaches the wrapped port. The
+** callback of fault_disk_on_sync_failed reports failed syncs to fault/fs.h,
+** which then drops the unsynced changes. */
 
 #ifndef RAFT_FAULT_DISK_H
 #define RAFT_FAULT_DISK_H
@@ -27,22 +27,22 @@ RAFT_HIDDEN_BEGIN
 ** out of memory. */
 struct fault_disk *fault_disk_new (struct port_fs *below,
                                    struct port_clock *clock);
-/* Drops pending requests. The port below must not complete them afterwards. */
+/* Frees the wrapper and drops its pending requests. The wrapped port must not
+** complete these requests afterwards. */
 void fault_disk_free (struct fault_disk *fault);
 
-/* Returns the interface through which a log uses the disk with these faults.
-** Valid until fault_disk_free. */
+/* Returns the port_fs that injects the faults. Valid until fault_disk_free. */
 struct port_fs *fault_disk_port (struct fault_disk *fault);
 
 /* Makes each sync take 'by' microseconds longer; 0: no delay. */
 void fault_disk_slow (struct fault_disk *fault, raft_time by);
 /* Lets files grow by only 'left' more bytes; FAULT_DISK_ENDLESS: no limit. */
 void fault_disk_fill (struct fault_disk *fault, uint64_t left);
-/* Lets the Nth write or sync after now fail; 0: none. */
+/* Makes the Nth write or sync from now on fail. If 'nth' is 0, none fails. */
 void fault_disk_fail (struct fault_disk *fault, uint64_t nth);
 
-/* Sets a function that is called for each sync that fails, before it
-** completes. */
+/* Sets a function that is called for each failing sync, before the sync's own
+** 'done' callback. */
 void fault_disk_on_sync_failed (struct fault_disk *fault,
                                 void (*lost) (void *owner,
                                               const struct fs_request *sync),

@@ -2,11 +2,11 @@
 **
 ** fs.c - holding writes and renames back until they are synced.
 **
-** Each request from above becomes one or more requests below, and completes
-** with the last of them. So requests complete in the order of their submission.
-** A write that is held back becomes a read of no bytes, which only keeps the
-** order. If memory runs out, an assertion fails, since this code is for tests
-** only. */
+** Each request of the caller ('above') becomes one or more requests to the
+** wrapped port ('below'), and completes when the last of these completes.
+** Requests therefore complete in the order of their submission. For a write
+** that is held back, an empty read is submitted to preserve that order. If
+** memory runs out, an assertion fails, since this code is for tests only. */
 
 #include "fault/fs.h"
 
@@ -18,33 +18,36 @@
 #include "base/panic.h"
 #include "fault/held.h"
 
-#define SECTOR ((size_t)512) /* bytes that a disk writes as a whole */
+#define SECTOR ((size_t)512) /* bytes that a disk writes atomically */
 
 struct fault_fs {
-  struct port_fs port; /* first member */
+  struct port_fs port; /* must be the first field */
   struct port_fs *below;
   struct held held;
-  /* requests below that are not complete, newest first */
+  /* pending requests to the wrapped port, newest first */
   struct fault_call *calls;
   bool lies;                   /* syncs do nothing */
-  unsigned moved; /* number of files that were renamed below to free a name */
+  unsigned moved; /* number of files renamed by free_name_below */
 };
 
-/* A request that was submitted below. */
+/* A request that was submitted to the wrapped port. */
 struct fault_call {
   struct fs_request request;
   struct fault_call *older;
   struct fault_call *newer;
   struct fault_fs *fault;
   struct fs_request *above;
-  struct fault_call *first; /* the first call for the same request from above */
-  int status;                  /* in the first call: the result of all calls */
+  struct fault_call *first; /* the first of the calls that serve 'above' */
+  /* The combined result of the calls that serve 'above'; stored in the first
+  ** call. */
+  int status;
   bool is_last;
   struct held_file *file;      /* for OPEN, CREATE and RENAME */
-  /* owned; to be written, or to be copied into the result of a read */
+  /* Data to write, or to copy into the result of a read. The call owns this
+  ** list. */
   struct held_write *writes;
-  size_t start;                /* for a read: size of the buffer before it */
-  char name[HELD_NAME_BYTES];       /* the file's name in the port below */
+  size_t start;                /* size of the result buffer before a read */
+  char name[HELD_NAME_BYTES];       /* file name in the wrapped port */
   char target[HELD_NAME_BYTES];
   struct raft_buffer nothing;  /* result buffer for a read of no bytes */
 };
@@ -105,7 +108,8 @@ static void insert_name (struct raft_buffer *out, size_t start,
   out->size += size;
 }
 
-/* Replaces names below by the names that the caller sees. */
+/* Replaces the file names in the wrapped port's listing with the names that the
+** caller sees. */
 static void translate_names (const struct fault_call *call) {
   struct raft_buffer *out = call->above->bytes;
   struct raft_buffer below;
@@ -247,8 +251,9 @@ static void do_read (struct fault_fs *fault, struct fs_request *above) {
   send (call);
 }
 
-/* Submits the held writes of a file below. 'first' is the first call for
-** 'above' so far, or NULL. Returns the first call. */
+/* Submits the held writes of a file to the wrapped port. 'first' is the first
+** call that was submitted for the request 'above', or NULL if there is none
+** yet. Returns the new value of 'first'. */
 static struct fault_call *write_out (struct fault_fs *fault,
                                      struct fs_request *above,
                                      struct held_file *file,
@@ -272,7 +277,8 @@ static struct fault_call *write_out (struct fault_fs *fault,
   return first;
 }
 
-/* Submits the last call for 'above'. */
+/* Submits the final call, whose completion also completes the caller's request
+** 'above'. */
 static void finish_with (struct fault_fs *fault, struct fs_request *above,
                          struct fault_call *first,
                          enum fs_operation operation) {
@@ -297,7 +303,8 @@ static void do_sync (struct fault_fs *fault, struct fs_request *above) {
   finish_with (fault, above, first, FS_SYNC);
 }
 
-/* Makes a call that renames a file below, as one of several for 'above'. */
+/* Creates a call that renames a file in the wrapped port. It is one of several
+** calls that serve the caller's request 'above'. */
 static struct fault_call *rename_below (struct fault_fs *fault,
                                         struct fs_request *above,
                                         struct held_file *file,
@@ -348,7 +355,7 @@ static void do_rename (struct fault_fs *fault, struct fs_request *above) {
   struct held_file *old = file_for (fault, above->target);
   struct fault_call *call = call_new (fault, above, FS_LIST);
   if (old != file) {
-    /* the file below stays until the rename is submitted */
+    /* The replaced file stays on the disk until the rename is submitted. */
     old->name[0] = '\0';
   }
   copy_name (file->name, above->target);
@@ -357,8 +364,9 @@ static void do_rename (struct fault_fs *fault, struct fs_request *above) {
   send (call);
 }
 
-/* A name that is free for the caller may still exist below, because the rename
-** of that file is held back. The file is then renamed below. */
+/* A name that the caller considers unused may still exist in the wrapped port,
+** because a rename is held back. In that case, moves the old file to a
+** temporary name. */
 static void free_name_below (struct fault_fs *fault, struct fs_request *above,
                              struct fault_call *call) {
   struct held_file *other = held_below (&fault->held, above->name);
@@ -413,7 +421,7 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   send (call);
 }
 
-/* ---- making and setting faults ----------------------------------------- */
+/* ---- construction and fault settings ----------------------------------- */
 
 struct fault_fs *fault_fs_new (struct port_fs *below) {
   struct fault_fs *fault
@@ -462,8 +470,8 @@ void fault_fs_on_sync_failed (struct fault_fs *fault,
   }
 }
 
-/* Drops the writes that a power loss would destroy, entirely or from a sector
-** on. */
+/* Simulates a power loss by dropping some unsynced writes and cutting others
+** short at a sector boundary. */
 static void drop_unsynced (struct fault_fs *fault, struct held_file *file,
                            uint64_t bits) {
   uint64_t number = 0;

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** fs.h - a disk that loses unsynced changes when the process is killed: a
-** layer above another port/fs.
+** fs.h - a disk that loses unsynced changes when the process is killed. It
+** wraps another port_fs ('below').
 **
 ** Writes and renames are held in memory until they are synced, and only then
-** submitted to the port below. The caller sees its own changes at once.
-** SIGKILL alone would keep the page cache and so prove nothing; with this
-** layer a killed process loses its unsynced changes as in a power loss.
+** submitted to the wrapped port. The caller sees its own changes at once.
+** SIGKILL alone does not test durability, because the page cache survives the
+** process. With this wrapper, a killed process loses its unsynced changes as in
+** a power loss.
 **
 ** Removals, and the creation of empty files, are not held back: losing them
 ** does no harm to the log. */
@@ -24,15 +25,15 @@ RAFT_HIDDEN_BEGIN
 /* 'below' must stay valid until fault_fs_free. Returns NULL when out of
 ** memory. */
 struct fault_fs *fault_fs_new (struct port_fs *below);
-/* Drops held changes and pending requests. The port below must not complete
-** these afterwards. */
+/* Frees the wrapper and drops its unsynced changes and pending requests. The
+** wrapped port must not complete these requests afterwards. */
 void fault_fs_free (struct fault_fs *fault);
 
-/* Returns the interface through which a log uses the disk with these faults.
-** Valid until fault_fs_free. */
+/* Returns the port_fs that injects the faults. Valid until fault_fs_free. */
 struct port_fs *fault_fs_port (struct fault_fs *fault);
 
-/* If 'lies', syncs succeed without any effect, which no correct disk does. */
+/* If 'lies' is true, syncs report success but make nothing durable. No correct
+** disk behaves this way. */
 void fault_fs_lie (struct fault_fs *fault, bool lies);
 
 /* To be called when a sync of a file or of the directory has failed. The
@@ -45,15 +46,15 @@ void fault_fs_on_sync_failed (struct fault_fs *fault,
 
 #define FAULT_FS_ALL UINT64_MAX
 
-/* To be called before the process kills itself. Writes held contents of files
-** to the port below: all with FAULT_FS_ALL, otherwise a part that is derived
-** from 'bits', since a power loss may also keep some sectors. Names stay as
-** they were last synced. Then calls last->done; the other fields of 'last' are
-** filled in here. */
+/* Call this function before the process kills itself. It writes unsynced file
+** contents to the wrapped port, because some sectors may survive a real power
+** loss. 'bits' is the seed that selects the surviving data, or FAULT_FS_ALL to
+** write everything. Unsynced renames are never performed. At the end last->done
+** is called. The caller need not set the other fields of 'last'. */
 void fault_fs_write_held (struct fault_fs *fault, uint64_t bits,
                           struct fs_request *last);
 
-/* The number of bytes that are held back. */
+/* Returns the number of unsynced bytes that are held in memory. */
 uint64_t fault_fs_held (const struct fault_fs *fault);
 
 RAFT_HIDDEN_END

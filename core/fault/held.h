@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** held.h - writes and renames that are held back from the disk below (fs.c).
+** held.h - writes and renames that fs.c holds in memory until they are synced.
 **
-** Contains the writes of each file in the order of their submission, the name
-** of each file as the caller sees it and below, and the open handles. If
-** memory runs out, an assertion fails, since this code is for tests only. */
+** For each file, this module stores the writes in order of submission, the name
+** that the caller sees, the name on the underlying disk, and the open handles.
+** If memory runs out, an assertion fails, since this code is for tests only. */
 
 #ifndef RAFT_FAULT_HELD_H
 #define RAFT_FAULT_HELD_H
@@ -14,17 +14,20 @@
 
 #define HELD_NAME_BYTES 64
 
-/* A write that was not submitted to the disk below yet. */
+/* A write that has not been submitted to the underlying disk yet. */
 struct held_write {
   struct held_write *next; /* in order of submission */
   uint64_t offset;
-  bool is_settled; /* its sync failed: it stays visible, but is never written */
-  struct raft_slice bytes; /* a copy */
+  /* The sync of this write failed. Reads still see the data, but it never
+  ** reaches the disk. */
+  bool is_settled;
+  struct raft_slice bytes; /* a copy of the caller's data */
 };
 
 struct held_file {
   struct held_file *next;
-  /* as the caller sees it; empty: removed or replaced */
+  /* The name that the caller sees. Empty if the file was removed or
+  ** replaced. */
   char name[HELD_NAME_BYTES];
   char name_below[HELD_NAME_BYTES];
   bool is_renamed;                  /* the names differ until the next sync */
@@ -51,7 +54,7 @@ RAFT_HIDDEN_BEGIN
 void *held_need (size_t size);
 void held_free (struct held *held);
 
-/* ---- files: NULL when there is none ------------------------------------ */
+/* ---- files (lookups return NULL for an unknown name) ------------------- */
 struct held_file *held_named (struct held *held, const char *name);
 struct held_file *held_below (struct held *held, const char *name);
 struct held_file *held_add (struct held *held, const char *name);
@@ -71,14 +74,14 @@ struct held_write *held_copy (uint64_t offset, const uint8_t *data,
 void held_append (struct held_file *file, struct held_write *write);
 void held_free_writes (struct held_write *first);
 /* Removes and returns the writes that a sync must perform. Writes whose sync
-** failed stay. A later write to the same file may overwrite them: so that
-** readers still see it, a copy of it stays, too. */
+** failed stay in the list. A copy of each later write stays as well, because
+** otherwise the failed write could hide the newer data from readers. */
 struct held_write *held_take (struct held_file *file);
-/* Marks all writes as never to be written. Returns the number of their
-** bytes. */
+/* Marks all held writes of the file so that they never reach the disk. Returns
+** their total size in bytes. */
 uint64_t held_settle (struct held_file *file);
-/* Returns the size that the caller sees of a file that has 'size' bytes on the
-** disk below. 'file' may be NULL. */
+/* Returns the size of a file including its held writes. 'size' is its size on
+** the underlying disk. 'file' may be NULL. */
 uint64_t held_end (const struct held_file *file, uint64_t size);
 
 RAFT_HIDDEN_END

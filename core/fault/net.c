@@ -6,8 +6,8 @@
 **                                          └─► a copy, later
 **
 ** Delayed messages to one member keep their order, except those that may be
-** overtaken. Random numbers come from the clock, and are drawn only for faults
-** with a probability above 0. */
+** overtaken. Random numbers are taken from port_clock, and only for faults with
+** a probability above 0. */
 
 #include "fault/net.h"
 
@@ -39,7 +39,7 @@ struct fault_late {
 };
 
 struct fault_net {
-  struct port_net port; /* first member */
+  struct port_net port; /* must be the first field */
   struct port_net *below;
   struct port_clock *clock;
   bool (*is_exempt) (struct port_net *below, uint64_t connection);
@@ -86,7 +86,8 @@ static bool happens (struct fault_net *fault, uint64_t permille) {
   return permille > 0 && draw (fault, PERMILLE) < permille;
 }
 
-/* Twice the delay is half as likely. */
+/* Returns a random delay with a long tail: a delay that is twice as long is
+** half as likely. */
 static raft_time draw_tail (struct fault_net *fault) {
   uint64_t longest = fault->tail_us;
   while (longest > 1 && draw (fault, 2) == 0) {
@@ -133,8 +134,8 @@ static void put (struct fault_net *fault, const struct fault_late *given,
   fault->late_count++;
 }
 
-/* The arrival time of a message. Replies go to many connections, so they keep
-** no order. */
+/* Returns the arrival time of a message. Replies to clients go to many
+** different connections, so their order is not preserved. */
 static raft_time arrival (struct fault_net *fault, struct fault_peer *peer,
                           raft_time now) {
   raft_time time = now + (peer != NULL ? peer->slow_us : 0);
@@ -157,7 +158,8 @@ static raft_time arrival (struct fault_net *fault, struct fault_peer *peer,
   return time;
 }
 
-/* Flips a bit in a copy, because others may read the same bytes. */
+/* Flips one bit in a copy of the message. The original bytes may be shared and
+** must not change. */
 static void damage (struct fault_net *fault, struct raft_slice *message) {
   struct raft_block *block
     = message->size > 0 ? raft_block_new (&raft_memory_plain, message->size)
@@ -173,8 +175,8 @@ static void damage (struct fault_net *fault, struct raft_slice *message) {
   *message = raft_slice_of (block, 0, block->size);
 }
 
-/* Applies the faults to a message and sends what is left. Takes ownership of
-** the message. */
+/* Applies the faults to a message and sends it, unless it is dropped. Takes
+** ownership of the message. */
 static void send_with_faults (struct fault_net *fault,
                               struct fault_late *late) {
   struct fault_peer *peer = find_or_add (fault, late->member);
@@ -196,7 +198,7 @@ static void send_with_faults (struct fault_net *fault,
   put (fault, late, time);
 }
 
-/* ---- the interface with the faults ------------------------------------- */
+/* ---- implementation of port_net ---------------------------------------- */
 
 static void send_message (struct port_net *port, raft_id member,
                           enum net_class class_, struct raft_slice message) {
@@ -229,7 +231,7 @@ static void know (struct port_net *port, raft_id member,
   fault->below->set_address (fault->below, member, address);
 }
 
-/* ---- making and setting faults ----------------------------------------- */
+/* ---- construction and fault settings ----------------------------------- */
 
 struct fault_net *fault_net_new (struct port_net *below,
                                  struct port_clock *clock,

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT
 **
-** net.h - a faulty network: a layer above another port/net that loses, delays,
-** duplicates and damages messages.
+** net.h - a wrapper around a port_net that loses, delays, duplicates and
+** damages messages.
 **
-** Blocked and slow links are set per peer, other faults for all messages.
-** Everything else is forwarded at once. This layer does not see connections:
-** the code that opens one must call fault_net_reaches first.
+** Links are blocked or slowed down per peer. The other faults apply to all
+** messages. Messages without a fault are forwarded at once. This layer does not
+** see connections, so code that opens a connection must call fault_net_reaches
+** first.
 **
-** Faults affect messages where they are sent. A block in one direction is set
-** at both ends: the sender then loses its messages, and the other end refuses
-** greetings. Peer 0 stands for all clients; since they are not members, their
-** requests are lost where they arrive. */
+** Faults are injected at the sender. To block one direction of a link, set the
+** block at both ends: the sender then drops its messages, and the receiver
+** refuses greetings. Peer 0 stands for all clients. Clients do not use this
+** wrapper, so their requests are dropped by the receiving member. */
 
 #ifndef RAFT_FAULT_NET_H
 #define RAFT_FAULT_NET_H
@@ -19,11 +20,14 @@
 #include "port/net.h"
 
 #define FAULT_NET_CLIENTS ((raft_id)0)
-#define FAULT_NET_PEERS_MAX 64 /* further peers never have faults */
-#define FAULT_NET_LATE_MAX 8192 /* delayed messages; further ones are lost */
+/* Maximum number of peers that can have faults of their own. */
+#define FAULT_NET_PEERS_MAX 64
+/* Maximum number of delayed messages. Messages beyond this limit are
+** dropped. */
+#define FAULT_NET_LATE_MAX 8192
 
-/* X(name, unit): settings for all messages, with the names of the simulator's
-** options. */
+/* The settings that apply to all messages, as X(name, unit). They have the same
+** names as the simulator's options. */
 #define FAULT_NET_SETTINGS(X)    \
   X(loss, "permille")            \
   X(duplicate, "permille")       \
@@ -40,7 +44,8 @@ struct fault_net;
 RAFT_HIDDEN_BEGIN
 
 /* 'below' and 'clock' must stay valid until fault_net_free. 'is_exempt' says
-** whether a connection has no faults. Returns NULL when out of memory. */
+** whether a connection is exempt from faults. Returns NULL when out of
+** memory. */
 struct fault_net *fault_net_new (struct port_net *below,
                                  struct port_clock *clock,
                                  bool (*is_exempt) (struct port_net *below,
@@ -49,8 +54,7 @@ struct fault_net *fault_net_new (struct port_net *below,
 ** be released. */
 void fault_net_free (struct fault_net *fault, bool release);
 
-/* Returns the interface through which a member uses the network with these
-** faults. Valid until fault_net_free. */
+/* Returns the port_net that injects the faults. Valid until fault_net_free. */
 struct port_net *fault_net_port (struct fault_net *fault);
 
 /* Blocks messages to a peer, or from it. */
@@ -58,9 +62,11 @@ void fault_net_block_outgoing (struct fault_net *fault, raft_id peer,
                                bool is_cut);
 void fault_net_block_incoming (struct fault_net *fault, raft_id peer,
                                bool is_deaf);
-/* Whether messages pass in both directions, which a greeting needs. */
+/* Returns whether messages pass in both directions, as the exchange of
+** greetings requires. */
 bool fault_net_reaches (const struct fault_net *fault, raft_id peer);
-/* Draws whether the next request of a client arrives. */
+/* Decides at random whether the next client request is delivered (true) or
+** dropped. */
 bool fault_net_hears_client (struct fault_net *fault);
 /* Delays each message to 'peer' by 'by' microseconds; 0: no delay. */
 void fault_net_slow (struct fault_net *fault, raft_id peer, raft_time by);

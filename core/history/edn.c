@@ -4,9 +4,9 @@
 **
 ** A keyword or symbol becomes a string without its colon; a vector, list or set
 ** becomes a list. The elements of a set are sorted, so that equal sets are
-** equal lists. Tags are ignored. What programs print that is not quite EDN is
-** read as well: characters (\a), numbers such as 3N and 1.5M, #"patterns" and
-** #<objects>. */
+** equal lists. Tags are ignored. The parser also accepts other forms that
+** Clojure programs print: characters (\a), numbers such as 3N and 1.5M,
+** #"patterns" and #<objects>. */
 
 #include <string.h>
 
@@ -142,8 +142,8 @@ static int read_word (struct parse *parse) {
 
 /* ---- containers -------------------------------------------------------- */
 
-/* Skips white space and tells in *is_closed whether the bracket follows, which
-** is skipped too. */
+/* Skips white space. If the closing bracket follows, skips it too and sets
+** *is_closed. */
 static int read_closer (struct parse *parse, char closer, unsigned depth,
                         bool *is_closed) {
   static const char *const wanted[] = { "a )", "a ]", "a }" };
@@ -157,7 +157,7 @@ static int read_closer (struct parse *parse, char closer, unsigned depth,
   return status;
 }
 
-/* A list, vector or set, whose opening bracket has been skipped. */
+/* Reads a list, vector or set. The caller has skipped the opening bracket. */
 static int read_list (struct parse *parse, char closer, bool is_set,
                       unsigned depth) {
   size_t first = parse->item_count;
@@ -186,8 +186,8 @@ static int read_list (struct parse *parse, char closer, bool is_set,
                 : parse_close_list (parse, start, count);
 }
 
-/* Reads a key. One that is neither a string nor an integer becomes a string, as
-** it is written. */
+/* Reads a map key. A key that is neither a string nor an integer is stored as
+** its source text. */
 static int read_key (struct parse *parse, unsigned depth) {
   size_t from = parse->at;
   size_t size = parse->out->size;
@@ -227,7 +227,7 @@ static int read_map (struct parse *parse, unsigned depth) {
       status = parse_edn (parse, depth + 1);
     }
     if (status == RAFT_OK && parse->out->data[value] == 0xc0) {
-      parse->out->size = key; /* nil: as if the key were not there */
+      parse->out->size = key; /* a key with the value nil is omitted */
     } else if (status == RAFT_OK) {
       status = parse_add_item (parse, key, value);
     }
@@ -238,7 +238,8 @@ static int read_map (struct parse *parse, unsigned depth) {
   return status == RAFT_OK ? parse_close_map (parse, start, first) : status;
 }
 
-/* #<java.lang.Object …>, up to the end of its line at most. */
+/* Reads a form such as #<java.lang.Object …>, which must end on the same
+** line. */
 static int read_object (struct parse *parse) {
   size_t from = parse->at;
   size_t at = from;

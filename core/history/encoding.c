@@ -36,7 +36,7 @@ static uint32_t unit_at (const struct encoding *encoding, size_t at) {
   return high << 8 | low;
 }
 
-/* Converts the bytes that wait, if they are a whole character. */
+/* Converts the pending bytes if they form a complete character. */
 static int convert (struct encoding *encoding, bool is_last,
                     struct raft_buffer *text) {
   uint32_t first = encoding->count >= 2 ? unit_at (encoding, 0) : 0;
@@ -70,8 +70,8 @@ static int read_utf16 (struct encoding *encoding, const uint8_t *data,
   return status;
 }
 
-/* Recognises the encoding by the first bytes. Returns how many of them are the
-** byte-order mark. */
+/* Recognises the encoding by the first bytes. Returns the length of the
+** byte-order mark, or 0 if there is none. */
 static size_t recognise (struct encoding *encoding) {
   const uint8_t *first = encoding->pending;
   size_t count = encoding->count;
@@ -118,8 +118,8 @@ static int read_bytes (struct encoding *encoding, const uint8_t *data,
            : raft_buffer_append (text, data, size);
 }
 
-/* Finds out how lines end. A carriage return that is the last byte so far does
-** not show it yet. */
+/* Detects the style of line endings. If the text so far ends with its first
+** carriage return, the decision is postponed, because a newline may follow. */
 static void recognise_ends (struct encoding *encoding,
                             const struct raft_buffer *text, size_t from) {
   size_t at = from;
@@ -135,8 +135,8 @@ static void recognise_ends (struct encoding *encoding,
 
 int encoding_read (struct encoding *encoding, const uint8_t *data, size_t size,
                    bool is_last, struct raft_buffer *text) {
-  /* Line ends in the earlier text are converted, except perhaps its last
-  ** byte. */
+  /* Start at the last byte of the earlier text, which may be a carriage return
+  ** that has not been converted yet. */
   size_t at = text->size > 0 ? text->size - 1 : 0;
   int status = read_bytes (encoding, data, size, is_last, text);
   if (status == RAFT_OK && encoding->ends == ENDS_UNKNOWN) {

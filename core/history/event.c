@@ -8,12 +8,12 @@
 #include "history/reader.h"
 #include "wire/value.h"
 
-#define SHOWN 40 /* bytes of a string that a message quotes */
+#define SHOWN 40 /* maximum bytes of a string quoted in an error message */
 
 /* ---- fields ------------------------------------------------------------ */
 
-/* Returns the field with this name; FIELD_COUNT: an unknown field, which is
-** ignored. */
+/* Returns the field with this name, or FIELD_COUNT for an unknown field, which
+** is ignored. */
 static enum reader_field field_of (const struct wire_view *name) {
   static const struct {
     const char *name;
@@ -92,7 +92,7 @@ static int read_value (struct reader *reader, struct reader_event *event,
   return status;
 }
 
-/* Skips the white space after a field, and the comma of JSON. */
+/* Skips the white space after a field, and in JSON also the comma. */
 static int read_separator (struct reader *reader) {
   struct parse *parse = &reader->parse;
   if (reader->form != READER_JSON) {
@@ -137,12 +137,12 @@ int reader_read_event (struct reader *reader, struct reader_event *event) {
   return status;
 }
 
-/* ---- meaning ----------------------------------------------------------- */
+/* ---- interpreting the fields ------------------------------------------- */
 
 struct meaning {
   struct reader *reader;
   const struct reader_event *event;
-  struct wire_value values[FIELD_COUNT]; /* WIRE_NIL: not there, or nil */
+  struct wire_value values[FIELD_COUNT]; /* WIRE_NIL if absent or nil */
 };
 
 static void read_meaning (struct meaning *meaning) {
@@ -164,7 +164,7 @@ static bool is_text (const struct wire_value *value, const char *text) {
          && memcmp (value->data, text, value->count) == 0;
 }
 
-/* Fails: "expected WHAT, got …" with the value of a field. */
+/* Reports the error "expected WHAT, got …", quoting the value of the field. */
 static int refuse (struct meaning *meaning, enum reader_field field,
                    const char *what) {
   const struct wire_value *value = &meaning->values[field];
@@ -192,7 +192,8 @@ static int refuse (struct meaning *meaning, enum reader_field field,
                     what, got.text);
 }
 
-/* Reads a time as microseconds. Jepsen writes -1 if it has none. */
+/* Reads a time as microseconds. Jepsen writes -1 for an event without a
+** time. */
 static int read_time (struct meaning *meaning, enum reader_field field,
                       const char *what, double *time) {
   const struct wire_value *value = &meaning->values[field];
@@ -211,8 +212,8 @@ static int read_time (struct meaning *meaning, enum reader_field field,
   return RAFT_OK;
 }
 
-/* Fails if a number of the field is not exact: different numbers would compare
-** equal after rounding. */
+/* Fails if the field contains a number that cannot be represented exactly,
+** because different numbers could compare equal after rounding. */
 static int check_exact (struct meaning *meaning, enum reader_field field) {
   struct parse *parse = &meaning->reader->parse;
   size_t at = meaning->event->fields[field].inexact;
@@ -234,7 +235,8 @@ static int check_exact (struct meaning *meaning, enum reader_field field) {
                       ? ", or use Lua 5.3 or later" : "");
 }
 
-/* Sets *number to the number of a field's value in a pool. */
+/* Interns the value of a field in 'pool', and sets *number to its number
+** there. */
 static int number_of (struct meaning *meaning, enum reader_field field,
                       struct raft_pool *pool, uint32_t *number) {
   const struct raft_buffer *values = &meaning->reader->values;
@@ -248,8 +250,8 @@ static int number_of (struct meaning *meaning, enum reader_field field,
                         meaning->event->fields[field].end - at, number);
 }
 
-/* Reads the name of the operation. Histories of transactions may have none;
-** they get the name that others use, "txn". */
+/* Reads the name of the operation. Transaction histories may omit the name, in
+** which case the customary name "txn" is used. */
 static int read_word (struct meaning *meaning, struct history_event *event) {
   struct raft_pool *words = &meaning->reader->history->words;
   const struct wire_value *f = &meaning->values[FIELD_F];
@@ -278,8 +280,9 @@ static int read_type (struct meaning *meaning, enum history_type *type) {
   return refuse (meaning, FIELD_TYPE, "type, one of invoke, ok, fail, info");
 }
 
-/* Whether the reason of a failed cas says that the value did not match. Only
-** letters are compared: "cas-mismatch", "CASMismatch", ":did-not-succeed". */
+/* Returns whether the reason given for a failed compare-and-set says that the
+** value did not match. Case and punctuation are ignored, so "cas-mismatch",
+** "CASMismatch" and ":did-not-succeed" all qualify. */
 static bool says_not_equal (const struct wire_value *reason) {
   static const char *const words[] = { "notequal", "mismatch", "casfailed",
                                        "didnotsucceed", "comparefailed" };
@@ -302,8 +305,9 @@ static bool says_not_equal (const struct wire_value *reason) {
   return false;
 }
 
-/* A cas that failed because the value did not match has taken effect: it
-** compared. Other failures show nothing about the value. */
+/* A compare-and-set that failed because of a mismatch has observed the value,
+** so it counts as having taken effect. Other failures reveal nothing about the
+** value. */
 static int read_failure (struct meaning *meaning,
                          struct history_event *event) {
   static const uint8_t no = 0xc2; /* false in MessagePack */
@@ -319,7 +323,8 @@ static int read_failure (struct meaning *meaning,
   return status;
 }
 
-/* Reads the fields that only a call has, or only the end of an operation. */
+/* Reads the fields that are specific to a call event or to a completion
+** event. */
 static int read_rest (struct meaning *meaning, struct history_event *event) {
   struct raft_pool *values = &meaning->reader->history->values;
   int status = RAFT_OK;
@@ -341,8 +346,9 @@ static int read_rest (struct meaning *meaning, struct history_event *event) {
            : status;
 }
 
-/* Some tests of Jepsen choose the value of a write only when it takes effect:
-** then its end has the value, and the call has none. */
+/* Some Jepsen tests choose the value of a write only when the write takes
+** effect. The call then has no value, so the value is copied from the
+** completion event. */
 static void complete_input (struct history *history) {
   static const char *const words[] = { "write", "put", "add", "append",
                                        "enqueue" };

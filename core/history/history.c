@@ -10,8 +10,8 @@
 #include "base/panic.h"
 #include "wire/value.h"
 
-/* Times may go back by 1/TOLERANCE of the history's duration: a recorder writes
-** down events a little later than they happen. */
+/* Times may jump backwards by 1/TOLERANCE of the history's duration, because
+** events are recorded slightly later than they happen. */
 #define TOLERANCE 1000
 
 void history_init (struct history *history, struct raft_memory *memory) {
@@ -135,7 +135,7 @@ int history_sort (struct history *history, bool *is_sorted) {
 
 /* ---- adding events ----------------------------------------------------- */
 
-/* Writes a process for a message: 3 or "client 3". */
+/* Formats the id of a process for an error message, such as 3 or "client 3". */
 static void show_process (const struct history *history, uint32_t process,
                           struct raft_detail *shown) {
   const struct raft_pool_entry *entry

@@ -38,7 +38,8 @@ static int hex_digit (uint8_t byte) {
   return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
-/* Reads the four digits of \u at 'at'; -1: they are not hexadecimal. */
+/* Reads the four digits of a \u escape at 'at'. Returns -1 if they are not
+** hexadecimal. */
 static int32_t read_unit (const struct parse *parse, size_t at) {
   int32_t unit = 0;
   size_t i;
@@ -52,7 +53,8 @@ static int32_t read_unit (const struct parse *parse, size_t at) {
   return unit;
 }
 
-/* Reads \uXXXX at *at, or two of them that are one character. */
+/* Reads a \uXXXX escape at *at, or two such escapes that form a surrogate
+** pair. */
 static int read_code_point (struct parse *parse, size_t *at) {
   int32_t unit = read_unit (parse, *at + 2);
   int32_t second;
@@ -72,7 +74,8 @@ static int read_code_point (struct parse *parse, size_t *at) {
   return encoding_put (&parse->scratch, (uint32_t)unit);
 }
 
-/* Reads the escape at *at. EDN has the same ones. */
+/* Reads the escape sequence at *at. JSON and EDN use the same escape
+** sequences. */
 static int read_escape (struct parse *parse, size_t *at) {
   static const char names[] = "\"\\/bfnrt";
   static const char bytes[] = "\"\\/\b\f\n\r\t";
@@ -180,8 +183,8 @@ static int read_word (struct parse *parse) {
   return status;
 }
 
-/* Steps over the comma or the bracket after an element. *is_closed tells which
-** it was. */
+/* Skips the comma or the closing bracket after an element. Sets *is_closed if
+** it was the bracket. */
 static int read_separator (struct parse *parse, uint8_t closer,
                            bool *is_closed) {
   (void)parse_json_space (parse);
@@ -195,7 +198,8 @@ static int read_separator (struct parse *parse, uint8_t closer,
   return parse_json_space (parse);
 }
 
-/* Whether the container is empty; steps over its closing bracket then. */
+/* Skips the opening bracket. If the container is empty, also skips the closing
+** bracket and returns true. */
 static bool is_empty (struct parse *parse, uint8_t closer) {
   parse->at++;
   (void)parse_json_space (parse);
@@ -221,7 +225,7 @@ static int read_list (struct parse *parse, unsigned depth) {
   return status == RAFT_OK ? parse_close_list (parse, start, count) : status;
 }
 
-/* Reads "name": and the white space after it. */
+/* Reads an object key, its colon and the following white space. */
 static int read_name (struct parse *parse) {
   int status;
   if (parse->at == parse->size || parse->text[parse->at] != '"') {
@@ -259,8 +263,9 @@ static bool put_special_number (struct parse *parse, size_t start,
   return false;
 }
 
-/* Appends the value of {"$number":…} or {"$bytes":…}, in place of what is in
-** 'out' from 'start' on. Returns false if this is another object. */
+/* If the object is {"$number":…} or {"$bytes":…}, replaces the output from
+** 'start' on with the value that the object stands for. Returns false for any
+** other object. */
 static bool put_special (struct parse *parse, size_t start,
                          const struct parse_item *item, int *status) {
   struct raft_buffer *out = parse->out;

@@ -3,8 +3,9 @@
 ** log.c - the lines of Jepsen's logs; see reader.h.
 **
 ** A line has tabs between process, type, name and value, and perhaps a reason
-** at its end. history.txt has only such lines; in jepsen.log and on the
-** console a logger writes something before them, which differs by version:
+** at its end. history.txt has only such lines. In jepsen.log and on the
+** console, each line has a logger prefix, which depends on the version of
+** Jepsen:
 **
 **   INFO  jepsen.util - 1    :invoke    :write    3
 **   INFO [2019-04-01 11:25:23,791] jepsen worker 1 - jepsen.util 1    :ok …
@@ -88,8 +89,8 @@ static int read_field (struct reader *reader, struct reader_event *event,
   return status;
 }
 
-/* Reads the reason, the rest of the line. Old logs have it in place of the
-** value: ":fail :read :timed-out". */
+/* Reads the rest of the line as the reason for a failure. Old logs have the
+** reason in place of the value: ":fail :read :timed-out". */
 static int read_reason (struct reader *reader, size_t value,
                         struct reader_event *event) {
   struct parse *parse = &reader->parse;
@@ -156,7 +157,8 @@ int reader_read_line (struct reader *reader) {
   return parse_expected (parse, from, "PROCESS :TYPE :F VALUE in each line");
 }
 
-/* Reads a line that is not part of the text. Errors are reported at 'at'. */
+/* Reads a log line from a separate buffer instead of the input text. Errors are
+** reported at position 'at' of the input text. */
 static int read_other_line (struct reader *reader,
                             const struct raft_buffer *line, size_t at) {
   struct parse *parse = &reader->parse;

@@ -11,7 +11,7 @@
 
 #include "wire/value.h"
 
-#define SHOWN 40 /* bytes of the text that a message quotes */
+#define SHOWN 40 /* maximum bytes of the text quoted in an error message */
 
 void parse_init (struct parse *parse, struct raft_buffer *out,
                  int64_t integer_max) {
@@ -30,7 +30,7 @@ void parse_free (struct parse *parse) {
   parse->item_count = parse->item_capacity = 0;
 }
 
-/* ---- mistakes ---------------------------------------------------------- */
+/* ---- errors ------------------------------------------------------------ */
 
 int parse_expected (struct parse *parse, size_t at, const char *what) {
   char shown[SHOWN + 1];
@@ -71,8 +71,8 @@ struct literal {
   long exponent;
 };
 
-#define DIGITS_MOST 19       /* so many digits fit into 64 bits */
-#define DIGITS_COPIED 800    /* no double needs more to be rounded right */
+#define DIGITS_MOST 19       /* decimal digits that always fit into 64 bits */
+#define DIGITS_COPIED 800    /* enough digits to round any double correctly */
 #define EXPONENT_MOST 100000 /* far beyond what a double can hold */
 
 static bool is_digit (uint8_t byte) {
@@ -89,8 +89,8 @@ static void add_digit (struct literal *literal, uint8_t byte, bool is_after) {
   literal->exponent -= is_after;
 }
 
-/* Returns the number of bytes that belong to the exponent "e-5", 0: none is
-** there. */
+/* Reads an exponent such as "e-5". Returns its length in bytes, or 0 if there
+** is no exponent. */
 static size_t read_exponent (const uint8_t *text, size_t size,
                              struct literal *literal) {
   bool is_negative = size > 1 && text[1] == '-';
@@ -105,7 +105,7 @@ static size_t read_exponent (const uint8_t *text, size_t size,
   return at > first ? at : 0;
 }
 
-/* Returns the number of bytes that belong to the number, 0: none is there. */
+/* Reads a number. Returns its length in bytes, or 0 if there is no number. */
 static size_t read_literal (const uint8_t *text, size_t size,
                             struct literal *literal) {
   size_t at = size > 0 && (text[0] == '-' || text[0] == '+') ? 1 : 0;
@@ -160,7 +160,8 @@ static double read_double (const uint8_t *text, size_t size) {
   return strtod (copy, NULL);
 }
 
-/* The double that is nearest to a number. 'text' begins with its digits. */
+/* Returns the double that is nearest to the literal. 'text' points to the
+** literal's digits. */
 static double double_of (const struct literal *literal, const uint8_t *text,
                          size_t size) {
   static const double powers[]
@@ -178,7 +179,8 @@ static double double_of (const struct literal *literal, const uint8_t *text,
   return literal->is_negative ? -value : value;
 }
 
-/* Whether a number is an integer that is exact for the reader. */
+/* Returns whether the literal is an integer within the range given by
+** 'integer_max'. */
 static bool integer_of (const struct parse *parse,
                         const struct literal *literal, int64_t *integer) {
   uint64_t most = (uint64_t)parse->integer_max;
@@ -289,8 +291,8 @@ static int compare_keys (const void *left, const void *right) {
   return a->text == NULL ? -1 : 1;
 }
 
-/* Puts the items into the order of 'items', without repetitions. Returns their
-** number in *count. */
+/* Rewrites the container's elements in the order of 'items', and drops
+** duplicates. Sets *count to the number of remaining elements. */
 static int arrange (struct parse *parse, size_t start, size_t first,
                     size_t *count) {
   struct raft_buffer *out = parse->out;

@@ -6,7 +6,7 @@
 ** form of wire/value.h, so that equal values have equal bytes. There is one
 ** exception: a map with the keys 1, 2, … remains a map. The text may be
 ** incomplete: then the parser returns PARSE_MORE, and the caller starts again
-** at the same position when more of the text has come.
+** at the same position when more of the text has arrived.
 **
 ** All functions return RAFT_OK, PARSE_MORE, RAFT_ENOMEM, RAFT_ETOO_LARGE or
 ** RAFT_EMALFORMED. After RAFT_EMALFORMED, 'at' is the position of the mistake
@@ -21,7 +21,8 @@
 #define PARSE_MORE 1
 #define PARSE_NONE SIZE_MAX /* stands for no position */
 
-/* An element of a map or set that is not closed yet, as positions in 'out'. */
+/* An element of a map or set that is still being parsed. The offsets refer to
+** 'out'. */
 struct parse_item {
   size_t key; /* in a set: the element */
   size_t value;
@@ -37,10 +38,10 @@ struct parse {
   size_t at;
   bool is_last; /* the text is complete */
   bool is_line; /* the text is one line of a log */
-  /* The reader of the history represents integers exactly from -integer_max to
-  ** integer_max. */
+  /* The program that uses the history can represent the integers from
+  ** -integer_max to integer_max exactly. */
   int64_t integer_max;
-  size_t inexact; /* position of a number that is not exact; PARSE_NONE */
+  size_t inexact; /* position of a number that was rounded, or PARSE_NONE */
   struct raft_buffer *out;
   struct raft_buffer scratch;
   struct parse_item *items; /* items of all open containers */
@@ -55,8 +56,8 @@ void parse_init (struct parse *parse, struct raft_buffer *out,
                  int64_t integer_max);
 void parse_free (struct parse *parse);
 
-/* Fails: "expected WHAT, got …" with the text at position 'at'. Returns
-** PARSE_MORE if the text ends there and may go on. */
+/* Reports the error "expected WHAT, got …", quoting the text at position 'at'.
+** Returns PARSE_MORE instead if the text ends there and more may arrive. */
 int parse_expected (struct parse *parse, size_t at, const char *what);
 
 /* Appends the string of 'size' bytes at 'at'. */
@@ -64,23 +65,25 @@ int parse_put_string (struct parse *parse, size_t at, size_t size);
 
 /* Appends the number that is written in 'size' bytes at 'at'. Returns
 ** RAFT_EINVALID if it is not a number. A number may end in N or M, as in
-** Clojure. A number that cannot be exact is rounded, and 'inexact' is set. */
+** Clojure. A number that cannot be represented exactly is rounded, and
+** 'inexact' is set. */
 int parse_put_number (struct parse *parse, size_t at, size_t size);
 
-/* A container: parse_open appends a head and returns its position in *start.
-** After the elements parse_close_list corrects the head. The functions for maps
-** and sets also take the index of the first item, the value of 'item_count'
-** when the container was opened; they sort the items and remove them. */
+/* These functions encode a container. parse_open appends a provisional header
+** and sets *start to its position. After the elements have been appended, a
+** parse_close function corrects the header. For maps and sets, 'first' is the
+** value that 'item_count' had when the container was opened. Closing a map or
+** set sorts its items and removes them from 'items'. */
 int parse_open (struct parse *parse, unsigned depth, size_t *start);
 int parse_close_list (struct parse *parse, size_t start, size_t count);
 int parse_close_map (struct parse *parse, size_t start, size_t first);
 int parse_close_set (struct parse *parse, size_t start, size_t first);
-/* Adds an item whose key begins at 'key' and whose value at 'value'; the value
-** ends where 'out' ends now. */
+/* Adds an item. 'key' and 'value' are the offsets in 'out' at which its key and
+** value begin. The value extends to the current end of 'out'. */
 int parse_add_item (struct parse *parse, size_t key, size_t value);
 
-/* json.c and edn.c: appends the value at 'at'. 'depth' counts the containers
-** around it. */
+/* These functions parse the value at 'at' and append it to 'out'. 'depth'
+** counts the containers around it. */
 int parse_json (struct parse *parse, unsigned depth);
 int parse_edn (struct parse *parse, unsigned depth);
 
@@ -88,8 +91,8 @@ int parse_edn (struct parse *parse, unsigned depth);
 int parse_json_string (struct parse *parse);
 
 /* Skips white space. In EDN that includes commas, comments and discarded values
-** ("#_ value"). A byte-order mark is white space, since files that begin with
-** one may have been joined. */
+** ("#_ value"). A byte-order mark counts as white space, because the text may
+** consist of several concatenated files. */
 int parse_json_space (struct parse *parse);
 int parse_edn_space (struct parse *parse, unsigned depth);
 

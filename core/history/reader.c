@@ -75,8 +75,8 @@ static int refuse_binary (struct parse *parse) {
   return RAFT_OK;
 }
 
-/* Skips white space and recognises the form by what follows: an object with
-** names in quotation marks is JSON, other brackets are EDN. */
+/* Skips white space and detects the format from the text that follows. An
+** object with quoted keys means JSON, and any other bracket means EDN. */
 static int recognise (struct reader *reader) {
   struct parse *parse = &reader->parse;
   size_t at;
@@ -118,8 +118,8 @@ static int skip_space (struct reader *reader) {
   return RAFT_OK;
 }
 
-/* Reads a bracket around all events, if there is one. Files with such lists may
-** have been joined. Returns whether it has read one. */
+/* Skips the opening or closing bracket of a list of events, and returns whether
+** there was such a bracket. Concatenated files may contain several lists. */
 static bool read_bracket (struct reader *reader) {
   struct parse *parse = &reader->parse;
   uint8_t byte = parse->text[parse->at];

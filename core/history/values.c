@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** values.c - dividing values into a key and a value, and finding the first
+** values.c - splitting pairs into a key and a value, and finding the initial
 ** value of registers; see history.h.
 **
 ** jepsen.independent gives each operation a pair: [KEY 3] to write 3, [KEY nil]
-** to read. No history of a single object has such a read, because a read is
-** called with nil. */
+** to read. Such a read identifies this format, because in the history of a
+** single object a read is called with plain nil. */
 
 #include <string.h>
 
@@ -43,7 +43,8 @@ static bool is_nil (const struct wire_view *value) {
   return value->size == 1 && value->data[0] == 0xc0;
 }
 
-/* Whether a value is [nil …], as in the calls of a register with versions. */
+/* Returns whether a value is a pair that starts with nil, as in the calls on a
+** versioned register. */
 static bool is_without_version (const struct wire_view *value) {
   return value->size > 2 && value->data[0] == 0x92 && value->data[1] == 0xc0;
 }
@@ -82,7 +83,8 @@ static int number_of (struct history *history, const struct wire_view *value,
                                          value->size, number);
 }
 
-/* Finds the number of the value [OLD NEW], given [KEY OLD NEW]. */
+/* Given the elements [KEY OLD NEW], interns the value [OLD NEW] and sets
+** *number to its number. */
 static int number_of_rest (struct history *history,
                            const struct elements *elements,
                            uint32_t *number) {
@@ -137,7 +139,7 @@ int history_split_pairs (struct history *history) {
   return status;
 }
 
-/* ---- the first value of registers -------------------------------------- */
+/* ---- the initial value of registers ------------------------------------ */
 
 static bool is_zero (const struct history *history, uint32_t value) {
   const struct raft_pool_entry *entry;
@@ -148,7 +150,7 @@ static bool is_zero (const struct history *history, uint32_t value) {
   return entry->size == 1 && entry->data[0] == 0;
 }
 
-/* What an event shows about the value 0 of a register. */
+/* What an event reveals about whether a register's initial value is 0. */
 enum zero { ZERO_UNKNOWN, ZERO_SEEN, ZERO_WRITTEN, ZERO_NIL };
 
 static enum zero see (const struct history *history, uint32_t event) {
@@ -175,7 +177,7 @@ static enum zero see (const struct history *history, uint32_t event) {
   return pair.count == 2 && is_end && is_ok && pair.at[0].data[0] == 0
              && (operation->output == HISTORY_NONE
                  || raft_pool_get (&history->values, operation->output)
-                        ->data[0] != 0xc2) /* false */
+                        ->data[0] != 0xc2) /* 0xc2 encodes false */
            ? ZERO_SEEN
            : ZERO_UNKNOWN;
 }

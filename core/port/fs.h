@@ -30,17 +30,18 @@ enum fs_operation {
   FS_OPEN,   /* open 'name' to read and write; sets file, size */
   FS_CREATE, /* create 'name', which must not exist; sets file */
   FS_CLOSE,  /* close 'file' */
-  /* Set the length of 'file' to 'size' bytes of zeros and reserve disk blocks
-  ** for them. */
+  /* Fill 'file' with zeros to a length of 'size' bytes, and reserve disk blocks
+  ** for these bytes. */
   FS_ALLOCATE,
-  /* Read 'size' bytes at 'offset' and append them to 'bytes'. Returns fewer at
-  ** the end of the file. */
+  /* Read 'size' bytes at 'offset' and append them to 'bytes'. Reads fewer bytes
+  ** at the end of the file. */
   FS_READ,
   FS_WRITE,          /* write all slices one after another at 'offset' */
   FS_SYNC,           /* make everything written to 'file' durable (fdatasync) */
   FS_RENAME,         /* rename 'name' to 'target', replacing an existing file */
   FS_REMOVE,         /* remove 'name' */
-  FS_SYNC_DIRECTORY, /* make created, renamed and removed files durable */
+  /* Make the creation, renaming and removal of files durable. */
+  FS_SYNC_DIRECTORY,
 };
 
 struct fs_request {
@@ -50,8 +51,8 @@ struct fs_request {
   const char *target; /* FS_RENAME: the new name */
   uint64_t offset;    /* in bytes */
   uint64_t size;      /* in bytes; FS_OPEN: returns the file size */
-  /* FS_WRITE. The submitter keeps the array and its references valid until
-  ** 'done'. */
+  /* FS_WRITE: the data to write. The submitter keeps the array and the data
+  ** valid until 'done' is called. */
   const struct raft_slice *slices;
   size_t slice_count;
   struct raft_buffer *bytes; /* FS_READ, FS_LIST: must use raft_memory_plain */
@@ -64,10 +65,11 @@ struct fs_request {
 };
 
 struct port_fs {
-  /* Starts a request. 'request' must stay valid until its 'done'. Cannot
-  ** fail. */
+  /* Starts a request. 'request' must stay valid until its 'done' callback is
+  ** called. This function cannot fail. */
   void (*submit) (struct port_fs *fs, struct fs_request *request);
-  /* The most bytes that are worth reading before they are needed; may be 0. */
+  /* How many bytes a reader should read ahead at most. 0 disables reading
+  ** ahead. */
   uint64_t read_ahead_bytes;
 };
 

@@ -14,9 +14,10 @@
 ** entries in order and without gaps.
 **
 ** The log says which code a machine runs (wire/machine_version.h). An upgrade
-** is MACHINE_PREPARE, then MACHINE_SWITCH or MACHINE_DISCARD. In between there
-** is no frozen or partly restored state, and no entry is applied. Queries and
-** digests go to the old state, if it is still open. */
+** begins with MACHINE_PREPARE and ends with MACHINE_SWITCH or MACHINE_DISCARD.
+** During an upgrade no snapshot is being taken or restored, and no entry is
+** applied. Queries and digests use the old state, if that state is still
+** open. */
 
 #ifndef RAFT_PORT_MACHINE_H
 #define RAFT_PORT_MACHINE_H
@@ -43,8 +44,9 @@ struct machine_entry {
 ** results. One call with 256 entries can therefore produce up to 256 MiB. */
 #define MACHINE_RESULT_MAX ((size_t)1024 * 1024)
 
-/* Bytes reserved before a result in a separate block, so that the header of
-** the response can be written in front of it without copying the result. */
+/* The number of bytes left free at the start of a block that holds a large
+** result. The header of the response is written there, so the result need not
+** be copied. */
 #define MACHINE_HEAD_BYTES 16
 
 /* The result of one command. */
@@ -62,28 +64,34 @@ struct machine_result {
 
 /* One version of a machine's code. */
 struct machine_version {
-  uint64_t number;     /* from 1; 0: none, the member's own file runs */
+  /* Versions count from 1. The number 0 means that there is no version, and the
+  ** member runs its local machine file. */
+  uint64_t number;
   uint64_t hash;       /* XXH3-64 of 'code' */
   const uint8_t *code; /* a canonical map; valid during the call */
   size_t code_size;
 };
 
 enum machine_operation {
-  /* Create the machine with the code of 'version', after closing any states
-  ** that it has. Sets held_index, held_version, hash and vm. Without a version
-  ** it also appends the code of its own file to 'bytes', or nothing if it has
-  ** no versions. A second map may follow: the code to store instead if the log
-  ** has no command yet. RAFT_ENOT_FOUND without a version: no file was given;
-  ** 'vm' is set, and the member waits for a version. */
+  /* Close any open states, and create the machine from the code of 'version'.
+  ** Sets held_index, held_version, hash and vm.
+  **
+  ** If no version is given, the local machine file is loaded, and its code is
+  ** appended to 'bytes' as a map, provided that the machine supports versions.
+  ** A second map may follow, with the code to store instead if the log has no
+  ** command yet. If there is neither a version nor a file, the request sets
+  ** 'vm' and fails with RAFT_ENOT_FOUND, and the member waits for a version. */
   MACHINE_OPEN,
   MACHINE_APPLY,  /* apply 'entries'; sets results and bytes */
   MACHINE_QUERY,  /* answer a query; sets one result and bytes */
   MACHINE_DIGEST, /* compute a hash of the current state */
-  /* Freeze the current state for a snapshot, while later entries are applied.
-  ** RAFT_ENO_METHOD: the machine does not support snapshots. */
+  /* Freeze the current state so that a snapshot can be read from it while later
+  ** entries are applied. RAFT_ENO_METHOD: the machine does not support
+  ** snapshots. */
   MACHINE_SNAPSHOT,
-  /* Append the next piece of the frozen state to 'bytes', or nothing at its
-  ** end. The frozen state is released after the end and after an error. */
+  /* Append the next piece of the frozen state to 'bytes'. Nothing is appended
+  ** once all pieces have been returned. The frozen state is released at that
+  ** point, or after an error. */
   MACHINE_PULL,
   MACHINE_DROP,    /* release a frozen or partly restored state */
   MACHINE_RESTORE, /* start to restore a state from a snapshot */
@@ -92,14 +100,16 @@ enum machine_operation {
   ** is no usable state until another restore succeeds. */
   MACHINE_RESTORED,
   /* Convert the state to the code of 'version', and set 'hash' to a hash of the
-  ** state that is equal on all members. entries[0] is the entry of the version,
-  ** without payload. Without 'closes_first' the old state stays usable, also
-  ** after an error. Errors: RAFT_EAPPLY_FAILED (the code does not load, or
-  ** raises an error), RAFT_EBUSY (nothing was done: this conversion needs
-  ** 'closes_first'), RAFT_ECANCELLED, and errors local to this member:
-  ** RAFT_ENOMEM, RAFT_ENOT_FOUND (a file), RAFT_EMACHINE. */
+  ** state that is equal on all members. entries[0] is the log entry that
+  ** proposed the version, without its payload. Without 'closes_first' the old
+  ** state stays usable, even after an error. Errors: RAFT_EAPPLY_FAILED (the
+  ** code does not load, or raises an error), RAFT_EBUSY (nothing was done: this
+  ** conversion needs 'closes_first'), RAFT_ECANCELLED, and errors local to this
+  ** member: RAFT_ENOMEM, RAFT_ENOT_FOUND (a file is missing), RAFT_EMACHINE. */
   MACHINE_PREPARE,
-  MACHINE_SWITCH,  /* continue with the converted state; sets 'hash' as OPEN */
+  /* Continue with the converted state. Sets 'hash' in the same way as
+  ** MACHINE_OPEN. */
+  MACHINE_SWITCH,
   MACHINE_DISCARD, /* release the converted state, if there is one */
   MACHINE_CLOSE
 };
@@ -109,23 +119,26 @@ enum machine_operation {
 
 struct machine_request {
   enum machine_operation operation;
-  /* APPLY; QUERY: one entry. Valid until 'done'. */
+  /* The commands for APPLY, or a single entry for QUERY. The array must stay
+  ** valid until 'done' is called. */
   const struct machine_entry *entries;
   size_t entry_count;
   /* Array of entry_count elements, provided by the caller. */
   struct machine_result *results;
   struct raft_buffer bytes; /* must use raft_memory_plain */
-  raft_index held_index;    /* OPEN: index up to which the machine has state */
+  /* OPEN: the last index that the machine's stored state already includes. */
+  raft_index held_index;
   uint64_t held_version;    /* OPEN: version of that state; 0 means 1 */
   struct machine_version version; /* OPEN, PREPARE */
-  /* PREPARE: close the old state before the new one is built, or change the
-  ** machine's own files. Undoing that takes OPEN and restoring a snapshot. */
+  /* PREPARE: allows the machine to close the old state before it builds the new
+  ** state, or to change its own files. To undo such a conversion, the member
+  ** must send OPEN and restore a snapshot. */
   bool closes_first;
   /* PREPARE: the upgrade can still be refused, so the machine may also check
   ** that the new code restores its own snapshots. */
   bool is_trial;
-  /* PREPARE: set by the member's thread while the request is performed. The
-  ** machine then gives up soon, also in an endless loop. */
+  /* PREPARE: the member's thread sets this flag to cancel the running request.
+  ** The machine then stops soon, even if its code is in an endless loop. */
   _Atomic bool is_cancelled;
   uint64_t hash;            /* OPEN: hash of the source; DIGEST: of the state */
   struct machine_state_request state; /* SNAPSHOT, PULL, DIGEST */
@@ -142,8 +155,8 @@ struct machine_request {
 };
 
 struct port_machine {
-  /* Starts a request. 'request' must stay valid until its 'done'. Cannot
-  ** fail. */
+  /* Starts a request. 'request' must stay valid until its 'done' callback is
+  ** called. This function cannot fail. */
   void (*submit) (struct port_machine *port, struct machine_request *request);
 };
 
@@ -152,8 +165,8 @@ struct port_machine {
 struct machine {
   void (*perform) (struct machine *machine, struct machine_request *request);
   void (*free) (struct machine *machine);
-  /* APPLY and QUERY may run on another thread than earlier requests did. Only
-  ** 'perform' changes this flag. */
+  /* If true, APPLY and QUERY need not run on the same thread as earlier
+  ** requests. Only 'perform' changes this flag. */
   bool runs_on_any_thread;
 };
 

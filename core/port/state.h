@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** state.h - the fields of a request to the machine that concern taking a
-** snapshot beside commands, and comparing states. A machine may ignore them. */
+** state.h - the fields of a machine request that are used to take snapshots in
+** the background and to compare the states of members. A machine may ignore
+** these fields. */
 
 #ifndef RAFT_PORT_STATE_H
 #define RAFT_PORT_STATE_H
 
 #include "base/types.h"
 
-/* What it means if two members have different hashes of their states. These
+/* What can be concluded when the state hashes of two members differ. These
 ** numbers are part of the wire protocol. */
 enum machine_evidence {
   MACHINE_EVIDENCE_NONE, /* there is no hash */
@@ -17,43 +18,52 @@ enum machine_evidence {
   MACHINE_EVIDENCE_STRONG /* the states differ */
 };
 
-/* What MACHINE_PULL means if it returns no bytes. */
+/* The reason why a MACHINE_PULL request returned no bytes. */
 enum machine_progress {
   MACHINE_AT_END,
-  MACHINE_WORKING, /* ask again at once; other requests may come first */
-  MACHINE_WAITING  /* another process works: ask again a little later */
+  /* The next piece is not ready. Repeat PULL without a delay; other requests
+  ** may run in between. */
+  MACHINE_WORKING,
+  /* A child process is producing the snapshot. Repeat PULL after a short
+  ** delay. */
+  MACHINE_WAITING
 };
 
-/* What MACHINE_DIGEST returns. A view other than the hash is appended to
-** 'bytes' as one value; 'message' then names the place in the code to look at.
-** No view halts the machine. RAFT_EAPPLY_FAILED: there is no such view, or the
-** machine has reached a limit while it made the view. */
+/* Selects what MACHINE_DIGEST returns. Every view except the hash is appended
+** to 'bytes' as one value, and 'message' is set to the source location that the
+** user should inspect. Computing a view never halts the machine. The request
+** fails with RAFT_EAPPLY_FAILED if the machine lacks the view, or reaches a
+** limit while computing it. */
 enum machine_view {
   MACHINE_VIEW_HASH,
-  /* The result of digest(), or else of snapshot(). 'message' points to
-  ** apply(). */
+  /* The result of the machine's digest(), or of snapshot() if there is no
+  ** digest(). 'message' is the source location of apply(). */
   MACHINE_VIEW_STATE,
-  /* The fields of the instance. 'message' points to snapshot(). */
+  /* The fields of the machine instance. 'message' is the source location of
+  ** snapshot(). */
   MACHINE_VIEW_FIELDS
 };
 
 struct machine_state_request {
-  /* SNAPSHOT, set by the real runtime: commands should not wait. The machine
-  ** may fork, and PULL may return no bytes before the end. */
+  /* The real runtime sets this flag for SNAPSHOT so that commands do not have
+  ** to wait for the snapshot. The machine may fork, and PULL may return no
+  ** bytes before the end. */
   bool in_background;
   /* SNAPSHOT: the last PULL should set 'evidence' and the request's 'hash'. */
   bool is_compared;
   enum machine_view view;         /* DIGEST */
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */
-  /* Set by the last PULL with weak evidence: the hash that the state has after
-  ** one restore, and keeps after another. 0: there is no such hash. */
+  /* The hash of the state after it has been restored from the snapshot,
+  ** provided that a second save and restore leaves this hash unchanged;
+  ** otherwise 0. The last PULL sets this field if the evidence is weak. */
   uint64_t restored_hash;
   bool is_forked;                 /* set by SNAPSHOT */
-  /* Set by a PULL that fails: the child process was lost. The next snapshot is
-  ** taken without forking. */
+  /* Set by a PULL that failed because the child process was lost. The next
+  ** snapshot is taken without forking. */
   bool should_retry;
-  /* Set by DIGEST with a view: equal states answer queries equally. */
+  /* Set by DIGEST with a view if the machine runs in the sandbox, where equal
+  ** states give equal answers to queries. */
   bool is_sandboxed;
 };
 

@@ -16,7 +16,7 @@
 
 static void next_block (struct rescue *rescue);
 
-/* ---- the end ----------------------------------------------------------- */
+/* ---- finishing --------------------------------------------------------- */
 
 static void end (struct rescue *rescue) {
   wal_snapshot_reader_free (&rescue->reader);
@@ -27,14 +27,14 @@ static void end (struct rescue *rescue) {
 
 static void on_file_closed (struct wal_snapshot_reader *reader, int status,
                             const uint8_t *data, size_t size) {
-  (void)status; /* the file was only read */
+  (void)status; /* closing a file that was only read cannot lose data */
   (void)data;
   (void)size;
   end (reader->owner);
 }
 
-/* Only the first error is kept: it concerns the newest snapshot, and explains
-** most. */
+/* Only the first error message is kept. It concerns the newest snapshot and is
+** therefore the most useful. */
 static void close_file (struct rescue *rescue, int status,
                         const struct raft_detail *detail) {
   rescue->snapshot_status = status;
@@ -62,7 +62,7 @@ static void damaged (struct rescue *rescue, int status) {
   close_file (rescue, status, &why);
 }
 
-/* ---- the part that is not the machine's -------------------------------- */
+/* ---- metadata ---------------------------------------------------------- */
 
 static int add_image (struct rescue *rescue,
                       struct replica_meta_writer *writer) {
@@ -74,7 +74,8 @@ static int add_image (struct rescue *rescue,
   return status;
 }
 
-/* The metadata contains entry 1 of the new cluster. */
+/* Encodes the snapshot's metadata, with entry 1 replaced by the first entry of
+** the new cluster. */
 static int encode_meta (struct rescue *rescue) {
   struct replica_meta_writer writer;
   bool is_whole = false;

@@ -2,8 +2,8 @@
 **
 ** inside.h - the state of one recovery.
 **
-** read_directory.c reads the old directory, copy_snapshot.c its snapshot.
-** recover.c creates the new directory, and write_log.c fills it.
+** read_directory.c reads the old directory, and copy_snapshot.c copies its
+** snapshot. recover.c creates the new directory, and write_log.c fills it.
 **
 **   lock, list ─► segments ─► snapshots, newest first ─► looked
 **                                                          │ 'into' given
@@ -41,7 +41,8 @@ struct rescue {
   struct wal_snapshot_head head; /* the usable snapshot; index 0: none */
   struct wal_snapshot_reader reader;
   uint64_t block;             /* the next block to read */
-  struct session_table like;  /* empty: has the session limits for decoding */
+  /* An empty table that supplies the session limits for decoding. */
+  struct session_table like;
   struct replica_meta_reader decoding;
   struct replica_meta meta;
   bool has_meta;
@@ -58,7 +59,7 @@ struct rescue {
   raft_index next;            /* the next entry to copy */
   uint64_t ticket;            /* ticket of the last write */
   uint64_t durable;
-  uint64_t waiting_bytes;     /* written, and perhaps not durable */
+  uint64_t waiting_bytes;     /* bytes written that may not be durable yet */
   bool is_waiting;            /* waits for writes to become durable */
   bool is_complete;           /* the last entry is written */
 };
@@ -67,12 +68,13 @@ RAFT_HIDDEN_BEGIN
 
 /* ---- recover.c --------------------------------------------------------- */
 
-/* Records an error; the first one counts. */
+/* Records an error, unless an earlier error is already recorded. */
 void rescue_fail (struct rescue *rescue, int status,
                   const struct raft_detail *detail);
 /* Like rescue_fail, with the standard text of the error code. */
 void rescue_fail_plainly (struct rescue *rescue, int status);
-/* The old directory has been read, or 'status' says why not. */
+/* Called when reading the old directory has finished. If reading failed,
+** 'status' holds the error. */
 void rescue_looked (struct rescue *rescue);
 /* Calls 'done' with 'status', and on success with 'survivor'. */
 void rescue_end (struct rescue *rescue);
@@ -92,20 +94,21 @@ void rescue_read_segment (struct rescue *rescue, uint64_t number,
 void rescue_look_at_backup (struct rescue *rescue);
 /* Sets 'value' to the configuration of the restored cluster. */
 void rescue_backup_configuration (struct rescue *rescue);
-/* Changes 'meta' of a backup to that of the restored cluster. */
+/* Adapts the backup's metadata in 'meta' to the restored cluster. */
 void rescue_backup_meta (struct rescue *rescue);
 
 /* ---- copy_snapshot.c ------------------------------------------------ */
 
 /* Reads all blocks of the snapshot of 'index'. If 'wal' is open, writes them
-** into the new directory. Ends with 'done'; snapshot_status and detail
-** describe an error, 'head' and 'meta' the snapshot. */
+** into the new directory. Calls 'done' at the end. On success, 'head' and
+** 'meta' describe the snapshot. On failure, 'snapshot_status' and 'detail'
+** describe the error. */
 void rescue_read_snapshot (struct rescue *rescue, raft_index index,
                            void (*done) (struct rescue *rescue));
 
 /* ---- write_log.c ----------------------------------------------------- */
 
-/* The options of the new directory's log. */
+/* Fills in the options for the log of the new directory. */
 void rescue_log_options (struct rescue *rescue, struct wal_options *options);
 /* Opens the new log and writes its contents, the snapshot first. Ends with
 ** rescue_end. */

@@ -7,9 +7,10 @@
 **
 ** Rule: entry 1, the snapshot and the last entry depend only on the backup and
 **       the new configuration. So members that are restored from the same file
-**       have equal logs (Log Matching, Paper 5.3), and members from different
-**       files are of different clusters.
-** Rule: nothing names the old members, which may still run. */
+**       have equal logs (Log Matching, Paper 5.3), and members restored from
+**       different files belong to different clusters.
+** Rule: the new directory does not refer to the old members, because they may
+**       still be running. */
 
 #include "recover/inside.h"
 #include "wire/machine_version.h"
@@ -62,7 +63,8 @@ void rescue_backup_configuration (struct rescue *rescue) {
   rescue->value.recovered = rescue->survivor.checksum >> 11 | 1;
 }
 
-/* Idempotency keys stay: their commands are part of the state. */
+/* Closes all sessions, but keeps the idempotency keys, because the restored
+** state includes the effects of their commands. */
 void rescue_backup_meta (struct rescue *rescue) {
   struct replica_meta *meta = &rescue->meta;
   meta->configuration = rescue->value;

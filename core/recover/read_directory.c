@@ -3,7 +3,7 @@
 ** read_directory.c - reads the directory of a member that is not running.
 **
 ** Rule: the log is checked as in recovery (wal/recovery/survey.h), and the
-**       snapshot is chosen as a member does (replica/snapshot/choose.c).
+**       snapshot is chosen as when a member starts (replica/snapshot/choose.c).
 **       Nothing is repaired. */
 
 #include <string.h>
@@ -38,7 +38,8 @@ static void fail (struct rescue *rescue, int status, const char *text) {
   rescue_fail (rescue, status, &why);
 }
 
-/* False: the request failed, and the error is recorded. */
+/* Returns whether the last request succeeded. If it failed, records the
+** error. */
 static bool is_good (struct rescue *rescue, const char *what) {
   struct raft_detail why;
   int status = rescue->request.status;
@@ -104,8 +105,9 @@ static raft_term term_at (const struct wal_contents *log, raft_index index) {
   return term;
 }
 
-/* Whether the log continues after the snapshot, as in choose.c. If not, an
-** installation was interrupted, and a member would restart the log. */
+/* Returns whether the log continues after the snapshot, by the same rule as
+** choose.c. If it does not, the installation of the snapshot was interrupted,
+** and a starting member would discard the log. */
 static bool log_goes_on (const struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   const struct wal_snapshot_head *head = &rescue->head;
@@ -129,7 +131,8 @@ static int decode_configuration (const struct wal_configuration *from,
   return wire_configuration_decode (payload, value, detail);
 }
 
-/* The configuration in the log is not older than that of the snapshot. */
+/* Uses the log's latest configuration, unless the log is discarded or the
+** snapshot has a newer configuration. */
 static int take_configuration (struct rescue *rescue, bool log_is_kept,
                                struct raft_detail *detail) {
   struct replica_survivor *survivor = &rescue->survivor;
@@ -171,8 +174,9 @@ static void end (struct rescue *rescue) {
 
 /* ---- snapshots --------------------------------------------------------- */
 
-/* No snapshot is usable. The member's entries and vote still count (choose.c),
-** so its directory can be read, but not recovered. */
+/* Handles a directory without a usable snapshot. The member's entries and vote
+** are still valid (choose.c), so the directory can be inspected, but no cluster
+** can be recovered from it. */
 static void refuse_all (struct rescue *rescue) {
   struct raft_detail why;
   if (rescue->options.into == NULL && rescue->detail.text[0] != '\0'
@@ -267,9 +271,10 @@ static void list_snapshot (struct rescue *rescue, raft_index index) {
   rescue->listed_count++;
 }
 
-/* The first segment after the last gap. Segments before a gap were removed,
-** but the removal was not durable (wal/recovery/recovery.c). The snapshot
-** shows whether their entries are needed. */
+/* Returns the number of the first segment after the last gap in the numbering.
+** Segments before a gap were removed, but the removal was not durable
+** (wal/recovery/recovery.c). The snapshot shows whether their entries are
+** needed. */
 static uint64_t read_names (struct rescue *rescue) {
   const char *name = (const char *)rescue->names.data;
   const char *stop = name == NULL ? name : name + rescue->names.size;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** recover.c - one recovery as a whole, and what is new in the new directory:
-** identity, configuration and entry 1.
+** recover.c - coordinates a recovery, and creates the identity, the
+** configuration and entry 1 of the new directory.
 **
-** Rule: the directory is created like any other (wal.h), plus the mark. When
-**       the mark is removed, a member that starts from it needs no special
-**       code. */
+** Rule: the directory is created like any other (wal.h), with an extra file
+**       that marks it as unfinished. Once that file is removed, a member starts
+**       from the directory in the normal way. */
 
 #include "recover/recover.h"
 
@@ -29,7 +29,7 @@ void rescue_fail_plainly (struct rescue *rescue, int status) {
   rescue_fail (rescue, status, &why);
 }
 
-/* ---- the end ----------------------------------------------------------- */
+/* ---- finishing --------------------------------------------------------- */
 
 void replica_recover_free (struct rescue *rescue) {
   if (rescue == NULL) {
@@ -56,7 +56,7 @@ void rescue_end (struct rescue *rescue) {
                  &rescue->detail);
 }
 
-/* ---- making ------------------------------------------------------------ */
+/* ---- creating the new directory ---------------------------------------- */
 
 static void on_made (void *owner, int status,
                      const struct raft_detail *detail) {
@@ -77,7 +77,8 @@ static uint64_t draw (struct rescue *rescue) {
   return drawn != 0 ? drawn : 1;
 }
 
-/* Keeps the name, the leases and the highest id used. */
+/* Builds the new configuration. It keeps the old cluster's name, lease settings
+** and highest member id. */
 static int make_configuration (struct rescue *rescue) {
   const struct replica_survivor *survivor = &rescue->survivor;
   const struct wire_configuration *old = &survivor->configuration;

@@ -3,8 +3,8 @@
 ** recover.h - creates a new cluster from one member after the majority is lost
 ** permanently.
 **
-** It reads the directory of a member that is not running, and creates a new
-** directory whose member is the only voter. Whether the other members are
+** Recovery reads the directory of a member that is not running, and creates a
+** new directory whose member is the only voter. Whether the other members are
 ** really lost is the operator's decision.
 **
 **   old   1   2 … 40 | 41 … 57         configurations { 1, 2, 3 }, term 4
@@ -15,12 +15,12 @@
 **       it would be unsafe: two members recovered in that way would have
 **       different entries with the same index and term, and no later check
 **       could notice (Log Matching, Paper 5.3).
-** Rule: entry 1 is replaced, and contains a random number, so this is another
-**       cluster. Members that return with an old directory are refused, in
-**       both directions.
+** Rule: entry 1 is replaced, and contains a random number, so the new cluster
+**       has a different id. Members of the old and the new cluster refuse each
+**       other's connections.
 ** Rule: until the new directory is complete and durable, it is marked as
-**       unfinished and cannot be opened (wal/record.h). The mark is created
-**       first and removed last. After an error it remains.
+**       unfinished and cannot be opened (wal/record.h). The marker file is
+**       created first and removed last. After an error it remains.
 ** Rule: all other entries, the sessions and the machine's state are unchanged.
 **       Committed entries that this member lacks are lost; its uncommitted
 **       entries become committed.
@@ -38,7 +38,8 @@
 #include "wal/wal.h"
 #include "wire/configuration.h"
 
-/* The contents of a directory, as a member would start with them. */
+/* Describes the state that a member would have if it started from a
+** directory. */
 struct replica_survivor {
   struct wal_identity identity;
   raft_term term;               /* the current term */
@@ -46,23 +47,25 @@ struct replica_survivor {
   raft_index last_index;
   raft_time last_time;
   raft_index snapshot_index;    /* the newest usable snapshot; 0: none */
-  /* Empty text: no damage. Otherwise no snapshot is usable, and the log lacks
-  ** its first entries. The member can still take part in its cluster, but
-  ** cannot be recovered. */
+  /* Explains the damage if no snapshot is usable and the log lacks its first
+  ** entries. The text is empty otherwise. A member with such damage can still
+  ** take part in its cluster, but cannot be recovered. */
   struct raft_detail damage;
   raft_index configuration_index;
   struct wire_configuration configuration;
   /* Set only for a backup: */
   uint64_t bytes;               /* size of the file */
   uint64_t checksum;            /* checksum of its content */
-  uint64_t machine_number;      /* the machine's version in force; 0: none */
+  uint64_t machine_number;      /* the active machine version; 0: none */
   uint64_t machine_hash;
 };
 
 /* A backup to read instead of a member's directory (read_backup.c). */
 struct replica_backup_source {
   const char *name;             /* name of the backup file in 'from' */
-  raft_id id;                   /* with 'into': one of the members of 'value' */
+  /* The member to restore, which must be listed in 'value'. Used only if 'into'
+  ** is set. */
+  raft_id id;
   const struct wire_configuration *value; /* members of the new cluster */
 };
 
@@ -71,15 +74,16 @@ struct replica_recover_options {
   struct port_fs *from;         /* locked and read, never written */
   struct port_fs *into;         /* an empty directory; NULL: only read
                                    'from' */
-  const struct replica_backup_source *backup; /* or NULL */
+  const struct replica_backup_source *backup; /* NULL unless a backup is read */
   struct port_clock *clock;
   struct raft_limits limits;
   void *owner;
-  /* Called once. On success 'survivor' describes the old directory; or, with
-  ** 'into', the new one, which is durable. Valid during the call. Errors,
-  ** explained in *detail: RAFT_ENOT_INITIALISED, RAFT_ELOCKED, RAFT_ECORRUPT
-  ** (file and offset), RAFT_EUNSUPPORTED, RAFT_ENOT_FOUND (the member is not
-  ** in its own configuration); those of wal_init; RAFT_EDISK_FULL, RAFT_EIO,
+  /* Called once. On success 'survivor' describes the old directory. If 'into'
+  ** was set, it describes the new directory instead, which is durable by then.
+  ** 'survivor' is valid only during the call. Errors, explained in *detail:
+  ** RAFT_ENOT_INITIALISED, RAFT_ELOCKED, RAFT_ECORRUPT (file and offset),
+  ** RAFT_EUNSUPPORTED, RAFT_ENOT_FOUND (the member is not in its own
+  ** configuration); those of wal_init; RAFT_EDISK_FULL, RAFT_EIO,
   ** RAFT_ENOMEM. */
   void (*done) (void *owner, int status,
                 const struct replica_survivor *survivor,
@@ -94,8 +98,8 @@ struct rescue;
 ** 'done' is not called). */
 int replica_recover (struct rescue **rescue,
                      const struct replica_recover_options *options);
-/* Call this after 'done', but not within it; or when no pending request will
-** complete any more. NULL is ignored. */
+/* Frees the recovery. Call this function after 'done' has returned, or when no
+** pending request will complete any more. NULL is ignored. */
 void replica_recover_free (struct rescue *rescue);
 
 RAFT_HIDDEN_END

@@ -3,8 +3,8 @@
 ** write_log.c - writes the log of the new directory: the entries of the old
 ** one, and a last entry with the new configuration.
 **
-** Rule: a few batches wait for the disk at most, and the old log is read one
-**       segment at a time. So memory does not grow with the log. */
+** Rule: only a few batches are queued for the disk at a time, and the old log
+**       is read one segment at a time. So memory does not grow with the log. */
 
 #include <string.h>
 
@@ -47,8 +47,8 @@ static void on_mark_removed (struct fs_request *request) {
   }
 }
 
-/* The names of log and snapshot are durable by now. So the mark, which is
-** removed last, exists as long as anything could be lost. */
+/* The log and the snapshot are now durable, including their file names. Only
+** now is it safe to remove the file that marks the directory as unfinished. */
 static void on_wal_closed (void *owner) {
   struct rescue *rescue = owner;
   if (rescue->status == RAFT_OK) {
@@ -112,7 +112,7 @@ static int persist (struct rescue *rescue, struct wal_write *write,
 
 /* Collects the entries [next, end) of a batch as slices of its bytes. A later
 ** record with the same index replaces an earlier one, because the log was
-** truncated within the batch. False: an entry is missing. */
+** truncated within the batch. Returns false if an entry is missing. */
 static bool note_entries (const struct rescue *rescue, uint64_t at,
                           raft_index end, struct raft_slice *entries) {
   const uint8_t *data = rescue->bytes.data + at;
@@ -135,8 +135,9 @@ static bool note_entries (const struct rescue *rescue, uint64_t at,
   return noted == end;
 }
 
-/* The log needs the bytes until they are durable, which is longer than the
-** segment is kept. All entries of a batch share one block. */
+/* Copies the entries of a batch into one block. The new log needs them until
+** they are durable, and the buffer of the old segment may be reused before
+** then. */
 static int copy_entries (struct rescue *rescue, struct wal_write *write,
                          struct raft_slice *entries, uint64_t *bytes) {
   struct raft_block *block;
@@ -236,7 +237,7 @@ static int write_last (struct rescue *rescue) {
   return status;
 }
 
-/* ---- one after the other ----------------------------------------------- */
+/* ---- the copy loop ----------------------------------------------------- */
 
 static void wait_for_disk (struct rescue *rescue) {
   if (rescue->durable == rescue->ticket) {
@@ -293,7 +294,7 @@ static void carry (struct rescue *rescue) {
   }
 }
 
-/* ---- making ------------------------------------------------------------ */
+/* ---- starting the new log ---------------------------------------------- */
 
 static void begin_log (struct rescue *rescue) {
   struct wal_write write;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** admit.c - decides by the session table what an entry of a client does. */
+** admit.c - uses the session table to decide whether a client's entry is
+** applied. */
 
 #include "session/admit.h"
 

@@ -3,8 +3,8 @@
 ** codec.c - encodes and decodes the session table, which is part of the state
 ** in a snapshot (Diss. 6.3).
 **
-** Invariant: the decoded table makes the same decisions as the encoded one,
-**            and counts the same bytes. */
+** Invariant: the decoded table makes the same decisions as the encoded one, and
+**            reports the same size in bytes. */
 
 #include "base/error.h"
 #include "port/machine.h"
@@ -12,7 +12,7 @@
 #include "session/keys.h"
 #include "wire/value.h"
 
-/* ---- out --------------------------------------------------------------- */
+/* ---- encoding ---------------------------------------------------------- */
 
 static int put_numbers (struct raft_buffer *out, const uint64_t *numbers,
                         size_t count) {
@@ -140,7 +140,7 @@ int replica_session_encode_more (struct replica_meta_writer *writer) {
   return status;
 }
 
-/* ---- in ---------------------------------------------------------------- */
+/* ---- decoding ---------------------------------------------------------- */
 
 /* The table arrives in pieces, but an item is decoded only when it is complete.
 ** The largest item is a record: a result and three numbers. */

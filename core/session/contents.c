@@ -12,15 +12,16 @@
 #include "wire/value.h"
 #include "wire/version.h"
 
-/* Maximum size of the metadata before the sessions. It has up to two versions
-** of the code, each at most as large as an entry. */
+/* Maximum size of the metadata before the sessions. That part contains up to
+** two versions of the machine's code, each at most as large as an entry. */
 static uint64_t head_max (const struct session_table *like) {
   return 2 * RAFT_MIB + 2 * like->bounds.result_max;
 }
 
-/* Maximum size of the metadata: sessions, their stored results, and one batch
-** of results above the limit. A member with these limits cannot write more in
-** format 1. In format 2 the size depends on the limits of past leaders. */
+/* Returns the maximum size of the metadata that a member with these limits can
+** write in format 1. It allows for the sessions, their stored results, and one
+** batch of results beyond the limit. This bound does not apply to format 2,
+** where the size depends on the limits of past leaders. */
 static uint64_t meta_max (const struct session_table *like) {
   return head_max (like) + like->bounds.sessions_max * 64
          + like->bounds.bytes_max
@@ -53,10 +54,11 @@ bool replica_meta_free_some (struct replica_meta *meta) {
   return true;
 }
 
-/* ---- out --------------------------------------------------------------- */
+/* ---- encoding ---------------------------------------------------------- */
 
-#define SHED_PARTS 64 /* parts freed in one loop iteration; each may free a
-                         large result */
+/* Number of parts freed per iteration of the event loop. Freeing a part may
+** free a large result. */
+#define SHED_PARTS 64
 
 static int put_configuration (struct raft_buffer *out,
                               const struct wire_configuration *value) {
@@ -226,7 +228,7 @@ void replica_meta_writer_free (struct replica_meta_writer *writer) {
   }
 }
 
-/* ---- in ---------------------------------------------------------------- */
+/* ---- decoding ---------------------------------------------------------- */
 
 static int collect_up_to (struct raft_buffer *bytes, struct wire_view *data,
                           uint64_t whole) {
@@ -240,7 +242,7 @@ static int collect_up_to (struct raft_buffer *bytes, struct wire_view *data,
   return status;
 }
 
-/* Reads the size of all parts. */
+/* Reads the prefix that holds the total size of the metadata. */
 static int get_size (struct replica_meta_reader *reader,
                      struct wire_view *data) {
   int status = collect_up_to (&reader->bytes, data, SNAPSHOT_PREFIX);
@@ -328,7 +330,7 @@ static int get_head (struct replica_meta_reader *reader,
   return status;
 }
 
-/* Decodes as much as has arrived. */
+/* Decodes the bytes that have arrived so far. */
 static int decode (struct replica_meta_reader *reader, uint64_t cluster,
                    const struct session_table *like,
                    struct replica_meta *meta) {
@@ -345,7 +347,7 @@ static int decode (struct replica_meta_reader *reader, uint64_t cluster,
   }
   if (status == RAFT_OK
       && (is_whole == more || (is_whole && cursor.at != cursor.size))) {
-    status = RAFT_EMALFORMED; /* the value ends before or after its bytes */
+    status = RAFT_EMALFORMED; /* the metadata does not match its stated size */
   }
   if (status == RAFT_OK) {
     raft_buffer_consume (&reader->bytes, cursor.at);

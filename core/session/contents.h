@@ -3,8 +3,8 @@
 ** contents.h - the contents of a snapshot. wal/snapshot/format.h describes the
 ** file.
 **
-** Rule: metadata and machine state are of the same index: both are captured
-**       while the machine applies no command.
+** Rule: metadata and machine state belong to the same index, because both are
+**       captured while the machine applies no command.
 ** Source: Paper 7; Diss. 5, 6.3 (sessions are part of the state).
 **
 **   | size of metadata, 8 bytes | metadata | the machine's state, in parts |
@@ -34,9 +34,10 @@
 #include "wire/rpc.h"
 #include "wire/value.h"
 
-#define SNAPSHOT_PREFIX 8     /* bytes: the size of the metadata */
-/* The most that one loop iteration encodes: in bytes, and in sessions and
-** records. */
+/* Size of the field that holds the length of the metadata, in bytes. */
+#define SNAPSHOT_PREFIX 8
+/* Limits on how much is encoded in one iteration of the event loop. The first
+** limit counts bytes, the second counts sessions and records. */
 #define SNAPSHOT_PART ((size_t)256 * 1024)
 #define SNAPSHOT_PART_ITEMS 4096
 /* Results of at least this size are not copied: session table and snapshot
@@ -52,12 +53,13 @@ struct replica_meta {
   bool is_hash_partial;
   uint64_t agreed;            /* features in use
                                  (replica/members/features.c) */
-  struct raft_slice machine;  /* the version in force, encoded; may be empty */
+  /* The active machine version, encoded; may be empty. */
+  struct raft_slice machine;
   struct session_table sessions;
 };
 
-/* The position in the table while it is encoded: the next session, or the
-** session whose records come next. */
+/* Tracks how much of the session table has been encoded. 'session' is the
+** session that is being encoded or comes next. */
 struct session_writer {
   const struct session *session;
   const struct session_record *record;
@@ -67,7 +69,7 @@ struct session_writer {
   const struct session_key *key;   /* the next key to encode */
 };
 
-/* The position while a table is decoded. */
+/* Tracks how much of a session table has been decoded. */
 struct session_reader {
   bool is_format_2;
   bool is_begun;
@@ -100,7 +102,7 @@ struct replica_meta_reader {
   struct raft_buffer bytes;   /* the beginning of an incomplete value */
   uint64_t left;              /* bytes that have not arrived */
   bool has_size;
-  bool has_head;              /* all before the sessions is decoded */
+  bool has_head;              /* the fields before the sessions are decoded */
   bool is_whole;
   struct session_reader sessions;
 };
@@ -113,27 +115,31 @@ void replica_meta_init (struct replica_meta *meta);
 /* The format in which the metadata is stored: 1 or 2. */
 uint32_t replica_meta_format (const struct replica_meta *meta);
 void replica_meta_free (struct replica_meta *meta);
-/* Frees a part of the metadata. True: all is freed. */
+/* Frees a limited amount of the metadata. Returns true once everything is
+** freed. */
 bool replica_meta_free_some (struct replica_meta *meta);
 
 void replica_meta_writer_init (struct replica_meta_writer *writer,
                                struct raft_memory *memory);
 void replica_meta_writer_free (struct replica_meta_writer *writer);
-/* Frees a part of the writer. True: all is freed, and it can be used again. */
+/* Frees a limited amount of the writer's memory. Returns true once everything
+** is freed and the writer can be reused. */
 bool replica_meta_writer_free_some (struct replica_meta_writer *writer);
-/* Starts encoding. The sessions must not change until all is encoded. Errors:
-** RAFT_ENOMEM. */
+/* Starts encoding. The sessions must not change until encoding is complete.
+** Errors: RAFT_ENOMEM. */
 int replica_meta_encode (struct replica_meta_writer *writer,
                          const struct replica_meta *meta,
                          const struct session_table *sessions);
-/* Encodes another part. *is_whole: it was the last. Errors: RAFT_ENOMEM. */
+/* Encodes another part. Sets *is_whole after the last part. Errors:
+** RAFT_ENOMEM. */
 int replica_meta_encode_more (struct replica_meta_writer *writer,
                               bool *is_whole);
 /* Appends a large result without copying it. Errors: RAFT_ENOMEM. */
 int replica_meta_share (struct replica_meta_writer *writer,
                         struct raft_slice result);
-/* Returns the next bytes, at most one block of the file, and frees those
-** before. False: there are no more. */
+/* Sets *data to the next encoded bytes, at most one block of the file, and
+** frees the bytes that were returned earlier. Returns false if no bytes are
+** left. */
 bool replica_meta_take (struct replica_meta_writer *writer,
                         struct wire_view *data);
 
@@ -141,10 +147,11 @@ void replica_meta_reader_init (struct replica_meta_reader *reader,
                                struct raft_memory *memory);
 /* Frees the reader's memory. The reader can be used again. */
 void replica_meta_reader_free (struct replica_meta_reader *reader);
-/* Decodes bytes. Afterwards *data is what follows the metadata. Fills *meta,
-** with the session limits of 'like'; meta NULL: skips the metadata. Errors:
-** RAFT_ENOMEM, RAFT_EMALFORMED (also for another cluster). After an error
-** *meta has to be freed. */
+/* Decodes the next bytes of a snapshot into *meta, and advances *data past the
+** metadata. The decoded session table gets the same limits as the table 'like'.
+** If 'meta' is NULL, the metadata is skipped. Errors: RAFT_ENOMEM,
+** RAFT_EMALFORMED (also if the snapshot belongs to another cluster). After an
+** error *meta has to be freed. */
 int replica_meta_read (struct replica_meta_reader *reader,
                        struct wire_view *data, uint64_t cluster,
                        const struct session_table *like,
@@ -152,22 +159,23 @@ int replica_meta_read (struct replica_meta_reader *reader,
 
 /* ---- codec.c --------------------------------------------------- */
 
-/* Encodes the number of sessions; the rest follows in parts. Errors:
-** RAFT_ENOMEM. */
+/* Encodes the number of sessions. replica_session_encode_more then encodes the
+** sessions themselves. Errors: RAFT_ENOMEM. */
 int replica_session_encode (const struct session_table *table,
                             struct replica_meta_writer *writer);
 /* Encodes another part. Errors: RAFT_ENOMEM. */
 int replica_session_encode_more (struct replica_meta_writer *writer);
 bool replica_session_is_encoded (const struct replica_meta_writer *writer);
-/* Decodes into an empty table, starting with a zeroed reader. more: further
-** bytes will follow. *is_whole: the table is complete. Errors: RAFT_ENOMEM,
+/* Decodes the next part of a session table. Before the first call, 'table' must
+** be empty and 'reader' zeroed. 'more' says whether further bytes will follow.
+** Sets *is_whole once the table is complete. Errors: RAFT_ENOMEM,
 ** RAFT_EMALFORMED. */
 int replica_session_decode (struct session_table *table,
                             struct session_reader *reader,
                             struct wire_cursor *cursor, bool more,
                             bool *is_whole);
-/* Whether a value that cannot be decoded from 'size' bytes may be
-** incomplete. */
+/* Called when a value cannot be decoded from 'size' bytes. Returns true if the
+** value may be merely incomplete rather than malformed. */
 bool replica_session_may_grow (size_t size, bool more);
 
 RAFT_HIDDEN_END

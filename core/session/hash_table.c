@@ -9,8 +9,8 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-/* Slots per allocation. Small tables waste little, large ones need few
-** parts. */
+/* Number of slots per allocation. With this value, small tables waste little
+** memory and large tables need few allocations. */
 #define SLOTS_PART 256
 #define SLOTS_FIRST 16
 

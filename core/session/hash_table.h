@@ -39,16 +39,18 @@ RAFT_HIDDEN_BEGIN
 
 void replica_slots_init (struct session_slots *slots,
                          struct raft_memory *memory);
-void replica_slots_free (struct session_slots *slots); /* it stays usable */
-/* Reserves memory for so many more links. Errors: RAFT_ENOMEM. */
+/* Frees the memory of the table. The table can be used again afterwards. */
+void replica_slots_free (struct session_slots *slots);
+/* Reserves memory for 'more' additional links. Errors: RAFT_ENOMEM. */
 int replica_slots_reserve (struct session_slots *slots, size_t more);
-/* Adds a link whose hash is set. Its memory is reserved. */
+/* Adds a link. The caller must have set its hash and called
+** replica_slots_reserve. */
 void replica_slots_add (struct session_slots *slots,
                         struct session_link *link);
 void replica_slots_remove (struct session_slots *slots,
                            const struct session_link *link);
-/* The chain that contains all links with this hash, among others. NULL:
-** none. */
+/* Returns the chain of the slot for this hash, or NULL if the slot is empty.
+** The chain may also contain links with other hashes. */
 struct session_link *replica_slots_chain (const struct session_slots *slots,
                                           uint64_t hash);
 

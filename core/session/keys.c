@@ -9,7 +9,8 @@
 #include "base/checksum.h"
 #include "base/panic.h"
 
-/* Keys freed after one batch: more than a batch can add. */
+/* Maximum number of expired keys freed after a batch. It exceeds the number of
+** keys that a batch can add. */
 #define KEYS_SWEPT (4 * SESSION_TRIM_ENTRIES)
 
 static size_t text_size (const struct session_key *key) {
@@ -31,7 +32,8 @@ static bool is_same (const uint8_t *text, size_t size, struct wire_view other) {
          && (size == 0 || memcmp (text, other.data, size) == 0);
 }
 
-/* The chain may also hold expired keys with the same text. */
+/* Finds the entry's key. Skips expired keys with the same text, which may still
+** be in the hash chain. */
 static struct session_key *find (const struct session_keys *keys,
                                  const struct wire_entry *entry) {
   struct session_link *link = replica_slots_chain (&keys->slots,
@@ -96,9 +98,9 @@ int replica_keys_reserve (struct session_table *table,
 
 /* ---- commands ---------------------------------------------------------- */
 
-/* Usually a key expires after the key added before it. But if the retention
-** time was shortened, older keys that expire later must not delay its
-** removal. */
+/* Inserts a key into the list, which is sorted by expiry time. The key usually
+** belongs right after the key that was added last. It belongs earlier if the
+** retention time was shortened. */
 static void insert (struct session_keys *keys, struct session_key *key) {
   struct session_key **place
     = keys->added != NULL && keys->added->expires <= key->expires

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** keys.h - idempotency keys: commands that are applied once without a session.
+** keys.h - idempotency keys, which prevent duplicate commands without a
+** session.
 **
-** A key belongs to the name of its client. The entry of its first command says
-** how long it is kept, so members need not have equal limits.
+** Keys are scoped by client name. The first log entry that uses a key says how
+** long the key is kept, so members need not be configured with equal limits.
 **
-** Invariant: whether a key is known depends on the log alone: on the time of
-**            the entry that looks for it, not on when its memory is freed.
+** Invariant: whether a key is known depends on the log alone. Expiry is checked
+**            against the time of the entry being applied, so it does not matter
+**            when the key's memory is freed.
 ** Rule: a key is never dropped early. The leader refuses new keys instead,
 **       before they enter the log (replica/requests/sender.c). */
 
@@ -23,7 +25,8 @@ struct session_key {
   struct session_record record; /* must be first; its session_id is 0 */
   struct session_key *next;
   uint64_t checksum;  /* checksum of the command */
-  raft_time expires;  /* entries from this time on do not find the key */
+  /* The key is expired for entries with this time or later. */
+  raft_time expires;
   uint8_t client_size;
   uint8_t key_size;
   uint8_t text[];     /* the client's name, then the key */
@@ -31,25 +34,29 @@ struct session_key {
 
 RAFT_HIDDEN_BEGIN
 
-/* Reserves memory for the key of an entry. To be called in log order for the
-** entries with keys of one batch. Errors: RAFT_ENOMEM, which cancels all
-** reservations. */
+/* Reserves memory for the key of an entry. Call this function, in log order,
+** for each entry of a batch that has a key. Errors: RAFT_ENOMEM, which cancels
+** all reservations. */
 int replica_keys_reserve (struct session_table *table,
                           const struct wire_entry *entry);
-/* Looks up the key of the next entry that was reserved for: SESSION_FRESH,
-** SESSION_DUPLICATE or SESSION_CONFLICT. */
+/* Looks up the key of an entry. Entries must be passed in the same order as to
+** replica_keys_reserve. Returns SESSION_FRESH, SESSION_DUPLICATE or
+** SESSION_CONFLICT. */
 enum session_verdict replica_keys_command (struct session_table *table,
                                            const struct wire_entry *entry,
                                            struct session_record **record);
-/* Adds the next reserved key without looking for it, and returns its record. */
+/* Adds the next reserved key without checking for a duplicate, and returns its
+** record. */
 struct session_record *replica_keys_add (struct session_table *table);
-/* Stores the result of a new key, unless memory is short. */
+/* Stores the result of the first command with a key. The result is lost if
+** memory runs out. */
 void replica_keys_keep (struct session_table *table,
                         struct session_record *record, int status,
                         struct wire_view result);
 
-/* Whether a leader may append this entry: the keys are below 'bytes_max', or
-** the entry frees an expired one, or repeats a known one. */
+/* Returns whether a leader may append this entry. It may if the stored keys
+** take less than 'bytes_max', if the oldest key has expired, or if the entry's
+** key is already stored. */
 bool replica_keys_have_space (const struct session_table *table,
                               const struct wire_entry *entry,
                               uint64_t bytes_max);

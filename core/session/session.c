@@ -4,8 +4,9 @@
 ** (Diss. 6.3).
 **
 ** Records and sessions are allocated from pools that exist as long as the
-** table. The plan of a batch points to records. So a record that is dropped
-** while the machine has the batch is kept in 'limbo' until the batch ends. */
+** table. The member holds pointers to records while the machine applies a
+** batch. A record that is dropped during that time is therefore kept in the
+** list 'limbo' until the batch ends. */
 
 #include "session/session.h"
 
@@ -16,13 +17,15 @@
 #include "base/panic.h"
 #include "session/keys.h"
 
-#define SESSION_POOL_BYTES 8192 /* allocated at a time for sessions or
-                                   records */
-/* Work of one call of replica_session_sweep, in records and pages of results:
-** about 2 MiB, more than most batches add. */
+/* Size of each pool from which sessions or records are allocated. */
+#define SESSION_POOL_BYTES 8192
+/* Limits the work of one call of replica_session_sweep. Each record counts as
+** 1, and so does every 4 KiB of its result. A call thus frees up to about 2
+** MiB, which is more than most batches add. */
 #define SESSION_SWEEP_WORK 512
-#define SESSION_SHED 64 /* sessions and pools freed by one call of
-                           _free_some */
+/* Number of sessions and pools freed by one call of
+** replica_session_table_free_some. */
+#define SESSION_SHED 64
 
 struct session_pool {
   struct session_pool *next;
@@ -42,7 +45,7 @@ struct session_bounds replica_session_bounds (
 void replica_session_table_init (struct session_table *table,
                                  struct raft_memory *memory,
                                  const struct session_bounds *bounds) {
-  struct session_bounds copy = *bounds; /* the bounds may be the table's own */
+  struct session_bounds copy = *bounds; /* 'bounds' may point into the table */
   memset (table, 0, sizeof *table);
   table->memory = memory;
   table->bounds = copy;
@@ -60,8 +63,8 @@ void replica_session_table_free (struct session_table *table) {
 
 static uint64_t session_hash (uint64_t id) { return raft_mix (id); }
 
-/* Consecutive commands get consecutive slots, in runs of 256. Lookups then
-** find their memory in the cache, and chains of a predictable length. */
+/* Consecutive commands get consecutive slots, in runs of 256. This keeps
+** lookups in the CPU cache and makes the length of the chains predictable. */
 static inline uint64_t record_hash (uint64_t session, uint64_t sequence) {
   return raft_mix (raft_mix (session) + sequence / 256) + sequence % 256;
 }
@@ -124,7 +127,7 @@ int replica_session_table_reserve (struct session_table *table, size_t sessions,
   return status;
 }
 
-/* ---- forgetting ------------------------------------------------------- */
+/* ---- dropping records ------------------------------------------------- */
 
 /* Returns the bytes that a record counts towards the limit. */
 static uint64_t record_bytes (const struct session_record *record) {
@@ -132,7 +135,8 @@ static uint64_t record_bytes (const struct session_record *record) {
            ? SESSION_RECORD_BYTES : SESSION_RECORD_BYTES + record->size;
 }
 
-/* Moves the oldest record of a session to limbo. */
+/* Moves the oldest record of a session to the list 'limbo', where it stays
+** valid until the batch ends. */
 static void session_drop_oldest (struct session_table *table,
                                  struct session *session) {
   struct session_record *record = session->oldest;
@@ -155,7 +159,8 @@ static void session_drop_oldest (struct session_table *table,
   table->limbo = record;
 }
 
-/* Frees a record for reuse, and returns how much work that was. */
+/* Puts a record on the free list. Returns the cost in the units of
+** SESSION_SWEEP_WORK. */
 static size_t record_reuse (struct session_table *table,
                             struct session_record *record) {
   size_t work = 1 + (record->large != NULL ? record->size / 4096 : 0);
@@ -342,8 +347,8 @@ uint64_t replica_session_trim (struct session_table *table) {
   return id;
 }
 
-/* Times in the log increase, so the least recently used session has the oldest
-** one. */
+/* Only the least recently used session needs to be checked for expiry, because
+** times in the log never decrease. */
 uint64_t replica_session_time (struct session_table *table, raft_time time) {
   struct session *session = table->least_recent;
   uint64_t id;
@@ -407,9 +412,10 @@ static struct session_record *record_new (struct session_table *table,
   return record;
 }
 
-/* The client has received these results. Only the oldest are dropped, and at
-** most SESSION_ACKNOWLEDGED_MAX: keeping a record too long costs memory, but
-** is correct. */
+/* Drops results with a sequence number below 'first', which the client has
+** received. Records are dropped only from the front of the list, and at most
+** SESSION_ACKNOWLEDGED_MAX per call. Keeping a record longer costs memory but
+** is safe. */
 static void session_acknowledge (struct session_table *table,
                                  struct session *session, uint64_t first) {
   if (first > session->first_unacknowledged) {
@@ -464,7 +470,7 @@ void replica_session_keep (struct session_table *table,
                            const uint8_t *data, size_t size) {
   raft_assert (!record->has_result && status != RAFT_ERESULT_LOST);
   if (size > table->bounds.result_max) {
-    return; /* too large: only the status is kept, on every member */
+    return; /* the result is too large, so members keep only its status */
   }
   replica_session_keep_lost (table, record, status, size);
   replica_session_copy_result (table, record, data);
@@ -532,7 +538,7 @@ uint64_t replica_session_table_hash (const struct session_table *table) {
   return hash;
 }
 
-/* ---- the end ----------------------------------------------------------- */
+/* ---- freeing the table ------------------------------------------------- */
 
 static void pool_free (struct session_table *table) {
   struct session_pool *pool = table->pools;

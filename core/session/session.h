@@ -3,25 +3,26 @@
 ** session.h - the session table: which commands of which clients were applied,
 ** and their results.
 **
-** It has the open sessions, least recently used first, and for each session
-** the results that the client has not acknowledged. The caller passes each
-** entry in log order, and learns whether to apply it.
+** The table holds the open sessions, least recently used first, and for each
+** session the results that the client has not acknowledged. The caller passes
+** each entry in log order, and learns whether to apply it.
 **
 ** Invariant: the table depends on the log alone. Members that have applied the
 **            same index have equal tables, whatever batches they used.
 ** Source: Diss. 6.3 (linearizable semantics, sessions, expiry that all members
 **         agree on).
 **
-** Expiry: by the number of sessions, when one is opened; by time, with each
-** entry, using the times in the log and no member's clock; by the bytes of
-** stored results, in replica_session_trim. The size of a result is known only
-** at the end of a batch, and batches differ between members. So trimming
+** Sessions expire for three reasons. The limit on their number is checked when
+** a session is opened. Their idle time is checked at each entry, using the
+** times in the log instead of a member's clock. The limit on the size of stored
+** results is checked in replica_session_trim. The size of a result is known
+** only at the end of a batch, and batches differ between members. So trimming
 ** happens at fixed indexes (SESSION_TRIM_ENTRIES), where every member ends a
 ** batch.
 **
-** Cost: an entry costs the same whatever the size of the table. An expired
-** session stops counting at once; its memory is freed in parts
-** (replica_session_sweep). */
+** The cost of an entry does not depend on the size of the table. An expired
+** session stops counting towards the limits at once, but its memory is freed
+** gradually (replica_session_sweep). */
 
 #ifndef RAFT_SESSION_SESSION_H
 #define RAFT_SESSION_SESSION_H
@@ -34,13 +35,15 @@
 #include "session/hash_table.h"
 #include "wire/entry.h"
 
-/* Sessions expire by bytes only at indexes that are a multiple of this. */
+/* The limit on the size of stored results is enforced only at indexes that are
+** a multiple of this number. */
 #define SESSION_TRIM_ENTRIES 256
-/* What each stored result adds to the size of a session, besides its bytes. */
+/* The overhead in bytes that is counted for each stored result. */
 #define SESSION_RECORD_BYTES 64
 /* Results up to this size are stored in the record. */
 #define SESSION_INLINE_BYTES 40
-/* Results that one command acknowledges at most; the next command continues. */
+/* Maximum number of acknowledged results that are dropped per command. Later
+** commands drop the rest. */
 #define SESSION_ACKNOWLEDGED_MAX 256
 
 struct session;
@@ -49,17 +52,18 @@ struct session;
 struct session_record {
   struct session_link link;    /* must be first: the link's address is that
                                   of the record */
-  /* The next record of the session (in order of application), of the free list,
-  ** or of limbo. */
+  /* The next record in the same list: the session's records (in the order
+  ** applied), the free list, or the table's 'limbo' list. */
   struct session_record *next;
-  struct session *session;     /* NULL: dropped meanwhile */
+  struct session *session;     /* NULL once the record has been dropped */
   uint64_t session_id;
   uint64_t sequence;
   int status;       /* RAFT_ERESULT_LOST until replica_session_keep */
   size_t size;      /* size of the result */
   bool has_result;  /* the result is stored */
-  struct raft_block *large; /* a result of more than SESSION_INLINE_BYTES,
-                               after MACHINE_HEAD_BYTES */
+  /* Holds a result larger than SESSION_INLINE_BYTES, starting at offset
+  ** MACHINE_HEAD_BYTES. */
+  struct raft_block *large;
   uint8_t small[SESSION_INLINE_BYTES];
 };
 
@@ -94,12 +98,12 @@ struct session_keys {
 
 struct session_pool; /* memory for sessions or records */
 
-/* Must be equal on all members. */
+/* The limits of a session table. They must be equal on all members. */
 struct session_bounds {
   uint64_t sessions_max;
   uint64_t bytes_max;
   uint64_t result_max;   /* bytes; larger results are not stored */
-  raft_time expire_us;   /* sessions without an entry for this time expire */
+  raft_time expire_us;   /* a session expires after being idle this long */
 };
 
 struct session_table {
@@ -112,7 +116,7 @@ struct session_table {
   struct session *most_recent;
   uint64_t session_count;
   uint64_t record_count;
-  /* Size of stored results, as counted on every member. */
+  /* Total size of the stored results. Every member computes the same value. */
   uint64_t bytes;
   struct session *free_sessions;
   size_t free_session_count;
@@ -139,63 +143,67 @@ enum session_verdict {
 
 RAFT_HIDDEN_BEGIN
 
-/* The session bounds in a member's limits. */
+/* Extracts the limits of the session table from a member's limits. */
 struct session_bounds replica_session_bounds (
   const struct raft_limits *limits);
 void replica_session_table_init (struct session_table *table,
                                  struct raft_memory *memory,
                                  const struct session_bounds *bounds);
 void replica_session_table_free (struct session_table *table);
-/* Frees a part of the table. True: all is freed. No other calls in between. */
+/* Frees a limited amount of the table, and returns true once everything is
+** freed. The table must not be used between these calls. */
 bool replica_session_table_free_some (struct session_table *table);
 
-/* Reserves memory for so many new sessions and commands, so that the following
-** calls cannot fail. Errors: RAFT_ENOMEM, and nothing has changed. */
+/* Reserves memory for the given numbers of new sessions and commands, so that
+** the following calls cannot fail. Errors: RAFT_ENOMEM, which leaves the table
+** unchanged. */
 int replica_session_table_reserve (struct session_table *table, size_t sessions,
                                    size_t commands);
 
 /* Advances the table to the time of the next entry, of any kind. Returns the id
-** of a session that has expired; 0: none. To be called until it returns 0,
-** before the entry is looked up. */
+** of a session that has expired, or 0 if none has. Call this function until it
+** returns 0, before the entry is looked up. */
 uint64_t replica_session_time (struct session_table *table, raft_time time);
 
-/* The entry with index 'id' opens a session. Returns the id of the session that
-** is expired to make space for it; 0: none. */
+/* Opens a session for the entry with index 'id'. If the table is full, expires
+** another session and returns that session's id. Otherwise returns 0. */
 uint64_t replica_session_open (struct session_table *table, uint64_t id);
 bool replica_session_has (const struct session_table *table, uint64_t id);
-/* Names the client of the session that was just opened. */
+/* Records 'client' as the owner of the session that was just opened. */
 void replica_session_set_owner (struct session_table *table,
                                 struct wire_view client);
-/* Returns the name of the client that opened a session; empty if it had none,
-** or the session does not exist. Once the batch has a new command of the
-** session, the name stays valid until the batch ends. */
+/* Returns the name of the client that opened a session. The name is empty if
+** the client was anonymous or the session does not exist. If the current batch
+** contains a new command of this session, the name stays valid until the batch
+** ends. */
 struct wire_view replica_session_owner (const struct session_table *table,
                                         uint64_t id);
-/* Whether a session belongs to a client with another name. */
+/* Returns whether the session is owned by a client other than 'client'. */
 bool replica_session_is_foreign (const struct session_table *table, uint64_t id,
                                  struct wire_view client);
-/* Closes a session. False: there was none. */
+/* Closes a session. Returns false if the session does not exist. */
 bool replica_session_close (struct session_table *table, uint64_t id);
 
-/* Looks up a command of session 'id' (not 0). first_unacknowledged: the lowest
-** sequence number whose result the client still needs. */
+/* Looks up a command of session 'id' (not 0). 'first_unacknowledged' is the
+** lowest sequence number whose result the client still needs. */
 enum session_verdict replica_session_command (struct session_table *table,
                                               uint64_t id, uint64_t sequence,
                                               uint64_t first_unacknowledged,
                                               struct session_record **record);
 
-/* Returns the record of a command that was applied before. NULL: it was not, or
-** its result is gone. */
+/* Returns the record of an applied command, or NULL if the command was not
+** applied or its result is no longer stored. */
 const struct session_record *replica_session_applied (
   const struct session_table *table, uint64_t id, uint64_t sequence);
 
 /* Stores the result of a new command. If memory runs out the result is lost,
-** but the command is still recorded as applied, and its bytes still count. */
+** but the command is still recorded as applied, and its bytes still count
+** towards the limit. */
 void replica_session_keep (struct session_table *table,
                            struct session_record *record, int status,
                            const uint8_t *data, size_t size);
-/* Like replica_session_keep, for a result in a block of its own. True: the
-** table has taken over the block. */
+/* Like replica_session_keep, for a result in a block of its own. Returns true
+** if the table has taken ownership of the block. */
 bool replica_session_keep_apart (struct session_table *table,
                                  struct session_record *record,
                                  const struct machine_result *result);
@@ -204,29 +212,29 @@ void replica_session_copy_result (struct session_table *table,
                                   struct session_record *record,
                                   const uint8_t *data);
 const uint8_t *replica_session_result (const struct session_record *record);
-/* The result if it has a block of its own, without a new reference; else
-** empty. */
+/* Returns the record's result if it is stored in a separate block, and an empty
+** slice otherwise. Does not add a reference to the block. */
 struct raft_slice replica_session_large (const struct session_record *record);
-/* Records a result whose bytes another member has lost. */
+/* Records the status and size of a result without its bytes. This is all that a
+** snapshot contains if the member that wrote it had lost the result. */
 void replica_session_keep_lost (struct session_table *table,
                                 struct session_record *record, int status,
                                 size_t size);
 
-/* All results of a batch are stored: records that were dropped during it may
-** be reused. */
+/* Call this function once all results of a batch are stored. Records that were
+** dropped during the batch can then be reused. */
 void replica_session_batch_end (struct session_table *table);
 
-/* Frees a part of what has expired. True: all is freed. Must not be called
-** while a batch is being applied. */
+/* Frees a limited number of expired sessions and records, and returns true once
+** none are left. Must not be called while a batch is being applied. */
 bool replica_session_sweep (struct session_table *table);
 bool replica_session_is_swept (const struct session_table *table);
 
-/* While the stored results exceed their limit, expires the least recently used
-** session. Returns its id; 0: nothing to do. To be called until it returns 0.
-*/
+/* If the stored results exceed their size limit, expires the least recently
+** used session and returns its id. Call this function until it returns 0. */
 uint64_t replica_session_trim (struct session_table *table);
 
-/* A hash of all that influences later decisions. */
+/* Returns a hash of everything in the table that affects later decisions. */
 uint64_t replica_session_table_hash (const struct session_table *table);
 
 RAFT_HIDDEN_END

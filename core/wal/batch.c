@@ -14,8 +14,8 @@
 
 static const uint8_t zeros[WAL_SECTOR];
 
-/* Records in a checkpoint besides peers and starts: CHECKPOINT and
-** CONFIGURATION. */
+/* Besides its records about peers and process starts, a checkpoint has two
+** records: CHECKPOINT and CONFIGURATION. */
 #define CHECKPOINT_RECORDS 2
 #define PEER_RECORDS 3 /* records per peer: PEER, PEER_START, PEER_BATCH */
 
@@ -151,8 +151,9 @@ static void seal_record_head (struct sealing *sealing,
   sealing->bytes += record->size;
 }
 
-/* Makes one record of the entries from position 'first' on, and returns their
-** number. Entries that are adjacent in memory also share a slice. */
+/* Merges consecutive entries, starting at records[first], into one record, and
+** returns how many entries it merged. Entries that are adjacent in memory also
+** share a slice. */
 static size_t seal_run (struct sealing *sealing, size_t first) {
   struct wal_batch *batch = sealing->batch;
   struct raft_slice *slices = batch->slices + batch->slice_count;
@@ -229,7 +230,8 @@ static void seal_checkpoint (struct sealing *sealing,
   }
 }
 
-/* Adds positions of peers that have changed, as far as there is space. */
+/* Adds records for the peers whose log position has changed, as long as the
+** batch has space. */
 static void seal_notes (struct sealing *sealing, size_t count,
                         struct wal_contents *contents) {
   size_t left = (sealing->batch->heads_capacity - WAL_BATCH_HEAD)
@@ -351,7 +353,7 @@ void wal_batch_apply (const struct wal_batch *batch,
         break;
       }
       default:
-        break; /* RETIRED: the log is closed next */
+        break; /* the log is closed right after a RETIRED record */
     }
   }
 }

@@ -25,16 +25,17 @@ struct wal_pending_record {
 struct wal_batch {
   struct raft_memory *memory;
   struct wal_batch *next;
-  /* The ticket that is durable with this batch; 0: none. */
+  /* The ticket of the last write in this batch, or 0 if there is none. */
   uint64_t last_ticket;
   raft_term term;           /* term and vote of its last write */
   raft_id vote;
-  /* The batch contains more than positions of peers, so it counts for
-  ** wal_position. */
+  /* True if the batch advances this log's wal_position. A batch that only
+  ** stores the log positions of peers does not. */
   bool is_position;
   struct wal_pending_record *records;
   size_t record_count;
-  size_t joined_count; /* records that share the head of the one before */
+  /* Number of entries that are merged into the preceding record. */
+  size_t joined_count;
   size_t record_capacity;
   uint64_t body_bytes;
   uint32_t entry_count;
@@ -45,8 +46,8 @@ struct wal_batch {
   struct raft_slice *slices;
   size_t slice_count;
   size_t slice_capacity;
-  /* The configuration in its checkpoint. The batch owns a reference, since it
-  ** may truncate that entry itself. */
+  /* The configuration entry in the batch's checkpoint. The batch holds its own
+  ** reference, because applying the batch may truncate that entry. */
   struct raft_slice configuration;
   uint64_t sealed_size; /* size on disk, in bytes */
 };
@@ -58,8 +59,8 @@ struct wal_batch_place {
   uint64_t offset;
   uint64_t salt;
   bool begins_segment; /* the batch starts with a checkpoint */
-  /* Space for so many records with positions of peers. A checkpoint contains
-  ** all of them in any case. */
+  /* Maximum number of records with log positions of peers that may be added.
+  ** The limit does not apply to a checkpoint, which contains all positions. */
   size_t note_count;
 };
 
@@ -76,27 +77,28 @@ void wal_batch_clear (struct wal_batch *batch);
 ** wal_batch_others). Errors: RAFT_ENOMEM. */
 int wal_batch_reserve (struct wal_batch *batch, size_t records,
                        size_t others);
-/* Returns how many records sealing may add, if at most 'more' peers are added
-** until then. */
+/* Returns how many records wal_batch_seal may add, assuming that at most 'more'
+** new peers are recorded before that call. */
 size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 
-/* Adds a record and a reference to its body. Memory must be reserved. An entry
-** in format 2 is added like WAL_ENTRY, but as WAL_ENTRIES: sealing makes one
-** record of consecutive ones. */
+/* Adds a record and a reference to its body. Memory must be reserved. For an
+** entry in format 2, pass the kind WAL_ENTRIES with the same arguments as for
+** WAL_ENTRY. wal_batch_seal merges consecutive entries of that kind into one
+** record. */
 void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
                     uint64_t a, uint64_t b, struct raft_slice body);
 
-/* Returns the size of its heads and bodies, without padding. */
+/* Returns the size of the batch's heads and bodies, without padding. */
 uint64_t wal_batch_used (const struct wal_batch *batch);
-/* Return the size of the batch on disk, without a checkpoint or with the one
-** for 'contents'. */
+/* These functions return the size of the batch on disk. The second function
+** includes a checkpoint of 'contents'. */
 uint64_t wal_batch_size (const struct wal_batch *batch);
 uint64_t wal_batch_size_with_checkpoint (const struct wal_batch *batch,
                                          const struct wal_contents *contents);
 
-/* Encodes the batch for this position. 'contents' is the state of the log
-** before the batch. Positions of peers that the batch contains are marked there
-** as stored. */
+/* Encodes the batch for writing at 'place'. 'contents' is the state of the log
+** before the batch. Any peer positions that go into the batch are marked as
+** stored in 'contents'. */
 void wal_batch_seal (struct wal_batch *batch,
                      const struct wal_batch_place *place,
                      struct wal_contents *contents);

@@ -6,8 +6,9 @@
 ** therefore contains either a log with the first entry or no log.
 **
 ** The directory must be empty except for "log-new", which an interrupted
-** attempt may have left. If the directory is created from another one, the
-** file that marks it as unfinished is durable before there is a segment:
+** attempt may have left. If the directory is created from an existing
+** directory, the file that marks it as unfinished is made durable before the
+** segment is created:
 **   create, lock, list ─► mark ─► segment */
 
 #include <stdio.h>
@@ -99,7 +100,7 @@ static void make_segment (struct wal_init *init) {
   struct wal_maker *maker = &init->maker;
   uint64_t least = wal_batch_size_with_checkpoint (init->batch,
                                                    &init->nothing)
-                   + 2 * WAL_SECTOR; /* the head of the segment and a mark */
+                   + 2 * WAL_SECTOR; /* the segment head and one empty batch */
   uint64_t wanted = wal_sectors (init->options.limits.segment_bytes);
   place.salt = init->options.clock->random (init->options.clock);
   wal_batch_seal (init->batch, &place, &init->nothing);
@@ -114,7 +115,7 @@ static void make_segment (struct wal_init *init) {
   wal_maker_start (maker);
 }
 
-/* ---- the mark of an unfinished directory -------------------------------- */
+/* ---- the file that marks a directory as unfinished ---------------------- */
 
 static void on_mark_synced (struct fs_request *request) {
   struct wal_init *init = request->owner;

@@ -9,9 +9,9 @@
 **   persist ──► queue: |batch|batch|  ──► writing ──► current segment
 **                                                      spare segment (empty)
 **
-** Invariant: at most one batch is being written. current.offset is the
-** position of the next one. While no batch is being written, everything before
-** that position is durable. */
+** Invariant: at most one batch is being written. current.offset is the position
+**            of the next batch. While no batch is being written, everything
+**            before that position is durable. */
 
 #ifndef RAFT_WAL_INSIDE_H
 #define RAFT_WAL_INSIDE_H
@@ -22,20 +22,22 @@
 #include "wal/recovery/contents.h"
 #include "wal/wal.h"
 
-/* After this time without writes, a mark is written to prove that the last
-** batch is durable. Longer than the pauses of a busy member. */
+/* After this time without writes, an empty batch (a mark) is written to prove
+** that the last batch is durable. The time is longer than the pauses between
+** the writes of a busy member. */
 #define WAL_IDLE_US (100 * RAFT_MILLISECOND)
-/* After this time noted positions of peers are written, if there was no other
-** batch. */
+/* A peer's new log position waits this long for a batch to carry it. After that
+** it is written in a batch of its own. */
 #define WAL_NOTE_US RAFT_SECOND
-/* Maximum number of records with positions in a mark: two for each peer. */
+/* Maximum number of peer position records in a mark (an otherwise empty batch).
+** Each peer needs two records. */
 #define WAL_MARK_NOTES (2 * 3 * RAFT_MEMBERS_MAX)
 /* Maximum length of the directory's path in messages, in bytes. */
 #define WAL_PLACE_SHOWN 100
 /* Time until the next attempt to allocate space on a full disk. */
 #define WAL_RETRY_US RAFT_SECOND
-/* The fraction 1/8 of a segment is reserved for terms and votes on a full
-** disk. */
+/* When the disk is full, one eighth of the current segment is reserved for
+** terms and votes. */
 #define WAL_RESERVE_PART 8
 
 enum wal_state {
@@ -51,7 +53,8 @@ struct wal_segment {
   int64_t file;
   uint64_t size;
   uint64_t salt;
-  uint64_t offset; /* offset of the next batch; WAL_SECTOR: there is none yet */
+  /* Offset of the next batch; WAL_SECTOR if the segment has no batch yet. */
+  uint64_t offset;
 };
 
 struct wal_reader {
@@ -67,8 +70,9 @@ struct wal_reader {
   bool is_busy;
   char name[WAL_NAME_BYTES]; /* name of the segment being opened */
   struct raft_buffer bytes;  /* uses raft_memory_plain: filled by the runtime */
-  uint64_t bytes_segment;    /* 'bytes' has batches of this segment; 0: none */
-  uint64_t bytes_offset;     /* where they begin in it */
+  /* The segment that 'bytes' was read from; 0: none. */
+  uint64_t bytes_segment;
+  uint64_t bytes_offset;     /* the offset of 'bytes' in that segment */
   bool is_sequential;        /* the load begins where the last one ended */
   struct fs_request request;
 };
@@ -87,17 +91,19 @@ struct wal {
   struct wal_segment spare;
   bool spare_is_made;   /* the spare segment is complete */
   uint64_t next_number; /* number of the next batch */
-  bool is_marked;       /* the last batch is a mark */
+  bool is_marked;       /* the last batch is a mark (see record.h) */
   raft_time quiet_since;
   /* The newest durable batch of this process (wal_position); 0: none yet. */
   uint64_t newest_batch;
-  raft_time noted_since; /* start of the oldest change that is not written */
+  /* Time of the oldest unwritten change to a peer's position. */
+  raft_time noted_since;
 
   struct wal_batch *queue;  /* oldest first */
   struct wal_batch *queue_last;
   struct wal_batch *writing;
-  bool is_delayed;          /* 'writing' did not fit on the disk: at 'retry_at'
-                               it is written again */
+  /* The batch 'writing' did not fit on the disk, and is written again at
+  ** 'retry_at'. */
+  bool is_delayed;
   bool is_repeating;        /* the batch is being written again */
   struct wal_batch *unused; /* kept for reuse */
   struct wal_batch *mark;   /* a batch without records, for marks and votes */
@@ -111,7 +117,9 @@ struct wal {
   raft_time sync_started;
 
   struct wal_maker maker;
-  bool spare_lacks_memory; /* creating it is tried again at retry_at */
+  /* Creating the spare segment ran out of memory, and is retried at
+  ** 'retry_at'. */
+  bool spare_lacks_memory;
   bool is_making;
   bool is_full;
   raft_time retry_at;
@@ -157,7 +165,8 @@ void wal_maybe_close (struct wal *wal);
 
 /* Starts all operations that are possible now. */
 void wal_writer_continue (struct wal *wal);
-/* Returns whether queued batches or a last mark can still be written. */
+/* Returns whether the writer can still write a queued batch, or the empty batch
+** (mark) that ends the log. */
 bool wal_writer_has_work (const struct wal *wal);
 void wal_writer_free (struct wal *wal);
 
@@ -166,15 +175,16 @@ int wal_writer_start (struct wal *wal);
 
 /* ---- position.c -------------------------------------------------------- */
 
-/* Returns whether positions of peers have to be written. */
+/* Returns whether any peer has a new log position that is not written yet. */
 bool wal_has_notes (const struct wal *wal);
 
 /* ---- spare.c ----------------------------------------------------------- */
 
-/* Creates the next segment if there is none with space for a batch of 'size'
-** bytes. */
+/* Creates the next segment, unless a spare segment with space for a batch of
+** 'size' bytes already exists. */
 void wal_spare_continue (struct wal *wal, uint64_t size);
-/* Reports whether the disk is full. If it is, sets 'retry_at'. */
+/* Tells the log's owner whether the disk is full. If the disk is full, also
+** sets 'retry_at'. */
 void wal_spare_set_full (struct wal *wal, bool yes);
 /* Makes the spare segment the current one. */
 void wal_spare_use (struct wal *wal);
@@ -186,8 +196,8 @@ void wal_close_segment (struct wal *wal, struct wal_segment *segment);
 void wal_remover_continue (struct wal *wal);
 /* Reserves memory for one more segment size. Errors: RAFT_ENOMEM. */
 int wal_remover_reserve (struct wal *wal);
-/* Records that the current segment, of 'size' bytes, is now an older one.
-** Memory must be reserved. */
+/* Adds the size of the current segment to the list of older segments. Call
+** wal_remover_reserve first. */
 void wal_remover_add (struct wal *wal, uint64_t size);
 void wal_remover_free (struct wal *wal);
 
@@ -195,7 +205,8 @@ void wal_remover_free (struct wal *wal);
 
 void wal_reader_init (struct wal *wal);
 void wal_reader_free (struct wal *wal);
-/* Ends waiting loads with RAFT_ECLOSED. No load may be reading. */
+/* Fails all waiting loads with RAFT_ECLOSED. Must not be called while a disk
+** read is pending. */
 void wal_reader_stop (struct wal *wal);
 
 /* ---- recovery.c -------------------------------------------------------- */

@@ -5,8 +5,8 @@
 ** The file is created as "log-new", allocated, filled with its head and
 ** optional further data, synced and then renamed, and the directory is synced.
 ** A segment with its final name is therefore always complete. After a crash
-** before that, "log-new" remains and is ignored. Omitting the sync of the
-** directory was sofa-jraft#481. */
+** before the rename, "log-new" remains and is ignored. Omitting the sync of the
+** directory caused the bug sofa-jraft#481. */
 
 #ifndef RAFT_WAL_MAKER_H
 #define RAFT_WAL_MAKER_H
@@ -31,7 +31,7 @@ enum wal_maker_step {
 struct wal_maker {
   struct port_fs *fs;
   enum wal_maker_step step;
-  /* The step that failed, while the file is removed. */
+  /* Remembers which step failed while the incomplete file is being removed. */
   enum wal_maker_step failed;
   struct wal_segment_head head;
   const struct raft_slice *slices; /* data after the head; valid until 'done' */

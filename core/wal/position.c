@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** position.c - positions: which batches were durable, here and on peers.
+** position.c - tracks the newest durable batch (the position) of this log and
+** of each peer's log.
 **
-** They show whether a directory was replaced by an older copy (record.h). */
+** Positions show whether a directory was replaced by an older copy
+** (record.h). */
 
 #include <string.h>
 
@@ -19,8 +21,8 @@ bool wal_has_position (const struct wal *wal,
                                  wal->next_number - 1);
 }
 
-/* The numbers of batches grow from start to start, so the position with the
-** highest number is the latest. */
+/* Batch numbers keep increasing across restarts, so the position with the
+** highest batch number is the latest. */
 void wal_note (struct wal *wal, raft_id member,
                const struct wal_position *position) {
   struct wal_peer *peer = wal_contents_find_peer (&wal->contents, member);

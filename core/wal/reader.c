@@ -2,14 +2,15 @@
 **
 ** reader.c - reads old entries and verifies them again.
 **
-** Loads are served one after another. The last older segment that was read
-** stays open. Each batch is read and verified as a whole before entries are
-** copied from it, so damage that occurred after recovery is detected before
-** the entries are sent or applied.
+** Read requests (loads) are served one after another. Besides the current
+** segment, the most recently read segment stays open. Each batch is read and
+** verified as a whole before entries are copied from it, so damage that
+** occurred after recovery is detected before the entries are sent or applied.
 **
-** Up to port_fs.read_ahead_bytes of batches are read with one request. While
-** loads follow each other, the batches of the next load are read during the use
-** of the last. Only written batches are read, and those never change. */
+** Up to port_fs.read_ahead_bytes of batches are read with one request. When the
+** log is read sequentially, the batches for the next load are read ahead while
+** the caller processes the previous load. Only written batches are read, and
+** those never change. */
 
 #include <string.h>
 
@@ -103,7 +104,7 @@ void wal_reader_stop (struct wal *wal) {
 /* ---- handling a batch --------------------------------------------------- */
 
 /* Stores the current entry of the walk at position 'at' of the load. Returns
-** false if it does not match its record. */
+** false if the entry does not match its record. */
 static bool store_entry (struct wal_load *load, uint32_t at,
                          struct wal_walk *walk) {
   const struct wire_entry *entry = wal_walk_entry (walk);
@@ -149,8 +150,9 @@ static uint32_t find_entries (struct wal *wal,
   return count;
 }
 
-/* Counts as many of these entries towards the load as fit, by their weight.
-** Returns their number, and sets *bytes to their size. */
+/* Returns how many of the next 'count' entries fit within the load's byte
+** limit, and charges them to that limit (see wire_entry_weight). Sets *bytes to
+** their encoded size. */
 static uint32_t count_fitting (struct wal *wal, uint32_t count, size_t *bytes) {
   struct wal_reader *reader = &wal->reader;
   const struct wal_load *load = reader->first;
@@ -190,7 +192,8 @@ static int copy_entries (struct wal *wal, uint32_t taken, size_t bytes) {
   return RAFT_OK;
 }
 
-/* Returns whether the load needs another batch. Otherwise it has ended. */
+/* Adds the entries of the current batch to the load. Returns true if the load
+** needs another batch, and false if the load has ended. */
 static bool take_batch (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
@@ -231,8 +234,8 @@ static bool take_batch (struct wal *wal) {
   return true;
 }
 
-/* Sets 'reading' to the batch with the next entry, and returns its place in the
-** contents. Returns NULL if that entry is not in the log. */
+/* Sets 'reading' to the batch with the next entry, and returns the batch's
+** location on disk. Returns NULL if that entry is not in the log. */
 static const struct wal_place *locate_next (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   const struct wal_place *place;
@@ -246,7 +249,7 @@ static const struct wal_place *locate_next (struct wal *wal) {
   return place;
 }
 
-/* Whether the batch 'reading' is among the bytes that were read. */
+/* Returns whether the batch 'reading' is already in the read buffer. */
 static bool is_buffered (const struct wal_reader *reader) {
   return reader->reading.segment == reader->bytes_segment
          && reader->reading.offset >= reader->bytes_offset
@@ -306,7 +309,7 @@ static void prepare_read (struct wal *wal, int64_t file, uint64_t offset,
   reader->request.bytes = &reader->bytes;
 }
 
-/* Prepares a read that replaces them. */
+/* Prepares a read that replaces the contents of the reader's buffer. */
 static void read_bytes (struct wal *wal, int64_t file, uint64_t offset,
                         uint64_t size) {
   wal->reader.bytes.size = 0;
@@ -314,7 +317,8 @@ static void read_bytes (struct wal *wal, int64_t file, uint64_t offset,
   prepare_read (wal, file, offset, size);
 }
 
-/* Prepares a read of this batch, and of later ones below the index 'end'. */
+/* Prepares one read for the batch at 'place' and for following batches that
+** begin below the index 'end'. */
 static void read_span (struct wal *wal, const struct wal_segment *segment,
                        const struct wal_place *place, raft_index end) {
   read_bytes (wal, segment->file, place->offset,
@@ -391,7 +395,8 @@ static void read_batch (struct wal *wal, const struct wal_place *place) {
   }
   reader->salt = segment->salt;
   if (is_buffered (reader)) {
-    /* The read is empty. It keeps wal_read from calling 'done' itself. */
+    /* The batch is already buffered. An empty read ensures that 'done' is not
+    ** called from inside wal_read. */
     prepare_read (wal, segment->file, 0, 0);
   } else {
     read_span (wal, segment, place,
@@ -402,7 +407,8 @@ static void read_batch (struct wal *wal, const struct wal_place *place) {
 
 /* ---- reading ahead ----------------------------------------------------- */
 
-/* After an error, a load that needs these batches reads them again. */
+/* An error while reading ahead is ignored. A load that needs these batches will
+** read them again. */
 static void on_read_ahead (struct fs_request *request) {
   struct wal *wal = request->owner;
   wal->reader.is_busy = false;

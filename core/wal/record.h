@@ -6,9 +6,9 @@
 ** A directory contains segments "log-0000000001", "log-0000000002", … without
 ** gaps. The oldest ones may have been removed if a snapshot covers them. The
 ** file "log-new" is a segment that is being created; recovery deletes it. The
-** empty file "recovery-unfinished" marks a directory that is being created
-** from another one (recover/recover.h). Its log is incomplete and must not be
-** used. The mark exists before the first segment and is removed last.
+** empty file "recovery-unfinished" marks a directory that is being created from
+** another one (recover/recover.h). Its log is incomplete and must not be used.
+** This file is created before the first segment and is removed last.
 **
 ** All numbers are little-endian. A sector is 512 bytes.
 **
@@ -71,36 +71,39 @@
 ** 131 PEER_BATCH    member              batch        -
 **
 ** The first batch of a segment starts with a checkpoint: a CHECKPOINT record,
-** one PEER for each known incarnation, the latest starts and the positions of
-** peers, and the latest configuration as CONFIGURATION or MEMBERS (except in
-** the very first segment). Together with
-** the term and vote in the batch head, it contains everything that is needed
-** from earlier segments besides their entries. These segments can therefore be
-** removed, oldest first, once a snapshot covers their entries.
+** one PEER for each known incarnation, the most recent START records and the
+** positions of peers, and the latest configuration as CONFIGURATION or MEMBERS
+** (except in the very first segment). Together with the term and vote in the
+** batch head, it contains everything that is needed from earlier segments
+** besides their entries. These segments can therefore be removed, oldest first,
+** once a snapshot covers their entries.
 **
-** ENTRIES holds consecutive entries back to back. It is all that stored format
-** 2 adds to the log, and may follow older records in the same batch. Its
-** checksum is that of any record, so a build without format 2 reports an
-** unsupported kind, not damage or an incomplete batch.
+** ENTRIES holds consecutive entries back to back. It is the only kind of record
+** that storage format 2 adds, and it may follow records of older kinds in the
+** same batch. Its checksum is computed as for any other record. A build without
+** format 2 therefore reports an unsupported kind instead of damage or an
+** incomplete batch.
 **
-** RESET empties the log after a snapshot was installed. The snapshot covers
-** the entries up to 'index', and the log continues after it. (Earlier versions
+** RESET empties the log after a snapshot was installed. The snapshot covers the
+** entries up to 'index', and the log continues after it. (Earlier versions
 ** wrote 0 as the term.) Configurations are removed as well, since the snapshot
-** contains the latest one. MEMBERS repeats that one for the case that the
-** snapshot is damaged. It is encoded as an entry of term 1, because its
-** original term is unknown.
+** contains the latest one. MEMBERS stores a copy of the snapshot's
+** configuration in case the snapshot gets damaged. The copy is encoded as an
+** entry of term 1, because its original term is unknown.
 **
 ** A batch without records stores a new term and vote. If they are the same as
-** in the previous batch, it is a mark: its only purpose is to prove that the
-** previous batch is durable. A mark may contain PEER_START and PEER_BATCH.
+** in the previous batch, the batch is called a mark. Its only purpose is to
+** prove that the previous batch is durable. A mark may contain PEER_START and
+** PEER_BATCH.
 **
-** START, PEER_START, PEER_BATCH and RETIRED recognise a directory that was
-** replaced by an older copy. Each start of a process draws a random number and
-** writes it with START. The start and the number of a batch together are a
-** position. Members send their positions with their messages, and store the
-** newest one of each peer: PEER_BATCH in each batch after it has changed,
-** PEER_START before that if it is of another start. A log that lacks a position
-** that a peer has stored gets the record RETIRED and is never opened again.
+** START, PEER_START, PEER_BATCH and RETIRED serve to detect a directory that
+** was replaced by an older copy. Each time a process starts, it writes a random
+** start number in a START record. A start number and a batch number together
+** form a position. Members include their position in their messages, and store
+** the newest position of each peer. When a peer's position changes, the next
+** batch gets a PEER_BATCH record, preceded by PEER_START if the start number
+** has changed too. If a peer has stored a position that this log does not
+** contain, a RETIRED record is written and the log is never opened again.
 **
 ** All checksums of a batch are salted with wal_batch_salt, which combines the
 ** random salt of the segment with the number and the position of the batch.
@@ -139,8 +142,8 @@
 #define WAL_RECORD_HEAD 32 /* in bytes */
 
 /* Highest index at which the entries of a log may start. No log ever reaches
-** it. Half of all indexes remain, so calculations with indexes cannot
-** overflow. */
+** it. Half of the index range lies above this limit, so calculations with
+** indexes cannot overflow. */
 #define WAL_BASE_MAX (RAFT_INDEX_MAX / 2)
 
 #define WAL_NAME_NEW "log-new"
@@ -168,7 +171,8 @@ enum wal_record_kind {
   WAL_PEER_START = 130,
   WAL_PEER_BATCH = 131
 };
-#define WAL_MUST_UNDERSTAND 128 /* unknown kinds from here on are skipped */
+/* Readers skip unknown kinds with this number or higher. */
+#define WAL_MUST_UNDERSTAND 128
 
 struct wal_segment_head {
   struct wal_identity identity;
@@ -208,10 +212,11 @@ RAFT_HIDDEN_BEGIN
 /* Writes the name of a segment, such as "log-0000000042", to 'name', which
 ** must have WAL_NAME_BYTES bytes. */
 void wal_segment_name (uint64_t number, char *name);
-/* Returns the number of a segment name, or 0 if it is another name. */
+/* Returns the segment number in a file name, or 0 if the name is not that of a
+** segment. */
 uint64_t wal_segment_number (const char *name);
 
-/* Writes a head of one sector. */
+/* Encodes a segment head into one sector. */
 void wal_segment_head_encode (const struct wal_segment_head *head,
                               uint8_t *sector);
 /* Decodes and verifies a head. 'name' is used in messages. Errors, with an
@@ -239,8 +244,9 @@ void wal_record_decode (const uint8_t *bytes, struct wal_record *record);
 const char *wal_batch_check (const struct wal_bytes *bytes, uint64_t at,
                              const struct wal_batch_head *head);
 
-/* Returns the position of the first valid batch head in the sectors from 'at'
-** on with a number above 'number', or 0 if there is none. */
+/* Searches the sectors from offset 'at' on for a valid batch head whose batch
+** number exceeds 'number'. Returns the offset of the first such head, or 0 if
+** there is none. */
 uint64_t wal_find_proof (const struct wal_bytes *bytes, uint64_t at,
                          uint64_t number);
 

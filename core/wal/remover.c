@@ -4,8 +4,8 @@
 **
 ** Segments are removed one at a time, and the directory is synced after each.
 ** The remaining segments therefore have no gaps, even after a power failure.
-** The current and the next segment are never removed. Of the others only the
-** entries are needed, because the first batch of each segment repeats
+** The current and the next segment are never removed. Older segments are needed
+** only for their entries, because the first batch of each segment repeats
 ** everything else. */
 
 #include <string.h>
@@ -49,15 +49,16 @@ static void on_directory_synced (struct fs_request *request) {
   end_removal (wal, request->status, "sync of the directory after removal");
 }
 
-/* Returns whether the reader does not use the oldest segment. Closes it if the
-** reader has left it open. */
+/* Returns true if the reader is not using the oldest segment. If the reader is
+** idle but still has that segment open, starts to close it. */
 static bool reader_lets_go (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   if (reader->is_busy) {
     return false;
   }
   if (reader->opened.number == wal->oldest) {
-    /* A new spare segment will replace one that is too small, and close it. */
+    /* Only one file can be closed at a time. A spare segment that is being
+    ** replaced has priority. */
     bool spare_needs_close = wal->is_making && wal->spare.number != 0;
     if (!wal->is_closing_file && !spare_needs_close) {
       wal_close_segment (wal, &reader->opened);

@@ -2,12 +2,13 @@
 **
 ** spare.c - creates the next segment before it is needed.
 **
-** This starts only when the current segment contains a durable batch. There is
-** therefore at most one segment without a batch, and it is the last one.
+** The next segment is created only once the current segment contains a durable
+** batch. There is therefore at most one segment without a batch, and it is the
+** last one.
 **
-** If there is no space for another segment, the disk is treated as full while
-** most of a segment is still free. Entries are refused from then on, and the
-** remaining space is used for terms and votes. */
+** If there is no space for another segment, the disk is treated as full even
+** though most of the current segment is still free. Entries are refused from
+** then on, and the remaining space is used for terms and votes. */
 
 #include <string.h>
 
@@ -53,7 +54,8 @@ void wal_spare_use (struct wal *wal) {
 }
 
 void wal_spare_continue (struct wal *wal, uint64_t size) {
-  /* Two more sectors, for the head of the segment and for a mark. */
+  /* Add one sector for the segment head and one for a final empty batch (a
+  ** mark). */
   uint64_t needed = size + 2 * WAL_SECTOR;
   uint64_t wanted = wal_sectors (wal->options.limits.segment_bytes);
   struct wal_maker *maker = &wal->maker;
@@ -97,7 +99,7 @@ void wal_spare_set_full (struct wal *wal, bool yes) {
 
 static void use_created (struct wal *wal) {
   const struct wal_segment_head *head = &wal->maker.head;
-  if (wal->spare.number != 0) { /* too small, therefore replaced */
+  if (wal->spare.number != 0) { /* the old spare segment was too small */
     wal->status.bytes -= wal->spare.size;
     wal->status.segments--;
     wal_close_segment (wal, &wal->spare);

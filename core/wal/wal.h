@@ -32,21 +32,22 @@ struct wal_identity {
   raft_id member;
 };
 
-/* A durable batch of a log: its number, and the random number that the process
-** which wrote it drew when it started. A log has the batch unless its directory
+/* Identifies a durable batch by its number and by the random start number of
+** the process that wrote it. A log can lack such a batch only if its directory
 ** was replaced by an older copy. */
 struct wal_position {
   uint64_t start; /* 0: no position */
   uint64_t batch;
 };
 
-/* The incarnation of another member when it was first seen, and its newest
-** position that is known here. */
+/* What this log knows about another member: the incarnation that the member had
+** at first contact, and its newest known log position. */
 struct wal_peer {
   raft_id member;
   uint64_t incarnation;
   struct wal_position noted;
-  struct wal_position stored; /* the part of 'noted' that is in this log */
+  /* The position that was last written to this log. */
+  struct wal_position stored;
 };
 
 struct wal_recovered {
@@ -60,11 +61,11 @@ struct wal_recovered {
   uint32_t run_count;
   raft_index last_index;
   raft_time last_time;              /* time of the last entry */
-  /* The latest configuration entry with its envelope, possibly from a
-  ** snapshot. Empty: only a snapshot contains it. */
+  /* The latest configuration entry with its envelope, possibly from a snapshot.
+  ** The slice is empty if only a snapshot contains the configuration. */
   struct raft_slice configuration;
   raft_index configuration_index;
-  /* The configuration entry before it, if available. */
+  /* The previous configuration entry, if available. */
   struct raft_slice previous;
   raft_index previous_index;
   struct raft_slice version; /* the first entry of kind VERSION, or empty */
@@ -76,7 +77,7 @@ struct wal_recovered {
 struct wal;
 
 struct wal_options {
-  struct raft_memory *memory; /* for everything except data that is read */
+  struct raft_memory *memory; /* allocator for everything except read buffers */
   struct port_fs *fs;
   struct port_clock *clock;
   struct raft_tracer *tracer; /* NULL: no trace records */
@@ -86,35 +87,37 @@ struct wal_options {
   const char *place;
   /* Last index of the newest snapshot. Entries up to it may be missing. */
   raft_index covered;
-  /* The directory is being created from another one: wal_init marks it
-  ** (WAL_NAME_UNFINISHED) and wal_open ignores the mark. The caller removes
-  ** it. */
+  /* Set while the directory is being created from another directory. wal_init
+  ** then creates the marker file WAL_NAME_UNFINISHED, and wal_open ignores that
+  ** file. The caller removes the file at the end. */
   bool is_unfinished;
-  /* Random number of this start, which wal_open writes to the log. 0: nothing
-  ** is written, and the log has no position. */
+  /* A random number that identifies this start of the process. wal_open writes
+  ** it to the log. If it is 0, it is not written, and the log has no
+  ** position. */
   uint64_t start;
   struct raft_limits limits;
   void *owner;
-  /* Opening has finished. On success everything in 'recovered' is durable; it
-  ** is valid during the call. On failure 'detail' names file and offset, and
-  ** the log can only be freed. */
+  /* Called when opening has finished. On success, everything in 'recovered' is
+  ** durable. The struct is valid only during the call. On failure 'detail'
+  ** names file and offset, and the log can only be freed. */
   void (*opened) (void *owner, int status,
                   const struct wal_recovered *recovered,
                   const struct raft_detail *detail);
-  /* All writes up to this ticket are durable. */
+  /* Called when all writes up to this ticket are durable. */
   void (*durable) (void *owner, uint64_t ticket);
-  /* A disk operation failed. Nothing else will become durable. */
+  /* Called when a disk operation has failed. Nothing else will become
+  ** durable. */
   void (*failed) (void *owner, int status, const struct raft_detail *detail);
-  /* The disk is full (yes), or has space again (no). Term and vote can still
-  ** be written, because some space is reserved for them. */
+  /* Called when the disk becomes full ('yes' is true) or has space again. Term
+  ** and vote can still be written, because some space is reserved for them. */
   void (*full) (void *owner, bool yes);
-  /* On a full disk: term and vote up to this ticket are durable, although
-  ** entries up to it wait for space. */
+  /* Called on a full disk when the term and vote of the write with this ticket
+  ** are durable, although entries are still waiting for space. */
   void (*voted) (void *owner, uint64_t ticket);
 };
 
-/* One write. Removes the entries from 'first' on and appends 'count' entries.
-** With first 0 it stores only term and vote. */
+/* A write removes the entries from 'first' on and appends 'count' entries. If
+** 'first' is 0, it stores only the term and vote. */
 struct wal_write {
   uint64_t ticket; /* increases by 1 with each write */
   raft_term term;
@@ -131,18 +134,19 @@ struct wal_write {
   uint32_t count;
 };
 
-/* Reads old entries. The caller keeps the struct valid until 'done'. */
+/* A request to read old entries. The caller keeps the struct valid until
+** 'done'. */
 struct wal_load {
   raft_index first;
   uint32_t count;     /* requested number; may be reduced */
-  uint64_t max_bytes; /* limit, but at least one entry is returned */
-  /* The result: */
+  uint64_t max_bytes; /* size limit; at least one entry is always returned */
+  /* The following fields hold the result. */
   /* 0, RAFT_ECORRUPT, RAFT_EIO, RAFT_ENOMEM, or RAFT_EINVALID: the entries are
   ** not in the log. */
   int status;
   struct raft_detail detail;
-  /* 'loaded' entries. The caller owns the array and its references and frees
-  ** them with wal_load_free. */
+  /* The entries that were read; 'loaded' is their number. The caller owns the
+  ** array and its references and frees them with wal_load_free. */
   struct raft_slice *entries;
   struct raft_entry *described; /* the same entries, as the engine sees them */
   uint32_t loaded;
@@ -157,7 +161,8 @@ struct wal_status {
   uint32_t segments;
   uint64_t syncs; /* syncs since the log was opened */
   uint64_t synced_bytes;
-  /* Histogram: batches with [2^i, 2^(i+1)) records. */
+  /* Element i counts the batches with at least 2^i and fewer than 2^(i+1)
+  ** records. */
   uint64_t batch_records[16];
   raft_time sync_started;     /* start of the current write and sync; 0: none */
   struct raft_durations took; /* duration of each write with its sync */
@@ -186,32 +191,36 @@ int wal_open (struct wal **wal, const struct wal_options *options);
 /* Queues a write. Errors: RAFT_ENOMEM. Nothing is queued then. */
 int wal_persist (struct wal *wal, const struct wal_write *write);
 
-/* Queues the incarnation of a peer. It is durable with its ticket, like a
-** write.
+/* Queues the incarnation of a peer. As for a write, the 'durable' callback
+** reports the ticket.
 ** Errors: RAFT_ENOMEM. */
 int wal_persist_peer (struct wal *wal, uint64_t ticket,
                       const struct wal_peer *peer);
 
 /* ---- positions --------------------------------------------------------- */
 
-/* Returns the newest durable batch that contains a term, vote, entry,
-** truncation or start; batch 0: the number of this start is not durable yet. */
+/* Returns the position of the newest durable batch that contains a term, vote,
+** entry, truncation or START record. The batch number is 0 until the START
+** record of this process is durable. */
 struct wal_position wal_position (const struct wal *wal);
-/* Returns false if the log lacks a batch that was durable: the directory was
-** replaced by an older copy. */
+/* Returns false if the log lacks a batch that was once durable, which means
+** that the directory was replaced by an older copy. */
 bool wal_has_position (const struct wal *wal,
                        const struct wal_position *position);
 
-/* Notes the position of a peer whose incarnation is durable, unless a later one
-** is known. The next batch contains it; without one it is written after
-** WAL_NOTE_US, or when the log is closed. */
+/* Records the log position of a peer, unless a later position is known or the
+** peer's incarnation is not durable yet. The position is written with the next
+** batch. If no batch follows, it is written after WAL_NOTE_US or when the log
+** is closed. */
 void wal_note (struct wal *wal, raft_id member,
                const struct wal_position *position);
-/* Returns the newest position known of a member; start 0: none. */
+/* Returns the newest known log position of a member. Its 'start' is 0 if no
+** position is known. */
 struct wal_position wal_noted (const struct wal *wal, raft_id member);
 
-/* Queues a record that keeps the log from ever opening again, because it lacks
-** a batch that 'member' knows. Errors: RAFT_ENOMEM. */
+/* Queues a record that prevents the log from ever being opened again. Call this
+** function when 'member' reports a durable batch that this log has lost.
+** Errors: RAFT_ENOMEM. */
 int wal_retire (struct wal *wal, raft_id member,
                 const struct wal_position *missing);
 
@@ -225,8 +234,9 @@ void wal_load_free (struct wal_load *load);
 ** contain only such entries, oldest first. */
 void wal_compact (struct wal *wal, raft_index index);
 
-/* Must be called at wal_deadline. Writes a mark if the log is idle, and noted
-** positions, and tries again to allocate space if the disk is full. */
+/* Must be called at wal_deadline. Writes an empty batch (a mark) if the log is
+** idle, writes pending peer positions, and retries the allocation of space if
+** the disk is full. */
 void wal_on_time (struct wal *wal);
 raft_time wal_deadline (const struct wal *wal);
 
@@ -234,8 +244,8 @@ void wal_get_status (const struct wal *wal, struct wal_status *status);
 /* Returns the field 'full' of the status. */
 bool wal_is_full (const struct wal *wal);
 
-/* Writes all queued batches and a mark, closes the files and calls 'done'.
-** After a failure it only closes the files. */
+/* Writes all queued batches and a final empty batch (a mark), closes the files
+** and calls 'done'. After a failure it only closes the files. */
 void wal_close (struct wal *wal, void (*done) (void *owner));
 /* Frees the log. Call it after 'done', or when the runtime will not complete
 ** any more requests. */

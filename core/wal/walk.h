@@ -2,9 +2,9 @@
 **
 ** walk.h - reads the records of a verified batch in order.
 **
-** A record ENTRIES appears as one record ENTRY for each of its entries, so
-** readers need not know the stored format. It appears under its own kind only
-** if its body does not match its head. */
+** An ENTRIES record is returned as one ENTRY record per entry, so callers need
+** not know the storage format. The kind ENTRIES is returned only for a record
+** whose body does not match its head. */
 
 #ifndef RAFT_WAL_WALK_H
 #define RAFT_WAL_WALK_H
@@ -20,9 +20,9 @@ struct wal_walk {
   const uint8_t *heads;
   uint32_t head_count;
   uint32_t heads_read;
-  struct wal_record run;    /* the unread part of a record ENTRIES */
+  struct wal_record run;    /* the unread part of an ENTRIES record */
   struct wire_entry entry;
-  bool is_decoded;          /* 'entry' is that of the current record */
+  bool is_decoded;          /* 'entry' holds the decoded current record */
 };
 
 RAFT_HIDDEN_BEGIN

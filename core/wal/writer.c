@@ -9,8 +9,9 @@
 ** - A failed sync is final (Rebello et al., USENIX ATC 2020).
 ** - On a full disk only entries wait for space. Votes are written before them,
 **   since otherwise no leader could be elected.
-** - The last sector of a segment is reserved for a mark, so that the last
-**   batch can always be proven durable when the log is idle or closed. */
+** - The last sector of a segment is reserved for an empty batch (a mark), so
+**   that the last batch can always be proven durable when the log is idle or
+**   closed. */
 
 #include <string.h>
 
@@ -185,7 +186,7 @@ static void copy_latest_vote (const struct wal *wal,
   batch->vote = before != NULL ? before->vote : wal->contents.vote;
 }
 
-/* Queues a record without a body. ticket 0: the record has none. */
+/* Queues a record without a body. 'ticket' is 0 if the record has no ticket. */
 static int queue_numbers (struct wal *wal, uint64_t ticket,
                           enum wal_record_kind kind, uint64_t a, uint64_t b) {
   struct wal_reservation more = { 0, 0, kind == WAL_PEER, 0 };
@@ -257,8 +258,8 @@ static void submit_sync (struct wal *wal) {
   wal->fs->submit (wal->fs, request);
 }
 
-/* Returns how many records with positions the batch may contain: as many as
-** fit, but a sector stays free for a mark. */
+/* Returns how many peer position records fit into the batch. One sector of the
+** segment is kept free for a final empty batch (a mark). */
 static size_t notes_for (const struct wal *wal,
                          const struct wal_batch *batch) {
   uint64_t size = wal_batch_size (batch);
@@ -367,9 +368,9 @@ static void on_written (struct fs_request *request) {
 
 /* The space of a segment is reserved when it is made, so its writes fit on a
 ** full disk. But copy-on-write file systems need new blocks to overwrite old
-** ones: "fallocate" of btrfs(5) reserves nothing for them, nor does ZFS. Then
-** the write fails before it changes anything that was synced, and the same
-** bytes are written again later. Nothing else is written meanwhile. */
+** ones, and fallocate does not reserve these blocks on btrfs(5) or ZFS. On such
+** file systems the write fails before it changes anything that was synced, and
+** the same bytes are written again later. Nothing else is written meanwhile. */
 static void delay_write (struct wal *wal) {
   uint64_t fields[2] = { (uint64_t)(int64_t)RAFT_EDISK_FULL,
                          wal->current.offset };
@@ -389,8 +390,8 @@ static void repeat_write (struct wal *wal) {
   submit_sync (wal);
 }
 
-/* The log is closed without the batch, and so without those that follow it.
-** None of them was reported as durable. */
+/* Gives up the delayed batch and all later batches, because the log is closing.
+** None of these batches was reported as durable. */
 static void abandon_write (struct wal *wal) {
   struct wal_batch *batch = wal->writing;
   wal->is_delayed = false;
@@ -530,8 +531,9 @@ void wal_writer_continue (struct wal *wal) {
 
 /* ---- time -------------------------------------------------------------- */
 
-/* Returns when a mark has to be written if no other batch comes first. It
-** records that the last batch was synced, or new positions of peers. */
+/* Returns the time at which a mark (an empty batch) is due, unless another
+** batch is written first. A mark proves that the last batch was synced, and can
+** carry new peer positions. */
 static raft_time mark_deadline (const struct wal *wal) {
   if (wal->state != WAL_OPEN || wal->writing != NULL || wal->queue != NULL
       || wal->is_full || !fits_current (wal, wal->mark)) {

@@ -12,8 +12,8 @@
 struct check_level {
   bool is_map;
   uint64_t missing;       /* keys and values still to be read */
-  /* The keys so far start with 1 … dense. A map with only such keys must be an
-  ** array. */
+  /* The map's first keys are the integers 1 to 'dense'. A map without any other
+  ** keys must be encoded as an array. */
   uint32_t dense;
   uint32_t pairs;         /* number of pairs in the map */
   bool has_key;
@@ -46,7 +46,7 @@ static size_t shortest_integer (int64_t integer) {
          : integer >= INT32_MIN ? 5 : 9;
 }
 
-/* Numbers from 0 on must use the unsigned types. */
+/* Non-negative integers must use the unsigned MessagePack types. */
 static bool integer_is_canonical (const struct check *check,
                                   const struct wire_value *value) {
   uint8_t head = check->cursor.data[check->start];

@@ -134,8 +134,8 @@ static bool address_is_valid (const char *address) {
   return port >= 1 && port <= 65535;
 }
 
-/* A member cannot be voter and learner at once. An outgoing voter may also be
-** either of them. */
+/* A member cannot be voter and learner at once. An outgoing voter may also be a
+** voter or a learner in the new configuration. */
 static bool roles_are_valid (uint64_t roles) {
   return roles >= 1 && roles <= 7
          && (roles & (WIRE_VOTER | WIRE_LEARNER))
@@ -249,7 +249,8 @@ static int read_used (struct configuration_reader *reader) {
   return RAFT_OK;
 }
 
-/* Returns whether the next key is 'key'. If not, the cursor does not move. */
+/* Reads the next key and returns true if it equals 'key'. Otherwise the cursor
+** does not move. */
 static bool read_optional (struct configuration_reader *reader,
                            const char *key, uint32_t *pairs) {
   struct wire_cursor before = reader->cursor;
@@ -273,7 +274,7 @@ static int read_recovered (struct configuration_reader *reader,
   return RAFT_OK;
 }
 
-/* Reads the optional first pair. */
+/* Reads "drift_ppm", the optional first key of the map. */
 static int read_drift (struct configuration_reader *reader,
                        uint32_t *pairs) {
   if (!read_optional (reader, "drift_ppm", pairs)) {

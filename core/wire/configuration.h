@@ -47,8 +47,9 @@ struct wire_member {
 struct wire_configuration {
   char name[WIRE_NAME_MAX];
   uint64_t lease_us;
-  uint64_t drift_ppm; /* 0: RAFT_DRIFT_PPM */
-  uint64_t recovered; /* 0: never recovered; below 2^53 */
+  uint64_t drift_ppm; /* 0 stands for the default, RAFT_DRIFT_PPM */
+  /* A random number below 2^53, or 0 if the cluster was never recovered. */
+  uint64_t recovered;
   raft_id used;       /* ids of new members must be above this one */
   uint32_t member_count;
   struct wire_member members[RAFT_MEMBERS_MAX * 3]; /* sorted by id */

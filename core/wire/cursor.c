@@ -199,7 +199,8 @@ static inline unsigned cursor_head (struct wire_cursor *cursor) {
 }
 
 /* Reads the header of an array or a map. 'fixed' and 'wide' are the first bytes
-** of its forms with 4 and 16 bits. Each element has 'values' values. */
+** of the encodings with a 4-bit and a 16-bit length. 'values' is the number of
+** values per element: 1 for an array, 2 for a map. */
 static inline int cursor_container (struct wire_cursor *cursor, unsigned fixed,
                                     unsigned wide, unsigned values,
                                     uint32_t *count) {
@@ -226,7 +227,8 @@ int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count) {
   return cursor_container (cursor, 0x80, 0xde, 2, count);
 }
 
-/* The sender need not have chosen the shortest encoding, or an unsigned one. */
+/* Accepts any integer encoding, because the sender may have used a signed type
+** or more bytes than necessary. */
 int wire_cursor_wide_unsigned (struct wire_cursor *cursor, uint64_t max,
                                uint64_t *number) {
   struct wire_cursor ahead = *cursor;
@@ -235,7 +237,7 @@ int wire_cursor_wide_unsigned (struct wire_cursor *cursor, uint64_t max,
   int status;
   if (head >= 0xd0 && head <= 0xd3 && ahead.at < ahead.size
       && ahead.data[ahead.at] <= 0x7f) {
-    head -= 4; /* an int that is not negative has the bytes of a uint */
+    head -= 4; /* a non-negative int can be read like a uint */
   }
   status = head == 0xcf   ? cursor_number (&ahead, 8, &read)
            : head == 0xcd ? cursor_number (&ahead, 2, &read)
@@ -264,7 +266,8 @@ int wire_cursor_boolean (struct wire_cursor *cursor, bool *boolean) {
 int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *view) {
   struct wire_cursor ahead = *cursor;
   unsigned head = cursor_head (&ahead);
-  uint64_t size = head - 0xa0; /* a fixstr; the others are bin and str */
+  /* Valid for a fixstr; bin and str have a separate length field. */
+  uint64_t size = head - 0xa0;
   int status = size <= 0x1f                   ? RAFT_OK
                : head == 0xc6 || head == 0xdb ? cursor_number (&ahead, 4, &size)
                : head == 0xc4 || head == 0xd9 ? cursor_number (&ahead, 1, &size)

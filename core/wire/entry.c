@@ -142,8 +142,9 @@ static uint32_t load_big_u32 (const uint8_t *at) {
   return __builtin_bswap32 (raft_load_u32 (at));
 }
 
-/* Accepts only the shortest form. An entry has seven numbers or more, and
-** calls would cost more than reading them. */
+/* Reads a number, and accepts only its shortest encoding. This function is
+** always inlined, because it runs many times per entry and a call would cost
+** more than the decoding. */
 __attribute__ ((always_inline))
 static inline bool get_number (struct wire_view *rest, uint64_t *number) {
   const uint8_t *at;

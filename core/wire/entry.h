@@ -24,9 +24,9 @@
 **                                    the first member, never recomputed
 **       80        payload            one canonical value, or empty
 **
-** Format 2, once the members have agreed on it. NOOP, CONFIGURATION and AGREED
-** stay in format 1 (the cluster's id is a hash of entry 1), and so do the kinds
-** that a member may skip.
+** Format 2 is used once the members have agreed on it. NOOP, CONFIGURATION and
+** AGREED stay in format 1 (the cluster's id is a hash of entry 1), and so do
+** the kinds that a member may skip.
 **        0     1  0x40 + kind        a kind from 3 to 63
 **        1     1  fields             bits: which optional fields follow
 **        2     8  random
@@ -39,9 +39,9 @@
 **    bit 16       (no bytes) the client is the one that opened the session
 **                 payload
 **
-** Numbers of a fixed size are little-endian. The others are unsigned numbers of
-** MessagePack in their shortest form. An optional field is never 0 or empty, so
-** an entry has one encoding in each format. */
+** Numbers of a fixed size are little-endian. All other numbers are unsigned
+** MessagePack integers in their shortest form. An optional field is never 0 or
+** empty, so an entry has one encoding in each format. */
 
 #ifndef RAFT_WIRE_ENTRY_H
 #define RAFT_WIRE_ENTRY_H
@@ -52,9 +52,11 @@
 
 #define WIRE_ENTRY_HEAD 80 /* bytes of an envelope in format 1 */
 #define WIRE_ENTRY_MIN 22  /* bytes of the shortest entry in any format */
-/* An encoded entry is smaller than its weight plus this many bytes. */
+/* The size of an encoded entry is less than wire_entry_weight plus this number
+** of bytes. */
 #define WIRE_ENTRY_SLACK 32
-#define WIRE_ENTRY_TEXT_MAX 255 /* bytes of a client's name, and of a key */
+/* Maximum length of a client name or an idempotency key, in bytes. */
+#define WIRE_ENTRY_TEXT_MAX 255
 
 struct wire_entry {
   uint8_t kind;
@@ -70,9 +72,12 @@ struct wire_entry {
   uint64_t payload_checksum;
   const uint8_t *payload; /* after decoding: points into the input */
   uint32_t payload_size;
-  bool is_compact;         /* in format 2, which alone has these fields: */
+  /* True if the entry is in format 2. Only that format has the next four
+  ** fields. */
+  bool is_compact;
   bool is_from_owner;      /* the client is the one that opened the session */
-  struct wire_view client; /* otherwise the client's name; empty: none */
+  /* The client's name, unless 'is_from_owner' is set; may be empty. */
+  struct wire_view client;
   /* Idempotency key of a command without a session; empty: none. */
   struct wire_view key;
   raft_time keep_us;       /* for how long the key is kept */
@@ -81,15 +86,16 @@ struct wire_entry {
 
 RAFT_HIDDEN_BEGIN
 
-/* Returns what an entry counts towards limits in bytes. It is the same in both
-** formats, so that no member refuses what another one accepts. */
+/* Returns the number of bytes that an entry counts towards size limits. This
+** weight is the same in both formats, so that no member refuses an entry that
+** another member accepts. */
 static inline size_t wire_entry_weight (const struct wire_entry *entry) {
   return WIRE_ENTRY_HEAD + entry->client.size + entry->key.size
          + entry->payload_size;
 }
 
 /* Writes envelope and payload, and returns their size. 'bytes' must have space
-** for the entry's weight, in format 2 for WIRE_ENTRY_SLACK more. Uses
+** for wire_entry_weight bytes, plus WIRE_ENTRY_SLACK in format 2. Uses
 ** entry->payload_checksum as given. */
 size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 
@@ -100,7 +106,7 @@ size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 int wire_entry_decode (const uint8_t *bytes, size_t size,
                        struct wire_entry *entry);
 
-/* These three inspect a valid encoded entry without decoding it. */
+/* These three functions inspect a valid encoded entry without decoding it. */
 uint8_t wire_entry_kind (const uint8_t *bytes);
 bool wire_entry_has_session (const uint8_t *bytes);
 bool wire_entry_has_key (const uint8_t *bytes);

@@ -29,7 +29,7 @@ int wire_envelope_find (const uint8_t *data, size_t size,
   return RAFT_OK;
 }
 
-/* Reads the optional position after the body. */
+/* Reads the sender's log position, which may follow the body. */
 static bool read_position (struct wire_cursor *cursor, uint32_t count,
                            struct wire_envelope *envelope) {
   envelope->start = 0;

@@ -19,13 +19,13 @@ struct wire_envelope {
   raft_id from;
   raft_id to;
   struct wire_view body;
-  uint64_t start; /* the sender's position; 0: not sent */
+  uint64_t start; /* with 'batch', the sender's log position; 0: not sent */
   uint64_t batch;
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Finds the params of a "raft" notification, which may still be invalid.
+/* Finds the params of a "raft" notification without validating them.
 ** Errors: RAFT_EMALFORMED. */
 int wire_envelope_find (const uint8_t *data, size_t size,
                         struct wire_view *params);

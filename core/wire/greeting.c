@@ -118,7 +118,7 @@ static bool read_text (struct wire_cursor *cursor, char *text,
   }
   for (i = 0; i < view.size; i++) {
     if (view.data[i] < 0x20 || view.data[i] > 0x7e) {
-      return false; /* the text is shown to people */
+      return false; /* control characters are unsafe to display */
     }
   }
   memcpy (text, view.data, view.size);
@@ -160,8 +160,8 @@ static bool read_cluster_text (struct wire_cursor *cursor, uint64_t *cluster) {
   return true;
 }
 
-/* Decodes the value of one key. 'value' is a copy of the cursor, so it need
-** not read the value to its end. */
+/* Decodes the value of one key. 'value' is a copy of the cursor, so this
+** function need not read the value to its end. */
 static int read_value (struct wire_view key, struct wire_cursor value,
                        struct wire_greeting *greeting,
                        struct raft_detail *detail) {

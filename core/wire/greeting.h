@@ -27,33 +27,36 @@ struct wire_greeting {
   uint32_t protocol;     /* highest supported protocol version */
   uint32_t oldest;       /* lowest version; omitted if equal to 'protocol' */
   uint64_t features;     /* a bit set of enum wire_feature */
-  /* 0: a client that does not know the cluster id. Clients may also send the
-  ** text of the member's status, 16 hexadecimal digits. */
+  /* The cluster id, or 0 from a client that does not know it. Clients may also
+  ** send the id as a string of 16 hexadecimal digits, as a member's status
+  ** shows it. */
   uint64_t cluster;
   uint64_t group;
-  raft_id member;        /* 0: a client */
-  uint64_t incarnation;  /* 0: a client */
+  raft_id member;        /* 0 if the sender is a client */
+  uint64_t incarnation;  /* 0 if the sender is a client */
   uint64_t machine_hash; /* 0: unknown */
-  /* The highest semantics that the build runs (machine_version.h); 0: it does
-  ** not support versions. */
+  /* The highest version of the sandbox rules that the sender supports
+  ** (machine_version.h), or 0 if the sender does not support machine
+  ** versions. */
   uint64_t semantics;
-  /* Random number of this start of the member (wal/record.h); 0: the build has
-  ** no positions. */
+  /* The random number that identifies this start of the member's process
+  ** (wal/record.h), or 0 if its build does not track log positions. */
   uint64_t start;
-  /* In the answer to a greeting: the newest position that the sender has noted
-  ** of the receiver; 0: none. */
+  /* In the answer to a greeting, the newest position of the receiver's log that
+  ** the sender knows. 0 if it knows none. */
   uint64_t noted_start;
   uint64_t noted_batch;
-  char vm[16];           /* "Lua 5.4"; empty: a client */
+  char vm[16];           /* such as "Lua 5.4"; empty for a client */
   bool bulk;             /* a connection of class NET_BULK */
-  /* Errors = "text": the client can only display errors that are strings
-  ** (rpc.h). */
+  /* Set by a client that can only display errors that are strings (rpc.h).
+  ** Encoded as errors = "text". */
   bool text_errors;
-  /* Busy = true: a client that retries after the error 'busy'. Members send it
-  ** during a leadership transfer; other clients get 'overloaded' instead. */
+  /* Set by a client that retries after the error 'busy', which members return
+  ** during a leadership transfer. Other clients get 'overloaded' instead.
+  ** Encoded as busy = true. */
   bool busy_errors;
-  /* A client that wants [2, "alive", []] this often while one of its requests
-  ** waits for an answer. 0: never. */
+  /* The interval at which a client wants to receive [2, "alive", []] while one
+  ** of its requests is pending. 0 disables these messages. */
   uint32_t keep_alive_ms;
   char address[WIRE_ADDRESS_MAX]; /* the member's own address, or empty */
 };

@@ -2,23 +2,24 @@
 **
 ** machine_version.h - the encoding of a version of the machine's code.
 **
-** The *code* is a canonical map that the machine makes and reads:
+** The *code* is a canonical map that the machine itself encodes and decodes:
 **
 **   { name = "shop.lua", options = …, sandbox = true, semantics = 1,
 **     sources = { [module] = text or hash } }
 **
-** Its XXH3-64 is the hash of the version. The payload of a VERSION entry adds
-** what the leader decides:
+** The XXH3-64 of this map is the hash of the version. The payload of a VERSION
+** entry adds the settings that the leader chose:
 **
 **   [replaces, closes first, vm, sessions, session_bytes, session_expire_us,
 **    code]
 **
 ** The payload of a SWITCH entry is true or false. Readers skip unknown keys,
-** and elements at the end of the array.
+** and extra elements at the end of the array.
 **
-** A snapshot stores the version in force with its first index, and up to
-** WIRE_EARLIER_MAX earlier ones (number, index and hash, 8 bytes each). If its
-** last entry proposes a version, that follows:
+** A snapshot stores the active version with its first index, and up to
+** WIRE_EARLIER_MAX earlier ones (number, index and hash, 8 bytes each). If the
+** snapshot's last entry proposes a new version, the second form is used, which
+** also stores that proposal:
 **
 **   [index, payload, earlier]
 **   [index, payload, earlier, payload, index, time, random] */
@@ -28,9 +29,11 @@
 
 #include "wire/rpc.h"
 
-/* The highest 'semantics' that this build runs: the rules of the sandbox. */
+/* The highest version of the sandbox rules ('semantics') that this build
+** supports. */
 #define WIRE_SEMANTICS 2
-/* Upper bound of what a VERSION entry's payload adds to the code, in bytes. */
+/* Maximum size of a VERSION entry's payload, not counting the code, in
+** bytes. */
 #define WIRE_VERSION_ENVELOPE 64
 
 #define WIRE_EARLIER_MAX 1024
@@ -46,7 +49,8 @@ struct wire_session_limits {
 };
 
 struct wire_machine_version {
-  uint64_t replaces; /* the previous version's number; this is the next */
+  /* Number of the previous version; this version's number is one higher. */
+  uint64_t replaces;
   bool closes_first;
   char vm[16];       /* Lua VM of the leader that proposed the version */
   struct wire_session_limits limits;
@@ -89,18 +93,20 @@ int wire_machine_version_decode (struct wire_view payload,
                                  struct wire_machine_version *version);
 int wire_code_decode (struct wire_view bytes, struct wire_code *code);
 
-/* Whether the payload of a SWITCH entry activates the version before it. */
+/* Returns whether the payload of a SWITCH entry accepts the version that was
+** proposed before that entry. */
 bool wire_switch_is_yes (struct wire_view payload);
 
-/* Appends the versions, with 'replaced' as the last of the earlier ones unless
-** it is NULL. Errors: RAFT_ENOMEM. */
+/* Appends the versions. If 'replaced' is not NULL, it is added to the end of
+** the list of earlier versions. Errors: RAFT_ENOMEM. */
 int wire_versions_encode (struct raft_buffer *out,
                           const struct wire_versions *versions,
                           const struct wire_earlier_version *replaced);
-/* Empty bytes mean no version. Errors: RAFT_EMALFORMED. */
+/* Empty input means that there is no version. Errors: RAFT_EMALFORMED. */
 int wire_versions_decode (struct wire_view bytes,
                           struct wire_versions *versions);
-/* The earlier versions, the oldest first. */
+/* These functions access the list of earlier versions, which is sorted oldest
+** first. */
 uint32_t wire_versions_earlier_count (const struct wire_versions *versions);
 struct wire_earlier_version wire_versions_earlier (
   const struct wire_versions *versions, uint32_t position);

@@ -53,21 +53,23 @@ enum wire_message_kind {
   WIRE_MESSAGE_SNAPSHOT = 65,
   WIRE_MESSAGE_SNAPSHOT_RESULT = 66,
   WIRE_MESSAGE_SNAPSHOT_REQUEST = 67,
-  WIRE_MESSAGE_POSITION = 68, /* [kind, term]: only the position counts */
+  /* [kind, term]; sent only to deliver the log position in the envelope. */
+  WIRE_MESSAGE_POSITION = 68,
   WIRE_MESSAGE_UPGRADE = 69,
   WIRE_MESSAGE_STATE_HASH = 70,
   WIRE_MESSAGE_PROBE = 71
 };
 
-/* Maximum number of hashes in a trail. Each has 8 bytes, little-endian. */
+/* Maximum number of hashes in the field 'trail' below. Each hash has 8 bytes,
+** little-endian. */
 #define WIRE_TRAIL_MAX 256
 
 struct wire_result_hash {
   raft_term term;
   raft_index index; /* a multiple of 256 */
   uint64_t hash;    /* hash of all results up to 'index' */
-  /* The same hash after each of the last indexes up to 'index', to locate the
-  ** first difference. Empty if not sent. */
+  /* The values that 'hash' had at the most recent indexes up to 'index'. They
+  ** let the receiver find the first result that differs. Empty if not sent. */
   struct wire_view trail;
 };
 
@@ -83,7 +85,7 @@ struct wire_snapshot {
   uint64_t size;       /* size of the whole snapshot, in bytes */
   uint64_t salt;
   uint64_t block;      /* number of this block, from 0 */
-  /* WIRE_SNAPSHOT_BLOCK bytes, fewer in the last block. Empty: the sender
+  /* WIRE_SNAPSHOT_BLOCK bytes, fewer in the last block. A message without data
   ** offers the snapshot, and the receiver answers with the first block it
   ** needs. */
   struct wire_view data;
@@ -110,11 +112,14 @@ struct wire_snapshot_request {
   raft_index index; /* the snapshot must cover this index */
 };
 
-/* Measures a round trip, and carries the report of its sender. */
+/* A message that measures the round-trip time and carries its sender's latency
+** report. */
 struct wire_probe {
   raft_term term;
   bool is_answer;
-  raft_time sent; /* on the clock of the asking member; an answer copies it */
+  /* When the probe was sent, on the clock of the probing member. The answer
+  ** repeats this value. */
+  raft_time sent;
   struct raft_report report;
 };
 
@@ -134,12 +139,14 @@ struct wire_message {
   struct wire_snapshot snapshot; /* its data points into the received bytes */
   struct wire_snapshot_result snapshot_result;
   struct wire_snapshot_request snapshot_request;
-  /* Any other kind. Its entries are stored in a struct wire_message_scratch. */
+  /* A message of any other kind. Its entries are stored in a struct
+  ** wire_message_scratch. */
   struct raft_message message;
   struct wire_result_hash result_hash;
   raft_id from;
   raft_id to;
-  uint64_t start;        /* the sender's position; 0: not sent */
+  /* With 'batch', the sender's log position; 0: not sent. */
+  uint64_t start;
   uint64_t batch;
   /* AppendEntries: the encoded bytes of each entry, inside the received
   ** bytes. */
@@ -193,30 +200,31 @@ struct wire_cursor;
 int wire_probe_read (struct wire_cursor *cursor, struct wire_message *message,
                      struct raft_detail *detail);
 
-/* Appends a message that only carries the sender's position, which has to be
-** added. */
+/* Appends a message whose only purpose is to carry the sender's log position.
+** The caller adds the position with wire_message_add_position. */
 int wire_position_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to, raft_term term);
 
-/* Adds the sender's position to the message that starts the buffer.
+/* Adds the sender's log position to the message at the start of the buffer.
 ** Errors: RAFT_ENOMEM. The message is unchanged then. */
 int wire_message_add_position (struct raft_buffer *out, uint64_t start,
                                uint64_t batch);
 
-/* Returns the checksum of a message without a position. */
+/* Returns the checksum of a message that carries no log position. */
 uint64_t wire_message_checksum (uint64_t group, raft_id from, raft_id to,
                                 struct wire_view body);
 
-/* Returns the checksum of a message with a position. 'checksum' is the one
-** without it. */
+/* Returns the checksum of a message that carries a log position. 'checksum' is
+** the result of wire_message_checksum. */
 uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
                                  uint64_t batch);
 
-/* Decodes and validates the params of a "raft" notification. Checks the
-** checksum, that ids and terms are not 0, that numbers are below 2^53, and for
-** each entry the index, the group, the payload checksum and that its term
-** neither decreases nor exceeds the term of the message. The result is valid
-** as long as the received bytes are, and until 'scratch' is used again.
+/* Decodes and validates the params of a "raft" notification. The checksum must
+** match, ids and terms must not be 0, and numbers must be below 2^53. Each
+** entry must have the right index, group and payload checksum. The terms of the
+** entries must neither decrease nor exceed the term of the message. The result
+** is valid as long as the received bytes are, and until 'scratch' is used
+** again.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail, RAFT_ECORRUPT (wrong
 ** checksum), RAFT_EUNSUPPORTED (unknown kind of message, or of an entry that
 ** must not be skipped), RAFT_ENOMEM. *message is undefined then. */

@@ -97,7 +97,7 @@ static int read_flag (struct message_reader *reader, const char *name,
 #define APPEND_RESULT_FIELDS 9
 #define RESULT_HASH_FIELDS 4 /* kind, term, index, hash */
 
-/* Reads several numbers in sequence. */
+/* Describes one of the numbers that read_numbers reads in sequence. */
 struct number_field {
   const char *name;
   uint64_t *number;
@@ -132,7 +132,7 @@ static int read_vote (struct message_reader *reader, uint32_t count) {
   return status;
 }
 
-/* 'disk_full' was added later and is omitted when false. */
+/* Reads 'idle', which is valid only if this member has WIRE_FEATURE_IDLE. */
 static int read_idle (struct message_reader *reader, bool *idle) {
   if ((reader->scratch->version.features & WIRE_FEATURE_IDLE) == 0) {
     return raft_fail (reader->detail, RAFT_EMALFORMED,

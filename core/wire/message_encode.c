@@ -43,7 +43,8 @@ static void put (int status) {
   raft_assert (status == RAFT_OK); /* memory was reserved before */
 }
 
-/* Most numbers are a positive fixint, which is the number as one byte. */
+/* Most numbers are below 128, and are encoded as a single byte (a positive
+** fixint). */
 static inline void put_number (struct message_frame *frame, uint64_t number) {
   struct raft_buffer *out = frame->out;
   if (number <= 0x7f && out->size < out->capacity) {
@@ -299,7 +300,9 @@ int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
     put_number (&frame, WIRE_MESSAGE_PROBE);
     put_number (&frame, probe->term);
     put (wire_value_boolean (out, probe->is_answer));
-    for (size_t i = 0; i < 5; i++) { /* a wrong clock must not end the link */
+    /* Clamp the times, so that a wrong clock does not cause the receiver to
+    ** reject the message and close the connection. */
+    for (size_t i = 0; i < 5; i++) {
       put_number (&frame,
                   times[i] < RAFT_INDEX_MAX ? times[i] : RAFT_INDEX_MAX);
     }

@@ -226,7 +226,8 @@ static int query_read_bound (struct wire_cursor *cursor,
 }
 
 /* Reads { max_age_us = n, index = n }; both are optional. An unknown key is
-** refused, because ignoring a bound would return a state outside of it. */
+** refused, because ignoring a bound could return a state that is staler than
+** the client allows. */
 static int query_read_bounds (struct wire_cursor *cursor,
                               struct wire_query *read,
                               struct raft_detail *detail) {

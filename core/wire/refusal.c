@@ -34,8 +34,8 @@ bool wire_rpc_is_refusal (const struct wire_rpc *rpc) {
          && memcmp (rpc->method.data, WIRE_REFUSAL_METHOD, size) == 0;
 }
 
-/* Returns the error code of a number. Codes of later versions become
-** RAFT_EUNSUPPORTED. */
+/* Converts a received number to an error code. Codes that only later releases
+** know become RAFT_EUNSUPPORTED. */
 static int code_of (uint64_t number) {
   int code = number <= 1000 ? -(int)number : 0;
   return code != RAFT_OK

@@ -44,9 +44,11 @@ struct wire_rpc {
   struct wire_view result;  /* response: one value */
 };
 
-/* The params of the method "propose": [command], [command, session, sequence,
-** first], that and a checksum, or [command, { key = "…" }]. The command may be
-** any value; its bytes become the payload of the log entry. */
+/* The params of the method "propose": [command],
+** [command, session, sequence, first],
+** [command, session, sequence, first, checksum], or [command, { key = "…" }].
+** The command may be any value; its bytes become the payload of the log
+** entry. */
 struct wire_propose {
   struct wire_view command;
   uint64_t session;  /* 0: none */
@@ -58,15 +60,16 @@ struct wire_propose {
 
 enum wire_read {
   WIRE_READ_LINEAR = 0,
-  WIRE_READ_STALE = 1,   /* the state of this member, within a bound */
-  WIRE_READ_LEASE = 2,   /* linear, using the leader's lease if possible */
-  WIRE_READ_FOLLOWER = 3 /* linear, served by any member */
+  WIRE_READ_STALE = 1,   /* reads this member's state, which may be stale */
+  WIRE_READ_LEASE = 2,   /* linearizable; uses a lease if possible */
+  WIRE_READ_FOLLOWER = 3 /* linearizable; served by any member */
 };
 
 /* The params of the method "query": [question], [question, kind] or [question,
 ** "stale", { max_age_us = n, index = n }]. The first releases sent the bounds
-** of a stale read as [question, "stale", max_age_us, index], and so does the
-** client of luaraft, because they do not accept the map. */
+** of a stale read as [question, "stale", max_age_us, index]. luaraft's own
+** client still sends that form, because those releases do not accept the
+** map. */
 struct wire_query {
   struct wire_view question;
   enum wire_read read;
@@ -81,9 +84,9 @@ RAFT_HIDDEN_BEGIN
 int wire_rpc_decode (const uint8_t *data, size_t size, struct wire_rpc *rpc);
 
 /* Explains a complete message that wire_rpc_decode has rejected. Returns false
-** if it is no request, [0, id, …], so that no answer is possible. Otherwise
-** sets *id for the answer (0 if the id itself is invalid) and writes to *why
-** what was expected. */
+** if the message does not have the form of a request, [0, id, …], and therefore
+** cannot be answered. Otherwise sets *id for the answer (0 if the id itself is
+** invalid) and writes to *why what was expected. */
 bool wire_rpc_explain (const uint8_t *data, size_t size, uint32_t *id,
                        struct raft_detail *why);
 

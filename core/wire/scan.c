@@ -37,8 +37,8 @@ void wire_scan_init (struct wire_scan *scan,
   scan_begin (scan);
 }
 
-/* Counts a value that has started, and subtracts it from what its container
-** still needs. */
+/* Counts a new value, and decrements the number of values that its container
+** still expects. */
 static void scan_begin_value (struct wire_scan *scan) {
   scan->elements++;
   if (scan->depth > 0) {
@@ -95,8 +95,8 @@ static int scan_on_length (struct wire_scan *scan, uint8_t byte) {
            : scan_on_value (scan, &wire_heads[scan->head], scan->length);
 }
 
-/* Closes all containers that are complete. Returns whether the whole object
-** is. */
+/* Closes all containers that are complete. Returns whether the whole object is
+** complete. */
 static bool scan_is_complete (struct wire_scan *scan) {
   if (scan->missing > 0 || scan->skip > 0) {
     return false;

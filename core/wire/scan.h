@@ -11,8 +11,8 @@
 #include "base/error.h"
 #include "base/types.h"
 
-/* Nested containers: the 64 levels of a value (value.h) and those of the
-** request or response around it. */
+/* Maximum nesting depth. It allows for the 64 levels of a value (value.h) plus
+** the levels of the enclosing request or response. */
 #define WIRE_DEPTH_MAX 68
 
 struct wire_scan_limits {
@@ -26,9 +26,9 @@ struct wire_scan {
   uint64_t seen;     /* bytes of the object scanned so far */
   uint64_t skip;     /* bytes of the current string or number left */
   uint64_t elements; /* number of values started */
-  uint64_t owed;     /* values that all open containers still need */
+  uint64_t owed;     /* the sum of the counts in 'open' */
   uint64_t length;   /* the length read so far */
-  /* Values that each open container still needs. */
+  /* For each open container, the number of values that are still to be read. */
   uint64_t open[WIRE_DEPTH_MAX];
   uint32_t depth;  /* number of open containers */
   uint8_t head;    /* first byte of the value whose length is read */

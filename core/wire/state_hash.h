@@ -17,7 +17,9 @@ struct wire_message;
 
 struct wire_state_hash {
   raft_term term;
-  raft_index index;  /* 0: no hash; asks the leader for another comparison */
+  /* The index at which the state was hashed. A message with index 0 has no
+  ** hash, and asks the leader for another comparison. */
+  raft_index index;
   uint64_t hash;     /* hash of the sender's state after that entry */
   uint64_t code;     /* hash of the machine's code */
   uint64_t evidence; /* enum machine_evidence */

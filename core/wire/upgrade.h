@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** upgrade.h - what members tell each other about versions of the machine:
+** upgrade.h - the message with which members coordinate machine upgrades:
 **
 **   [69, term, subject, index, hash, name, options, limits, text] */
 
@@ -9,21 +9,24 @@
 
 #include "wire/value.h"
 
-/* The most bytes of a text. A request is limited only as a whole message. */
+/* Maximum size of 'text' in bytes. It does not apply to WIRE_UPGRADE_REQUEST,
+** which is limited only by the maximum message size. */
 #define WIRE_UPGRADE_TEXT_MAX 511
 
 enum wire_upgrade_subject {
-  WIRE_UPGRADE_RUNS,       /* to the leader: 'hash' and 'parts' of the code */
-  WIRE_UPGRADE_NO_VERSION, /* the answer of a leader without a version */
+  /* Tells the leader which code the sender runs, in 'hash' and 'parts'. */
+  WIRE_UPGRADE_RUNS,
+  /* The leader answers that it has no machine version yet. */
+  WIRE_UPGRADE_NO_VERSION,
   WIRE_UPGRADE_READY,      /* the state is converted, and has this 'hash' */
   WIRE_UPGRADE_FAILED,     /* the state cannot be converted */
   /* Conversion failed after the version was activated. */
   WIRE_UPGRADE_STOPPED,
-  /* To the leader: 'text' has the params of an operator's upgrade, and 'hash'
-  ** is a number that the answer repeats. */
+  /* Forwards an operator's upgrade request to the leader. 'text' holds its
+  ** params, and 'hash' is a request id that the answer repeats. */
   WIRE_UPGRADE_REQUEST,
-  /* 'text' is the encoded result of that request, or explains 'error'. The
-  ** version in force begins at 'index'. */
+  /* Answers WIRE_UPGRADE_REQUEST. 'text' is the encoded result, or explains
+  ** 'error'. The active version begins at 'index'. */
   WIRE_UPGRADE_ANSWER
 };
 

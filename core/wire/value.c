@@ -124,8 +124,9 @@ static size_t utf8_sequence (const uint8_t *at, size_t size) {
     return 0;
   }
   count = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-  low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : low; /* not overlong */
-  /* No surrogates, nothing above U+10FFFF. */
+  /* The lower limit excludes overlong encodings. */
+  low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : low;
+  /* The upper limit excludes surrogates and code points above U+10FFFF. */
   high = first == 0xed ? 0x9f : first == 0xf4 ? 0x8f : high;
   if (size < count || at[1] < low || at[1] > high) {
     return 0;
@@ -144,8 +145,8 @@ static uint64_t load_word (const uint8_t *at) {
   return word;
 }
 
-/* Returns the length of a prefix that is ASCII; all of an ASCII text of eight
-** bytes or more. */
+/* Returns the number of leading bytes that are known to be ASCII. The count may
+** be too low, but it is exact for a pure ASCII text of at least eight bytes. */
 static size_t ascii_prefix (const uint8_t *bytes, size_t size) {
   size_t at = 0;
   while (size - at >= 32

@@ -39,7 +39,8 @@ int wire_value_nil (struct raft_buffer *out);
 int wire_value_boolean (struct raft_buffer *out, bool value);
 int wire_value_integer (struct raft_buffer *out, int64_t value);
 int wire_value_unsigned (struct raft_buffer *out, uint64_t value);
-/* Canonical: integral numbers are encoded as int. */
+/* Appends a number. An integral value is encoded as an int, as the canonical
+** form requires. */
 int wire_value_double (struct raft_buffer *out, double value);
 /* Appends a str, or a bin if the bytes are not valid UTF-8.
 ** Errors: RAFT_ENOMEM, RAFT_ETOO_LARGE: the length does not fit into 32
@@ -127,7 +128,8 @@ int wire_value_check_canonical (const void *data, size_t size,
 ** Errors: RAFT_EMALFORMED with the offset and the violated rule in *detail. */
 int wire_value_check_valid (const void *data, size_t size,
                             struct raft_detail *detail);
-/* Like wire_cursor_value, and makes the check above in the same pass. */
+/* Like wire_cursor_value, but also validates the value as
+** wire_value_check_valid does, in the same pass. */
 int wire_cursor_valid (struct wire_cursor *cursor, struct wire_view *value,
                        struct raft_detail *detail);
 

@@ -30,8 +30,8 @@ static uint32_t greater (uint32_t a, uint32_t b) {
   return a > b ? a : b;
 }
 
-/* Example: own versions 1 to 3, theirs 2 to 5. Common are 2 and 3; 3 is
-** used. */
+/* Example: if this build supports versions 1 to 3 and the peer supports 2 to 5,
+** they use version 3. */
 int wire_version_negotiate (const struct wire_version *own,
                             const struct wire_version *theirs,
                             struct wire_version *both,

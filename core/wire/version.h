@@ -52,8 +52,8 @@ RAFT_HIDDEN_BEGIN
 
 /* Returns the protocol versions and features of this build. */
 struct wire_version wire_version_own (void);
-/* Like wire_version_own, for a member that may store data up to this format, 1
-** or 2. */
+/* Like wire_version_own, but for a member whose highest allowed storage format
+** is 'format' (1 or 2). */
 struct wire_version wire_version_of_format (uint64_t format);
 
 /* Sets *both to the versions and features that 'own' and 'theirs' share.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** contents.c - the state that the batches of a log add up to. */
+** contents.c - the state that results from applying all batches of a log. */
 
 #include "wal/recovery/contents.h"
 
@@ -63,7 +63,8 @@ void wal_contents_free (struct wal_contents *contents) {
   wal_contents_init (contents, contents->memory);
 }
 
-/* Arrays that have grown stay that way if a later one cannot grow. */
+/* If one array cannot grow, the arrays that have already grown keep their new
+** capacity. */
 #define RESERVE(contents, array, capacity, needed, status)                   \
   if ((status) == RAFT_OK) {                                                 \
     void *grown = (contents)->array;                                         \
@@ -88,8 +89,8 @@ int wal_contents_reserve (struct wal_contents *contents,
   return status;
 }
 
-/* Example: truncating from 5 on removes the place 6. Place 4 now contains only
-** entry 4, since it ends with the log.
+/* Example: truncating from index 5 removes the batch that starts at 6. The
+** batch that starts at 4 keeps only entry 4, where the log now ends.
 **   places   1        4     6
 **   index    1  2  3  4  5  6  7
 **                        x  x  x */
@@ -172,7 +173,7 @@ void wal_contents_shorten (struct wal_contents *contents, raft_index index) {
   contents->last_index = index;
 }
 
-/* Returns the number of places in segments before 'segment'. */
+/* Returns how many elements of 'places' are in segments before 'segment'. */
 static size_t places_before (const struct wal_contents *contents,
                              uint64_t segment) {
   size_t count = 0;
@@ -247,8 +248,8 @@ struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
   return NULL;
 }
 
-/* Checkpoints repeat a peer's incarnation. The peer's position is valid only
-** for that incarnation. */
+/* Every checkpoint repeats the incarnation of each peer. The peer's stored log
+** position is kept only if the incarnation is unchanged. */
 void wal_contents_peer (struct wal_contents *contents,
                         const struct wal_peer *peer) {
   struct wal_peer *known = wal_contents_find_peer (contents, peer->member);
@@ -288,10 +289,11 @@ bool wal_contents_start (struct wal_contents *contents,
   return true;
 }
 
-/* Example: start A wrote the batches 2 to 40, B 41 to 60, C those from 61 on.
-** A log with these starts lacks batch 45 of A, which must have been lost before
-** B started, and any batch from 2 on of a start D. Batch 1 of D may have been
-** written before the oldest start that is still listed. */
+/* Example: process A wrote batches 2 to 40, process B wrote 41 to 60, and
+** process C wrote the rest. This log lacks batch 45 of A, which must have been
+** lost before B started. It also lacks any batch from 2 on of an unlisted
+** process D. Batch 1 of D is accepted, because D may have run before the oldest
+** process that is still listed. */
 bool wal_contents_has_batch (const struct wal_contents *contents,
                              const struct wal_position *position,
                              uint64_t last) {

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** contents.h - the state that the batches of a log add up to: term, vote, last
-** index, configurations, peers, and the position of each entry on disk.
+** contents.h - the state that results from applying all batches of a log: term,
+** vote, last index, configurations, peers, and the position of each entry on
+** disk.
 **
 **   index    1  2  3  4  5  6  7  8  9       One place for each batch with
 **            |-- 17 --|  |18|  |-- 19 --|    entries. Index i is in the last
 **   places   1           4     6             place with first <= i.
 **
-** Changes cannot fail, because their memory is reserved before. If memory runs
-** out, the state is therefore unchanged.
+** Changes cannot fail, because their memory is reserved in advance. If memory
+** runs out, the state is therefore unchanged.
 **
 ** Invariant: 'places' and 'configurations' are sorted by index and contain
 ** none above last_index. All places are above base_index. */
@@ -21,7 +22,7 @@
 #include "raft/raft.h"
 #include "wal/wal.h"
 
-#define WAL_STARTS_MAX 64 /* older starts are dropped */
+#define WAL_STARTS_MAX 64 /* number of recent process starts to remember */
 
 /* The position of a batch on disk. */
 struct wal_place {
@@ -57,18 +58,21 @@ struct wal_contents {
   struct wal_configuration *configurations;
   size_t configuration_count;
   size_t configuration_capacity;
-  /* During recovery: the first entry of kind VERSION. Index 0: none. */
+  /* The first entry of kind VERSION, kept only during recovery. 'version_index'
+  ** is 0 if there is no such entry. */
   struct raft_slice version;
   raft_index version_index;
   struct wal_peer *peers;
   size_t peer_count;
   size_t peer_capacity;
-  struct wal_start starts[WAL_STARTS_MAX]; /* the latest, oldest first */
+  /* The most recent process starts, oldest first. */
+  struct wal_start starts[WAL_STARTS_MAX];
   size_t start_count;
-  /* The log may not be used: it lacks this batch, which 'retired_by' knows. */
+  /* A batch that this log has lost, although the member 'retired_by' knows that
+  ** it was durable. Such a log must not be used. */
   uint64_t retired_batch;
   raft_id retired_by; /* 0: the log may be used */
-  bool keeps_runs;       /* only during recovery */
+  bool keeps_runs;       /* 'runs' is maintained only during recovery */
   struct raft_term_run *runs;
   size_t run_count;
   size_t run_capacity;
@@ -130,8 +134,8 @@ void wal_contents_peer (struct wal_contents *contents,
 struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
                                          raft_id member);
 
-/* Adds a start, unless it is known. Returns false if it is not after the
-** others. */
+/* Records a process start, unless it is already recorded. Returns false if its
+** first batch is inconsistent with the recorded starts. */
 bool wal_contents_start (struct wal_contents *contents,
                          const struct wal_start *start);
 /* Returns whether the batch at 'position' is, or may have been, in this log.
@@ -145,9 +149,10 @@ bool wal_contents_has_batch (const struct wal_contents *contents,
 const struct wal_place *wal_contents_find (
   const struct wal_contents *contents, raft_index index, raft_index *end);
 
-/* Returns the size of one read that begins with this batch and includes the
-** next batches of its segment, as long as they begin below the index 'end' and
-** the size is at most 'most'. 'place' is a result of wal_contents_find. */
+/* Returns how many bytes to read in order to get the batch at 'place' and
+** following batches of the same segment. A following batch is included if it
+** begins below the index 'end' and the total size stays within 'most'. 'place'
+** is a result of wal_contents_find. */
 uint64_t wal_contents_span (const struct wal_contents *contents,
                             const struct wal_place *place, raft_index end,
                             uint64_t most);

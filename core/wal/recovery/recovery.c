@@ -41,7 +41,7 @@ struct wal_recovery {
   uint64_t count;             /* number of the last segment in the list */
   uint64_t number;            /* number of the segment being read */
   uint64_t size;              /* size of that segment's file */
-  uint64_t kept_used; /* only zeros follow in 'kept' after this position */
+  uint64_t kept_used; /* 'kept' contains only zeros after this offset */
   uint64_t cut;               /* number of bytes overwritten with zeros */
   uint64_t missing; /* number of a missing segment before the first; 0: none */
   bool has_leftover;
@@ -86,7 +86,7 @@ void wal_recovery_free (struct wal *wal) {
 }
 
 /* Reports that opening has failed. The owner may free the log in 'opened',
-** unless it is closing it. */
+** unless wal_close has been called. */
 static void fail_opening (struct wal_recovery *recovery, int status) {
   struct wal *wal = recovery->wal;
   uint64_t fields[2] = { (uint64_t)(int64_t)status, 0 };
@@ -158,7 +158,7 @@ static void finish_opening (struct wal_recovery *recovery) {
   wal->current.offset = last->offset + last->size;
   wal->queued_last = wal->contents.last_index;
   wal->oldest = recovery->replay.first;
-  /* The last batch was written again and needs a new proof. */
+  /* The last batch was rewritten, so a later batch must prove it durable. */
   wal->is_marked = false;
   wal->quiet_since = wal_now (wal);
   if (wal->options.start != 0 && !wal->is_closing
@@ -369,9 +369,9 @@ static void on_older_closed (struct fs_request *request) {
   }
 }
 
-/* Checks a segment without a batch. It must be the last one, because segments
-** are created in advance. It cannot be the very first one, which was created
-** with a batch. */
+/* Checks a segment without a batch. Only the last segment, which is created in
+** advance, may be empty. The very first segment is never empty, because it is
+** created with a batch. */
 static int check_empty (struct wal_recovery *recovery) {
   if (recovery->number == recovery->replay.first && recovery->missing != 0) {
     char before[WAL_NAME_BYTES];

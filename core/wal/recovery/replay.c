@@ -48,8 +48,8 @@ static bool begins_log (const struct replaying *now) {
 }
 
 /* Starts a log whose oldest segments are missing. Whether a snapshot covers
-** them is checked at the end, because their last entries may be truncated
-** here:
+** them is checked at the end, because their last entries may be truncated by a
+** later record:
 **
 **   index   … 320 321 … 330 |          The snapshot covers 325. Segment 6 was
 **   segment       6         |  7        removed, since its entries above 320
@@ -77,8 +77,8 @@ int wal_replay_end (struct wal_replay *replay) {
                     (unsigned long long)replay->begins_after);
 }
 
-/* The checkpoint contains the last index before it, which must match the log
-** replayed so far. */
+/* A checkpoint stores the last index of the log at the time it was written.
+** That index must match the log replayed so far. */
 static int replay_checkpoint (struct replaying *now, uint32_t position) {
   if (!now->begins_segment || position != 0) {
     return corrupt (now, "unexpected checkpoint");
@@ -137,8 +137,8 @@ static int replay_configuration (struct replaying *now) {
   const struct wal_configuration *latest
     = wal_contents_configuration (now->replay->contents);
   /* The first segment may have started with a configuration that was truncated
-  ** immediately afterwards. The one before it was in a removed segment, and
-  ** the next segment repeats it. */
+  ** immediately afterwards. The previous configuration was in a removed
+  ** segment, so it is first seen in the checkpoint of the next segment. */
   if (begins_log (now)
       || (latest == NULL && now->record.a <= now->replay->begins_after)) {
     return add_configuration (now);
@@ -168,8 +168,9 @@ static int replay_start (struct replaying *now) {
            ? RAFT_OK : corrupt (now, "a start out of order");
 }
 
-/* Older versions write no positions into checkpoints, so a position may be of a
-** peer that is not in the log any more, or lack its start. */
+/* Older releases do not write peer positions into checkpoints. A position
+** record may therefore refer to a peer that is no longer in the log, or its
+** PEER_START record may be missing. */
 static int replay_position (struct replaying *now) {
   struct wal_peer *peer
     = wal_contents_find_peer (now->replay->contents, now->record.a);
@@ -468,8 +469,9 @@ static void update_used (struct wal_replay *replay,
   }
 }
 
-/* Searches for valid batches after the end. The zeros at the end of the
-** segment can be skipped, so there is usually nothing to search. */
+/* Searches for valid batches beyond the point where replay stopped. The zeros
+** at the end of the segment can be skipped, so there is usually nothing to
+** search. */
 static int find_later_batch (struct wal_replay *replay,
                              struct wal_bytes *bytes) {
   uint64_t used = wal_sectors (replay->used);

@@ -24,19 +24,19 @@ struct wal_replay {
   uint64_t next_number;  /* expected number of the next batch */
   struct wal_place last; /* the last valid batch; size 0: none */
   struct raft_detail *detail;
-  /* About the current segment: */
+  /* The following fields describe the current segment. */
   char name[WAL_NAME_BYTES];
   struct wal_segment_head head;
   uint64_t end;      /* position after the last valid batch */
-  const char *wrong; /* why the next batch is invalid; NULL: there is none */
+  const char *wrong; /* why the next batch is invalid; NULL: no error */
   uint64_t used;     /* position after the last byte that is not 0 */
   uint64_t seen;     /* number of bytes passed so far; 0: start of a segment */
   uint64_t end_before; /* 'end' and 'wrong' of the previous segment */
   const char *wrong_before;
 };
 
-/* The first bytes of a segment file. Contains at least the head if the file
-** does. */
+/* The first bytes of a segment file. They include the whole segment head,
+** unless the file is too short. */
 struct wal_part {
   const uint8_t *data;
   size_t size;

@@ -14,7 +14,8 @@
 #include "wal/recovery/replay.h"
 
 struct wal_survey {
-  struct wal_contents contents; /* of all segments since the survey started */
+  /* The combined state of the segments surveyed so far. */
+  struct wal_contents contents;
   struct wal_replay replay;
   struct raft_detail detail;    /* explains the last error */
 };
@@ -25,7 +26,8 @@ struct wal_segment_summary {
   uint64_t batches;
   uint64_t first_batch;   /* numbers of the first and last batch; 0: none */
   uint64_t last_batch;
-  uint64_t entries;       /* including entries that were removed later */
+  /* Number of entries, including entries that were truncated later. */
+  uint64_t entries;
   uint64_t compact_entries; /* how many of 'entries' are in format 2 */
   raft_index first_index; /* lowest and highest index; 0: no entries */
   raft_index last_index;
@@ -43,8 +45,8 @@ RAFT_HIDDEN_BEGIN
 void wal_survey_init (struct wal_survey *survey, struct raft_memory *memory);
 void wal_survey_free (struct wal_survey *survey);
 
-/* Starts again. 'first' is the number of the next segment, and 'covered' is
-** the last index of the newest snapshot. */
+/* Starts or restarts the survey. 'first' is the number of the next segment, and
+** 'covered' is the last index of the newest snapshot. */
 void wal_survey_begin (struct wal_survey *survey, uint64_t first,
                        raft_index covered);
 

@@ -14,7 +14,7 @@
 **   head, 512 bytes
 **   offset  size  field
 **        0     8  magic           "luasnap" and a zero byte
-**        8     4  format version  1 or 2: that of the content
+**        8     4  format version  1 or 2, the format of the content
 **       12     4  feature bits    0; unknown bits must not be ignored
 **       16     8  cluster
 **       24     8  member
@@ -56,7 +56,7 @@
 #define WAL_SNAPSHOT_HEAD 512        /* in bytes */
 #define WAL_SNAPSHOT_BLOCK 65536     /* content per block, in bytes */
 #define WAL_SNAPSHOT_SUM 8           /* size of the checksum after each block */
-#define WAL_SNAPSHOT_SYNC RAFT_MIB /* in bytes, between two syncs */
+#define WAL_SNAPSHOT_SYNC RAFT_MIB /* bytes written between two syncs */
 #define WAL_SNAPSHOT_PREFIX "snapshot-"
 #define WAL_SNAPSHOT_DIGITS 16
 #define WAL_SNAPSHOT_NEW "snapshot-new"
@@ -80,7 +80,8 @@ RAFT_HIDDEN_BEGIN
 /* Writes the name of a snapshot, such as "snapshot-0000000000000042", to
 ** 'name', which must have WAL_SNAPSHOT_NAME bytes. */
 void wal_snapshot_name (raft_index index, char *name);
-/* Returns the index in a snapshot name, or 0 if it is another name. */
+/* Returns the index in a snapshot name, or 0 if the name is not that of a
+** snapshot. */
 raft_index wal_snapshot_index (const char *name);
 
 void wal_snapshot_head_encode (const struct wal_snapshot_head *head,
@@ -122,15 +123,15 @@ struct wal_snapshot_writer {
   struct raft_slice slices[2];
   size_t slice_count;
   struct fs_request request;
-  int status;       /* the error, while the file is removed */
+  int status;       /* the error to report once the file is removed */
   /* Syncing the directory failed. Recent renames of other files, such as log
   ** segments, may be lost as well. */
   bool is_directory_lost;
-  bool replaces; /* a file has this name already; set by the owner */
+  bool replaces; /* set by the owner if a snapshot with this name exists */
   struct raft_detail detail;
-  /* The requested operation has finished: more content can be added, or the
-  ** snapshot is complete. After an error the file was removed, if possible. If
-  ** is_directory_lost is set, the member must stop. */
+  /* Called when the requested operation has finished: more content can be
+  ** added, or the snapshot is complete. After an error the file was removed, if
+  ** possible. If is_directory_lost is set, the member must stop. */
   void (*done) (struct wal_snapshot_writer *writer, int status);
   void *owner;
 };
@@ -138,9 +139,9 @@ struct wal_snapshot_writer {
 /* Creates the file and replaces an unfinished one. The caller has set 'fs',
 ** 'done', 'owner' and the head except its size. Calls 'done'. */
 void wal_snapshot_begin (struct wal_snapshot_writer *writer);
-/* Adds content. Returns true if a block is written: then 'done' is called, and
-** no content may be added before. Returns false if more content can be added
-** immediately. Errors are reported with 'done'. */
+/* Adds content. Returns true if this starts the write of a block. The caller
+** must then wait for 'done' before adding more. Returns false if more content
+** can be added immediately. Errors are reported with 'done'. */
 bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
                        size_t size);
 /* Completes the snapshot. Calls 'done'. */
@@ -157,7 +158,8 @@ void wal_snapshot_writer_free (struct wal_snapshot_writer *writer);
 struct wal_snapshot_reader {
   struct port_fs *fs;
   struct wal_snapshot_head head;
-  const char *backup; /* name of the file if it is not 'name'; or NULL */
+  /* File name of a backup to read instead of 'name', or NULL. */
+  const char *backup;
   uint64_t file_size;
   int64_t file;
   bool is_open;
@@ -167,9 +169,10 @@ struct wal_snapshot_reader {
   char name[WAL_SNAPSHOT_NAME];
   struct fs_request request;
   struct raft_detail detail;
-  /* The requested operation has finished. After reading a block, 'data' is
-  ** valid until the next request. Errors: RAFT_ECORRUPT (with file and offset
-  ** in 'detail'), RAFT_EUNSUPPORTED, RAFT_EIO, RAFT_ENOT_FOUND, RAFT_ENOMEM. */
+  /* Called when the requested operation has finished. After reading a block,
+  ** 'data' is valid until the next request. Errors: RAFT_ECORRUPT (with file
+  ** and offset in 'detail'), RAFT_EUNSUPPORTED, RAFT_EIO, RAFT_ENOT_FOUND,
+  ** RAFT_ENOMEM. */
   void (*done) (struct wal_snapshot_reader *reader, int status,
                 const uint8_t *data, size_t size);
   void *owner;
@@ -178,7 +181,8 @@ struct wal_snapshot_reader {
 /* Opens the snapshot for an index and reads its head. */
 void wal_snapshot_open (struct wal_snapshot_reader *reader,
                         raft_index index);
-/* Opens a copy of a snapshot under any name, which must outlive the reader. */
+/* Opens a copy of a snapshot that may have any file name. The string 'name'
+** must outlive the reader. */
 void wal_snapshot_open_backup (struct wal_snapshot_reader *reader,
                                const char *name);
 /* Returns the number of blocks. */

@@ -161,12 +161,13 @@ bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
 
 /* ---- completion --------------------------------------------------------- */
 
-/* A failed sync of the directory may also lose recent renames by others, such
-** as the next segment of the log, and a later successful sync does not restore
-** them (Rebello et al., USENIX ATC 2020). The member therefore has to stop, as
-** after a failed sync of the log. The snapshot is removed, so that the next
-** run does not use a file whose name is not durable. A name that existed before
-** stays, because it says which entries the log may lack. */
+/* A failed sync of the directory may also lose recent renames of other files,
+** such as the next segment of the log, and a later successful sync does not
+** restore them (Rebello et al., USENIX ATC 2020). The member therefore has to
+** stop, as after a failed sync of the log. The snapshot is removed, so that the
+** next run does not use a file whose name is not durable. If the snapshot
+** replaced a file of the same name, it is kept, because its name tells recovery
+** which entries may be missing from the log. */
 static void on_directory_synced (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (request->status == RAFT_OK) {
