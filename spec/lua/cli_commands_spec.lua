@@ -143,6 +143,27 @@ describe("luaraft", function()
     end)
   end)
 
+  it("status prints the versions of the machine below the table", function()
+    local function lines_below(versions)
+      local out, id = {}, 0
+      local client = { status = function()
+        id = id + 1
+        return true, { id = id, machine_name = "m.lua",
+          machine_version = versions[id], machine_version_hash = "ab12",
+          machine_version_index = 7 }
+      end }
+      require "raft.cli.status".status(
+        { out = function(text) out[#out + 1] = text end }, client,
+        { to = { "a:1", "b:2", "c:3" } }, error)
+      return table.concat(out):match "\nc:3.-\n(.*)"
+    end
+    assert.equal("machine: m.lua, version 2 (ab12) since entry 7\n",
+      lines_below { 2, 2, 2 })
+    assert.matches("^machine of members 1, 3: m.lua, version 2 .*\n"
+      .. "machine of member 2: m.lua, version 1 ", lines_below { 2, 1, 2 })
+    assert.equal("", lines_below {})
+  end)
+
   it("status prints a line per member, and what did not answer", function()
     fake.answers.status = { true, {
       id = 1, role = "leader", term = 3, leader = 1, commit = 7,

@@ -126,6 +126,29 @@ local function machine_text(row)
     row.upgrade and "; " .. row.upgrade or "")
 end
 
+-- The lines below the table. They name members only if these differ.
+---@param rows table[] the status of each member that answered
+---@return string
+local function machine_lines(rows)
+  local lines, members = {}, {}
+  for _, row in ipairs(rows) do
+    if row.machine_version then
+      local text = machine_text(row)
+      if not members[text] then
+        lines[#lines + 1], members[text] = text, {}
+      end
+      table.insert(members[text], ("%.0f"):format(row.id))
+    end
+  end
+  for i, text in ipairs(lines) do
+    local ids = members[text]
+    local whose = (#ids == 1 and " of member " or " of members ")
+      .. table.concat(ids, ", ")
+    lines[i] = ("machine%s: %s\n"):format(#ids < #rows and whose or "", text)
+  end
+  return table.concat(lines)
+end
+
 -- Finding where two logs match takes a few round trips.
 local REJECTING_US = 5 * 1000 * 1000
 
@@ -256,7 +279,9 @@ function cli_status.status(console, client, given, failed)
   if tell == status_line then
     console.out(header_line())
   end
+  local rows = {}
   local reached = each(console, client, given, failed, function (row)
+    rows[#rows + 1] = not row.error and row or nil
     if given.json or not row.error then
       console.out(tell(row))
     end
@@ -266,6 +291,9 @@ function cli_status.status(console, client, given, failed)
         trouble_text(row)))
     end
   end)
+  if tell == status_line then
+    console.out(machine_lines(rows))
+  end
   return reached > 0 and 0 or 1
 end
 
