@@ -121,6 +121,13 @@ describe("failing commands", function()
     assert.matches("not fine .*; 38 of 40 commands failed\n$", out)
   end)
 
+  it("are not called fine by lint if most fail", function()
+    local code, out = command_line.run { "lint",
+      machine "assert(entry.index % 5 == 0, 'no')", "--commands", "20" }
+    assert.equal(0, code)
+    assert.matches("little was tested, .*; 16 of 20 commands failed\n$", out)
+  end)
+
   it("are counted in the summary of luaraft sim", function()
     local totals = require "raft.cli.sim.totals"
     local total = totals.new()

@@ -27,6 +27,17 @@ local function finding_line(report, given)
       given.commands, given.no_sandbox and " --no-sandbox" or "")
 end
 
+-- A command that fails runs only a part of the machine's code.
+---@param report table see raft/lint.lua
+---@return string
+local function verdict(report)
+  if not report.ok then
+    return "not fine"
+  end
+  return 2 * report.errors >= math.max(report.commands, 1)
+    and "nothing found, but little was tested," or "fine"
+end
+
 local function as_text(console, report, given)
   for _, remark in ipairs(report.remarks) do
     console.out(("remark: %s: %s\n"):format(remark.place, remark.text))
@@ -39,7 +50,7 @@ local function as_text(console, report, given)
   end
   console.out(("%s: %s after %d commands to three members and %d to a cluster"
     .. " with crashes; the longest took about %d thousand instructions%s\n")
-    :format(report.machine, report.ok and "fine" or "not fine",
+    :format(report.machine, verdict(report),
       report.commands, report.cluster_commands,
       report.instructions / 1000, report.errors == 0 and ""
         or ("; %d of %d commands failed"):format(report.errors,
