@@ -8,6 +8,7 @@
 local arguments = require "raft.cli.arguments"
 local command_line = require "spec.command_line"
 local json = require "raft.support.json"
+local methods = require "raft.client.methods".by_name
 local raft = require "raft"
 
 -- The value of a local variable that a function uses, also through others.
@@ -40,11 +41,14 @@ local function names_of(t, is_public)
 end
 
 -- The options of a schema, see lua/raft/support/options.lua.
-local function options(fn, name)
-  local schema = assert(local_of(fn, name), name)
+local function options_of(schema)
   return names_of(schema, function (row)
     return not row.alias and not row.inner
   end)
+end
+
+local function options(fn, name)
+  return options_of((assert(local_of(fn, name), name)))
 end
 
 local function functions(class, without)
@@ -93,8 +97,8 @@ local THINGS = {
   ["raft.admin:upgrade"] = options(admin.upgrade, "UPGRADE"),
   ["raft.inspect:"] = functions(local_of(raft.inspect, "Directory")),
   ["client:"] = functions(client),
-  ["client:query"] = options(client.query, "QUERY"),
-  ["client:status"] = options(client.status, "STATUS"),
+  ["client:query"] = options_of(methods.query.schema),
+  ["client:status"] = options_of(methods.status.schema),
   ["raft.scenario"] = options(
     require "raft.scenario.options".read, "SCHEMA"),
   ["scenario:run"] = options(run, "RUN"),

@@ -203,6 +203,42 @@ describe("a client whose member ends in the middle of a command", function()
   end)
 end)
 
+-- After a FIN and a reset, the first write fails with EPIPE. The client runs
+-- its loop until the file exists, and then reads nothing until it is removed.
+describe("a client whose connection was reset", function()
+  for count = 1, 2 do -- send(2) and sendmsg(2)
+    it("raises no signal with small requests: " .. count, function()
+      local server = assert(require "socket".bind("127.0.0.1", 0))
+      local file = os.tmpname()
+      os.remove(file)
+      local child = assert(io.popen(([[env --default-signal=PIPE %s -e '
+        local client = require "raft".client { "127.0.0.1:%s", timeout = "60s" }
+        local file, call = "%s", client:send_status(1)
+        repeat client:step "1ms" until os.rename(file, file) or call:is_done()
+        print("idle")
+        io.flush()
+        while os.rename(file, file) do end
+        for _ = 1, %d do client:send_status(1) end
+        client:step()
+        print("alive")']]):format(LUA, (select(2, server:getsockname())), file,
+        count)))
+      server:settimeout(60)
+      local connection = assert(server:accept())
+      server:close()
+      connection:receive(1)
+      assert(io.open(file, "w")):close()
+      child:read "*l"
+      connection:shutdown "send"
+      connection:setoption("linger", { on = true, timeout = 0 })
+      connection:close()
+      os.remove(file)
+      local text = child:read "*a"
+      child:close()
+      assert.equal("alive\n", text)
+    end)
+  end
+end)
+
 describe("a client inside a machine", function()
   it("is refused: apply would wait for itself", function()
     local cluster = alone { machine = "spec/real/machines/caller.lua",
