@@ -187,8 +187,8 @@ function node.start(given)
   if not handle then
     return nil, message, code
   end
-  return setmetatable({ handle = handle, on_log = o.on_log, tasks = list },
-    Node)
+  local self = { handle = handle, on_log = o.on_log, tasks = list }
+  return (setmetatable(self, Node))
 end
 
 --- raft.init: makes the directory of a member, once, before its first start.

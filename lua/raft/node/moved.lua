@@ -65,8 +65,8 @@ function moved.move(given)
   if not found then
     return nil, message, code
   end
-  local problem = complete(o.addresses,
-    configuration.members(select(2, assert(core.decode(found.configuration)))))
+  local _, latest = assert(core.decode(found.configuration))
+  local problem = complete(o.addresses, assert(configuration.members(latest)))
   if problem then
     return nil, o.dir .. ": " .. problem, "invalid"
   end
