@@ -15,7 +15,7 @@ local cli_status = {}
 
 --- Adds the subcommands to the parser of luaraft.
 ---@param parser table from argparse
----@param read table parsers of arguments, see raft/cli/arguments.lua
+---@param read table argument parsers, see raft/cli/arguments.lua
 function cli_status.add(parser, read)
   local status = parser:command("status", "Show the status of each member.")
   read.to(status)
@@ -75,8 +75,8 @@ local function ago_text(ms)
   return ("%.0fms"):format(ms)
 end
 
--- A percentile of a histogram, as the upper bound of its bucket.
----@param counts integer[] how many times are in each bucket; the upper bounds
+-- Returns a percentile of a histogram, as the upper bound of its bucket.
+---@param counts integer[] how many samples are in each bucket; the upper bounds
 --- are powers of two, in microseconds
 ---@param part number 0.99 for the 99th percentile
 ---@param longest number the longest time, for the last bucket
@@ -149,7 +149,8 @@ local function machine_lines(rows)
   return table.concat(lines)
 end
 
--- Finding where two logs match takes a few round trips.
+-- Rejected appends are reported only after this time, because a leader normally
+-- needs a few round trips to find where a follower's log matches its own.
 local REJECTING_US = 5 * 1000 * 1000
 
 local function trouble_text(row)
@@ -297,7 +298,7 @@ function cli_status.status(console, client, given, failed)
   return reached > 0 and 0 or 1
 end
 
--- Waits while the client keeps its connections.
+-- Waits for 'us' microseconds while keeping the client's connections alive.
 local function wait(client, us)
   local ends = core.now() + us
   repeat
