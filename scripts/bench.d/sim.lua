@@ -48,5 +48,5 @@ print "  on one core       events/s messages/s  times real  ops/s"
 for _, row in ipairs(ROWS) do
   measure(row)
 end
-print "  goals: dense 400000 events/s; quiet, unchecked 1000000 messages/s"
+print "  goals: dense 2000000 events/s; quiet, unchecked 1000000 messages/s"
 print "  others publish: VOPR 1000, virtraft2 150-200, FoundationDB 10"
