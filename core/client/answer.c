@@ -37,14 +37,12 @@ static unsigned hinted (struct client *client, const struct wire_rpc *rpc,
 }
 
 static void on_not_leader (struct client *client,
-                           struct client_request *request,
+                           struct client_call *request,
                            unsigned endpoint, const struct wire_rpc *rpc) {
   raft_id leader = RAFT_ID_NONE;
   unsigned hint = hinted (client, rpc, &leader);
   raft_time pause = 0;
-  if (request->call != NULL) {
-    request->call->leader = leader;
-  }
+  request->leader = leader;
   if (hint == endpoint) {
     hint = CLIENT_NO_ENDPOINT; /* leadership has just changed */
   }
@@ -90,7 +88,7 @@ static raft_time retry_hint (const struct wire_rpc *rpc) {
 
 /* Returns whether a retry is safe and may succeed. */
 static bool is_worth_another_try (const struct client *client,
-                                  const struct client_request *request,
+                                  const struct client_call *request,
                                   int error) {
   switch (error) {
     case RAFT_ENOT_LEADER: /* not applied, and never will be */
@@ -114,7 +112,7 @@ static bool is_worth_another_try (const struct client *client,
 }
 
 static void try_elsewhere (struct client *client,
-                           struct client_request *request,
+                           struct client_call *request,
                            unsigned endpoint, const struct wire_rpc *rpc) {
   raft_time hint = retry_hint (rpc);
   raft_time pause = client_pause_hinted (client, request->tries, hint);
@@ -141,7 +139,7 @@ static void try_elsewhere (struct client *client,
 /* Ends a call whose last attempt was refused. The outcome is still unknown: an
 ** earlier attempt was neither answered nor refused, and may be applied. */
 static void finish_in_doubt (struct client *client,
-                             struct client_request *request,
+                             struct client_call *request,
                              const struct wire_rpc *rpc) {
   struct raft_detail why;
   (void)raft_fail (&why, RAFT_EUNKNOWN, "an earlier attempt may be applied;"
@@ -153,24 +151,23 @@ static void finish_in_doubt (struct client *client,
 
 /* The machine's error message becomes the result, encoded as a string. */
 static void finish_failed (struct client *client,
-                           struct client_request *request,
+                           struct client_call *request,
                            const struct wire_rpc *rpc) {
-  struct client_call *call = request->call;
   client->result.size = 0;
   if (wire_value_string (&client->result, rpc->message.data,
                          rpc->message.size) == RAFT_OK) {
-    call->result.data = client->result.data;
-    call->result.size = client->result.size;
+    request->result.data = client->result.data;
+    request->result.size = client->result.size;
   }
   request->retry_us = retry_hint (rpc);
   client_finish (client, request, rpc->error, NULL);
-  raft_fail (&call->detail, rpc->error, "%.*s",
+  raft_fail (&request->detail, rpc->error, "%.*s",
              rpc->message.size > 250 ? 250 : (int)rpc->message.size,
              (const char *)rpc->message.data);
 }
 
 /* Returns whether a response from this endpoint answers the last attempt. */
-static bool is_last_attempt (const struct client_request *request,
+static bool is_last_attempt (const struct client_call *request,
                              unsigned endpoint) {
   return request->place == CLIENT_SENT && request->endpoint == endpoint;
 }
@@ -179,7 +176,7 @@ static bool is_last_attempt (const struct client_request *request,
 ** it was the only one, the command is sent again in a new session. An earlier
 ** attempt may have been applied before the session expired. */
 static void session_expired (struct client *client,
-                             struct client_request *request,
+                             struct client_call *request,
                              unsigned endpoint) {
   if (client->session == request->session) {
     client->session = 0;
@@ -200,17 +197,16 @@ static void session_expired (struct client *client,
 
 /* The session could not be opened: all proposals that wait for it fail with
 ** the same error. */
-static void open_failed (struct client *client, struct client_request *open,
+static void open_failed (struct client *client, struct client_call *open,
                          const struct wire_rpc *rpc) {
-  struct client_request *request = client_first (client, CLIENT_WAITING);
+  struct client_call *request = client_first (client, CLIENT_WAITING);
   struct raft_detail why;
-  client->is_opening = false;
   (void)raft_fail (&why, rpc->error, "%.*s",
                    rpc->message.size > 250 ? 250 : (int)rpc->message.size,
                    (const char *)rpc->message.data);
   client_finish (client, open, rpc->error, why.text);
   while (request != NULL) {
-    struct client_request *next = client_next (client, request);
+    struct client_call *next = client_next (client, request);
     if (request->kind == CLIENT_PROPOSE && request->session == 0) {
       client_finish (client, request, rpc->error, why.text);
     }
@@ -218,7 +214,7 @@ static void open_failed (struct client *client, struct client_request *open,
   }
 }
 
-static void on_error (struct client *client, struct client_request *request,
+static void on_error (struct client *client, struct client_call *request,
                       unsigned endpoint, const struct wire_rpc *rpc) {
   if (is_worth_another_try (client, request, rpc->error)) {
     if (is_last_attempt (request, endpoint)) {
@@ -248,10 +244,9 @@ static void on_error (struct client *client, struct client_request *request,
 
 /* ---- successes -------------------------------------------------------- */
 
-static void on_opened (struct client *client, struct client_request *request,
+static void on_opened (struct client *client, struct client_call *request,
                        struct wire_view result) {
   uint64_t id;
-  client->is_opening = false;
   if (wire_number_decode (result, &id) == RAFT_OK && id != 0) {
     raft_assert (client_list_is_empty (&client->ordered));
     client->session = id;
@@ -262,7 +257,7 @@ static void on_opened (struct client *client, struct client_request *request,
 
 void client_on_answer (struct client *client, unsigned endpoint,
                        const struct wire_rpc *rpc) {
-  struct client_request *request = client_request_find (client, rpc->id);
+  struct client_call *request = client_request_find (client, rpc->id);
   if (request == NULL) {
     return;
   }
@@ -276,7 +271,7 @@ void client_on_answer (struct client *client, unsigned endpoint,
     on_opened (client, request, rpc->result);
     return;
   }
-  request->call->result = rpc->result;
-  request->call->leader = client->endpoints[endpoint].member;
+  request->result = rpc->result;
+  request->leader = client->endpoints[endpoint].member;
   client_finish (client, request, RAFT_OK, NULL);
 }

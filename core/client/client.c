@@ -22,19 +22,16 @@ void client_enter (struct client *client) {
 /* Completes one finished call. Returns false if there is none, or if the
 ** client was freed in 'done'. */
 static bool complete_one (struct client *client) {
-  struct client_request *request = client_first (client, CLIENT_FINISHED);
-  struct client_call *call;
+  struct client_call *request = client_first (client, CLIENT_FINISHED);
   bool freed = false;
   bool *outer = client->freed;
   if (request == NULL) {
     return false;
   }
-  call = request->call;
   client_request_move (client, request, CLIENT_FREE);
   client->outstanding--;
-  call->state = NULL;
   client->freed = &freed;
-  call->done (call);
+  request->done (request);
   if (freed) {
     if (outer != NULL) {
       *outer = true;
@@ -121,8 +118,8 @@ int client_new (struct client **client,
 }
 
 static void finish_all (struct client *client,
-                        enum client_request_state place) {
-  struct client_request *request;
+                        enum client_place place) {
+  struct client_call *request;
   while ((request = client_first (client, place)) != NULL) {
     int status = client_outcome_is_unknown (request) ? RAFT_EUNKNOWN
                                                      : RAFT_ECLOSED;
@@ -166,7 +163,9 @@ void client_free (struct client *client) {
       client->options.dial->disconnect (client->options.dial, i);
     }
   }
-  client_requests_free (client);
+  for (i = 0; i < client->spare_count; i++) {
+    raft_block_release (client->spare[i]);
+  }
   raft_buffer_free (&client->envelope);
   raft_buffer_free (&client->result);
   raft_release (memory, client, sizeof *client);
@@ -180,11 +179,9 @@ static raft_time clamp (raft_time value, raft_time lo, raft_time hi) {
 
 /* Accepts a call: from now on it completes exactly once. */
 static int accept (struct client *client, struct client_call *call,
-                   enum client_kind kind, struct wire_view body,
-                   struct client_request **accepted) {
+                   enum client_kind kind, struct wire_view body) {
   raft_time length = call->deadline_us != 0 ? call->deadline_us
                                             : client->options.deadline_us;
-  struct client_request *request;
   if (client->closing) {
     return RAFT_ECLOSED;
   }
@@ -194,35 +191,23 @@ static int accept (struct client *client, struct client_call *call,
   if (body.size > CLIENT_COMMAND_MAX) {
     return RAFT_ETOO_LARGE;
   }
-  request = client_request_new (client, kind, body);
-  if (request == NULL) {
+  if (client_request_start (client, call, kind, body) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
-  request->call = call;
-  request->deadline = length > RAFT_TIME_MAX - client->now
+  call->deadline = length > RAFT_TIME_MAX - client->now
                       ? RAFT_TIME_MAX : client->now + length;
-  request->silence_us = clamp (length / 4, CLIENT_SILENCE_MIN,
-                               CLIENT_SILENCE_MAX);
-  call->state = request;
-  call->status = RAFT_OK;
-  call->result.data = NULL;
-  call->result.size = 0;
-  call->detail.text[0] = '\0';
-  call->leader = RAFT_ID_NONE;
-  call->retry_us = 0;
+  call->silence_us = clamp (length / 4, CLIENT_SILENCE_MIN, CLIENT_SILENCE_MAX);
   client->outstanding++;
-  *accepted = request;
   return RAFT_OK;
 }
 
 int client_propose (struct client *client, struct client_call *call,
                     struct wire_view command) {
-  struct client_request *request;
   int status;
   client_enter (client);
-  status = accept (client, call, CLIENT_PROPOSE, command, &request);
+  status = accept (client, call, CLIENT_PROPOSE, command);
   if (status == RAFT_OK) {
-    request->checksum = raft_checksum (command.data, command.size, 0);
+    call->checksum = raft_checksum (command.data, command.size, 0);
   }
   client_leave (client);
   return status;
@@ -230,13 +215,12 @@ int client_propose (struct client *client, struct client_call *call,
 
 int client_query (struct client *client, struct client_call *call,
                   const struct wire_query *query) {
-  struct client_request *request;
   int status;
   client_enter (client);
-  status = accept (client, call, CLIENT_QUERY, query->question, &request);
+  status = accept (client, call, CLIENT_QUERY, query->question);
   if (status == RAFT_OK) {
-    request->query = *query;
-    request->query.question = (struct wire_view){ NULL, 0 }; /* is the body */
+    call->query = *query;
+    call->query.question = (struct wire_view){ NULL, 0 }; /* is the body */
   }
   client_leave (client);
   return status;
@@ -245,16 +229,15 @@ int client_query (struct client *client, struct client_call *call,
 int client_invoke (struct client *client, struct client_call *call,
                    unsigned endpoint, const char *method,
                    struct wire_view params) {
-  struct client_request *request;
   size_t size = strlen (method);
   int status = RAFT_EINVALID;
   client_enter (client);
   if (endpoint < client->endpoint_count && size < CLIENT_METHOD_MAX) {
-    status = accept (client, call, CLIENT_INVOKE, params, &request);
+    status = accept (client, call, CLIENT_INVOKE, params);
   }
   if (status == RAFT_OK) {
-    memcpy (request->method, method, size + 1);
-    request->endpoint = endpoint;
+    memcpy (call->method, method, size + 1);
+    call->endpoint = endpoint;
   }
   client_leave (client);
   return status;
@@ -262,18 +245,16 @@ int client_invoke (struct client *client, struct client_call *call,
 
 /* If the result of the call is already known, that result is reported. */
 void client_cancel (struct client *client, struct client_call *call) {
-  struct client_request *request = call->state;
-  if (request == NULL) {
+  if (call->place == CLIENT_FREE) {
     return; /* already completed */
   }
   client_enter (client);
-  if (request->place != CLIENT_FINISHED) {
-    client_finish (client, request, RAFT_ECANCELLED,
-                   client_outcome_is_unknown (request) ? NULL : "cancelled");
+  if (call->place != CLIENT_FINISHED) {
+    client_finish (client, call, RAFT_ECANCELLED,
+                   client_outcome_is_unknown (call) ? NULL : "cancelled");
   }
-  client_request_move (client, request, CLIENT_FREE);
+  client_request_move (client, call, CLIENT_FREE);
   client->outstanding--;
-  call->state = NULL;
   client_leave (client);
   call->done (call);
 }
@@ -297,9 +278,9 @@ void client_on_connected (struct client *client, unsigned endpoint) {
 
 /* Handles all requests that wait for a response from a lost connection. */
 static void lose_sent (struct client *client, unsigned endpoint) {
-  struct client_request *request = client_first (client, CLIENT_SENT);
+  struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL) {
-    struct client_request *next = client_next (client, request);
+    struct client_call *next = client_next (client, request);
     if (request->endpoint == endpoint) {
       if (client_may_resend (client, request)) {
         client_retry (client, request, 0);
@@ -323,9 +304,9 @@ static void hang_up (struct client *client, unsigned endpoint,
 }
 
 static void fail_invocations (struct client *client, unsigned endpoint) {
-  struct client_request *request = client_first (client, CLIENT_WAITING);
+  struct client_call *request = client_first (client, CLIENT_WAITING);
   while (request != NULL) {
-    struct client_request *next = client_next (client, request);
+    struct client_call *next = client_next (client, request);
     if (request->kind == CLIENT_INVOKE && request->endpoint == endpoint) {
       client_unreachable (client, request);
     }
@@ -395,7 +376,7 @@ void client_on_message (struct client *client, unsigned endpoint,
 /* ---- time ------------------------------------------------------------- */
 
 raft_time client_silence_end (const struct client *client,
-                              const struct client_request *request) {
+                              const struct client_call *request) {
   const struct client_endpoint *at = &client->endpoints[request->endpoint];
   raft_time since = at->last_received > request->sent_at ? at->last_received
                                                  : request->sent_at;
@@ -405,7 +386,7 @@ raft_time client_silence_end (const struct client *client,
 /* A request that cannot be repeated keeps its connection open: the response may
 ** still arrive. */
 static bool may_hang_up (const struct client *client, unsigned endpoint) {
-  const struct client_request *request = client_first (client, CLIENT_SENT);
+  const struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL && (request->endpoint != endpoint
                              || client_may_resend (client, request))) {
     request = client_next (client, request);
@@ -419,7 +400,7 @@ static bool may_hang_up (const struct client *client, unsigned endpoint) {
 ** wastes more time if the member is dead, so the endpoint is also avoided for
 ** longer. */
 static void be_patient (struct client *client, unsigned endpoint) {
-  struct client_request *request = client_first (client, CLIENT_SENT);
+  struct client_call *request = client_first (client, CLIENT_SENT);
   for (; request != NULL; request = client_next (client, request)) {
     if (request->endpoint == endpoint
         && request->silence_us < CLIENT_SILENCE_DOUBLED_MAX) {
@@ -436,7 +417,7 @@ static void be_patient (struct client *client, unsigned endpoint) {
 ** silent connection is dead: the packet that closed it may have been lost in
 ** the network. */
 static void on_no_response (struct client *client,
-                        struct client_request *request) {
+                        struct client_call *request) {
   raft_time end = client_silence_end (client, request);
   if (end > client->now) {
     request->check_at = end;
@@ -452,10 +433,10 @@ static void on_no_response (struct client *client,
 }
 
 static void on_time_list (struct client *client,
-                          enum client_request_state place) {
-  struct client_request *request = client_first (client, place);
+                          enum client_place place) {
+  struct client_call *request = client_first (client, place);
   while (request != NULL) {
-    struct client_request *next = client_next (client, request);
+    struct client_call *next = client_next (client, request);
     if (request->deadline <= client->now) {
       client_expire (client, request);
     } else if (place == CLIENT_SENT && request->check_at <= client->now
@@ -476,14 +457,14 @@ void client_on_time (struct client *client) {
 }
 
 raft_time client_sent_due (const struct client *client,
-                           const struct client_request *request) {
+                           const struct client_call *request) {
   return request->check_at < request->deadline
              && client_may_resend (client, request)
            ? request->check_at : request->deadline;
 }
 
 static raft_time sent_deadline (const struct client *client) {
-  const struct client_request *request = client_first (client, CLIENT_SENT);
+  const struct client_call *request = client_first (client, CLIENT_SENT);
   raft_time deadline = RAFT_TIME_MAX;
   for (; request != NULL; request = client_next (client, request)) {
     raft_time due = client_sent_due (client, request);
@@ -495,7 +476,7 @@ static raft_time sent_deadline (const struct client *client) {
 /* Returns the earlier of 'deadline' and the timeouts of waiting requests. */
 static raft_time waiting_deadline (const struct client *client,
                                    raft_time deadline) {
-  const struct client_request *request = client_first (client, CLIENT_WAITING);
+  const struct client_call *request = client_first (client, CLIENT_WAITING);
   if (request != NULL) {
     deadline = deadline < client_endpoints_deadline (client)
                  ? deadline : client_endpoints_deadline (client);

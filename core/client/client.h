@@ -20,6 +20,7 @@
 #include "base/error.h"
 #include "base/limit.h"
 #include "base/memory.h"
+#include "client/call.h"
 #include "port/clock.h"
 #include "port/net.h"
 #include "wire/rpc.h"
@@ -47,24 +48,6 @@ struct client_options {
   raft_time retry_us;
   bool no_session;      /* without sessions, proposals are at-least-once */
   bool starts_at_first; /* start at addresses[0], not at a random one */
-};
-
-/* One call. The caller sets all fields to zero, fills in what it needs, and
-** keeps the struct valid until 'done'. */
-struct client_call {
-  void (*done) (struct client_call *call);
-  void *owner;
-  raft_time deadline_us; /* from now; 0: the client's default */
-  /* The result, valid during 'done': */
-  /* 0 or an error code. RAFT_EAPPLY_FAILED: the machine raised an error, and
-  ** 'result' is its message. */
-  int status;
-  struct wire_view result; /* one encoded value */
-  struct raft_detail detail;
-  raft_id leader;          /* the leader, if known, or RAFT_ID_NONE */
-  raft_time retry_us;      /* RAFT_EOVERLOADED: when to retry; 0: unknown */
-  /* Used by the client: */
-  void *state;
 };
 
 RAFT_HIDDEN_BEGIN

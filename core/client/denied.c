@@ -19,9 +19,9 @@ static bool is_denied_everywhere (const struct client *client) {
 }
 
 static void take_back_sent (struct client *client, unsigned endpoint) {
-  struct client_request *request = client_first (client, CLIENT_SENT);
+  struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL) {
-    struct client_request *next = client_next (client, request);
+    struct client_call *next = client_next (client, request);
     if (request->endpoint == endpoint) {
       client_refused (client, request, RAFT_EDENIED, 0);
       client_retry (client, request, 0);
@@ -31,11 +31,8 @@ static void take_back_sent (struct client *client, unsigned endpoint) {
 }
 
 static void finish_denied (struct client *client,
-                           struct client_request *request, const char *reason) {
+                           struct client_call *request, const char *reason) {
   struct raft_detail why;
-  if (request->kind == CLIENT_OPEN) {
-    client->is_opening = false;
-  }
   if (client_outcome_is_unknown (request)) {
     (void)raft_fail (&why, RAFT_EUNKNOWN, "an earlier attempt may be applied; "
                      "the last one was refused: %s", reason);
@@ -47,7 +44,7 @@ static void finish_denied (struct client *client,
 
 void client_deny (struct client *client, unsigned endpoint,
                   const char *reason) {
-  struct client_request *request;
+  struct client_call *request;
   bool is_final;
   client_endpoint_failed (client, endpoint, reason);
   client->endpoints[endpoint].state = ENDPOINT_IDLE;
@@ -56,7 +53,7 @@ void client_deny (struct client *client, unsigned endpoint,
   is_final = is_denied_everywhere (client);
   request = client_first (client, CLIENT_WAITING);
   while (request != NULL) {
-    struct client_request *next = client_next (client, request);
+    struct client_call *next = client_next (client, request);
     if (request->kind == CLIENT_INVOKE ? request->endpoint == endpoint
                                        : is_final) {
       finish_denied (client, request, reason);

@@ -12,7 +12,7 @@
 
 #include "client/inside.h"
 
-bool client_outcome_is_unknown (const struct client_request *request) {
+bool client_outcome_is_unknown (const struct client_call *request) {
   return request->kind == CLIENT_PROPOSE && request->unresolved_tries > 0;
 }
 
@@ -37,7 +37,7 @@ static bool describe_one (char *text, size_t size,
 /* Appends the state of each endpoint, as many as fit: "cannot connect to a:1:
 ** connection refused; b:1: not the leader". */
 static void describe (const struct client *client,
-                      const struct client_request *request, char *text,
+                      const struct client_call *request, char *text,
                       size_t size) {
   static const char more[] = "; and others";
   size_t used = strlen (text);
@@ -57,7 +57,7 @@ static void describe (const struct client *client,
   }
 }
 
-static void finish (struct client *client, struct client_request *request,
+static void finish (struct client *client, struct client_call *request,
                     int status, const char *what) {
   struct raft_detail detail;
   (void)raft_fail (&detail, status, "%s", what);
@@ -80,18 +80,15 @@ static bool is_anyone_reached (const struct client *client) {
 /* Returns whether a member is busy opening the session that a proposal waits
 ** for. Keep-alives after the request show that the member is busy. */
 static bool is_opening_slow (const struct client *client) {
-  const struct client_request *open = client_first (client, CLIENT_SENT);
-  while (open != NULL && open->kind != CLIENT_OPEN) {
-    open = client_next (client, open);
-  }
-  return open != NULL
+  const struct client_call *open = &client->open;
+  return open->place == CLIENT_SENT
          && client->endpoints[open->endpoint].last_received > open->sent_at;
 }
 
 /* Returns whether the request was still under way. Then earlier refusals do not
 ** explain why there is no response. */
 static bool is_slow (const struct client *client,
-                     const struct client_request *request) {
+                     const struct client_call *request) {
   if (request->place == CLIENT_SENT) {
     return client->now - request->sent_at >= CLIENT_SLOW_US;
   }
@@ -99,7 +96,7 @@ static bool is_slow (const struct client *client,
          && !client->options.no_session && is_opening_slow (client);
 }
 
-void client_expire (struct client *client, struct client_request *request) {
+void client_expire (struct client *client, struct client_call *request) {
   if (client_outcome_is_unknown (request)) {
     client_finish (client, request, RAFT_ETIMEOUT, NULL);
   } else if (is_slow (client, request)) {
@@ -127,13 +124,13 @@ void client_expire (struct client *client, struct client_request *request) {
 }
 
 void client_unreachable (struct client *client,
-                         struct client_request *request) {
+                         struct client_call *request) {
   finish (client, request, RAFT_EUNREACHABLE, "");
 }
 
-void client_refused (struct client *client, struct client_request *request,
+void client_refused (struct client *client, struct client_call *request,
                      int refusal, raft_time retry_us) {
-  struct client_request *other = client_first (client, CLIENT_WAITING);
+  struct client_call *other = client_first (client, CLIENT_WAITING);
   raft_assert (request->unresolved_tries > 0);
   request->unresolved_tries--;
   request->refusal = refusal;

@@ -11,9 +11,11 @@
 ** finished ones. Completion comes last because the caller may do anything in
 ** 'done', including freeing the client.
 **
-** Invariant: a request is in exactly one list. Its id on the wire contains its
-** slot and the generation of the slot, so that late responses to an earlier
-** request in the same slot are recognised. */
+** A request is a call of the user, or the client's own call that opens a
+** session.
+**
+** Invariant: a request is in exactly one list until it completes. Each request
+** gets a new id, so that late responses to an earlier one are recognised. */
 
 #ifndef RAFT_CLIENT_INSIDE_H
 #define RAFT_CLIENT_INSIDE_H
@@ -24,9 +26,7 @@
 
 /* Enough slots for CLIENT_OUTSTANDING_MAX calls and a request that opens a
 ** session. */
-#define CLIENT_SLOT_BITS 11
 #define CLIENT_SLOTS (CLIENT_OUTSTANDING_MAX + 1)
-#define CLIENT_METHOD_MAX 32 /* length of a method name and a zero byte */
 /* How long a connection may be silent while a request waits for its response,
 ** in addition to two round trips. Members send keep-alives more often. The
 ** maximum is short enough that a failed leader is left soon, and doubles with
@@ -50,49 +50,6 @@
 #define CLIENT_ELECTION_DOUBLINGS 1
 #define CLIENT_HOPS 3 /* maximum of leader hints to follow in a row */
 #define CLIENT_NO_ENDPOINT CLIENT_ENDPOINTS_MAX
-
-enum client_kind {
-  CLIENT_PROPOSE,
-  CLIENT_QUERY,
-  CLIENT_INVOKE,
-  CLIENT_OPEN /* opens the client's own session */
-};
-
-enum client_request_state { CLIENT_FREE, CLIENT_WAITING, CLIENT_SENT,
-                            CLIENT_FINISHED };
-
-struct client_link {
-  struct client_link *next;
-  struct client_link *previous;
-};
-
-struct client_request {
-  struct client_link link;    /* must be first: in the list of its 'place' */
-  struct client_link ordered; /* in the session's list, by sequence */
-  struct client_call *call;   /* NULL for CLIENT_OPEN */
-  enum client_kind kind;
-  enum client_request_state place;
-  uint32_t slot;
-  uint32_t generation;
-  struct raft_block *block; /* holds the body; see message.c */
-  size_t body_size;
-  char method[CLIENT_METHOD_MAX]; /* CLIENT_INVOKE */
-  struct wire_query query; /* CLIENT_QUERY, without the question */
-  uint64_t checksum;
-  uint64_t session;        /* the session it was first sent in; 0: not sent */
-  uint64_t sequence;
-  raft_time deadline;
-  raft_time pause_until;   /* waiting: do not send before */
-  raft_time sent_at;       /* time of the last attempt */
-  raft_time check_at;      /* when to check the connection for silence */
-  raft_time silence_us;    /* how long the connection may be silent */
-  /* The endpoint of the last attempt; CLIENT_INVOKE: the only one allowed. */
-  unsigned endpoint;
-  unsigned tries;
-  unsigned unresolved_tries; /* attempts neither answered nor refused */
-  int refusal;               /* the last error that allowed a retry */
-  raft_time retry_us;        /* the retry time sent with 'refusal'; 0: none */
-};
 
 enum client_endpoint_state { ENDPOINT_IDLE, ENDPOINT_DIALLING,
                              ENDPOINT_CONNECTED };
@@ -122,8 +79,9 @@ struct client {
   bool *freed;
   raft_time now;
   raft_time dial_us;      /* timeout for connecting; 0: not determined yet */
-  struct client_request *slots[CLIENT_SLOTS];
-  unsigned slot_count;    /* number of allocated slots */
+  /* The waiting and sent requests, at their id modulo CLIENT_SLOTS. */
+  struct client_call *slots[CLIENT_SLOTS];
+  uint32_t last_id;
   unsigned outstanding;   /* number of calls not yet completed */
   struct client_link lists[CLIENT_FINISHED + 1]; /* indexed by 'place' */
   struct client_link ordered;
@@ -136,10 +94,12 @@ struct client {
   unsigned next_reader;   /* the endpoint to try next as 'reader' */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
-  bool is_opening;
+  struct client_call open; /* opens the session; else it is CLIENT_FREE */
   raft_time sent_due;     /* no sent request has a timeout before this time */
   struct raft_buffer envelope; /* see message.c */
   struct raft_buffer result;
+  unsigned spare_count;
+  struct raft_block *spare[CLIENT_SLOTS]; /* blocks of finished requests */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -149,35 +109,32 @@ void client_enter (struct client *client);
 void client_leave (struct client *client);
 /* Returns until when the connection of a sent request may be silent. */
 raft_time client_silence_end (const struct client *client,
-                              const struct client_request *request);
+                              const struct client_call *request);
 /* Returns when a sent request expires or has to be checked for silence. */
 raft_time client_sent_due (const struct client *client,
-                           const struct client_request *request);
+                           const struct client_call *request);
 
 /* ---- call.c: slots and lists -------------------------------------------- */
 void client_list_init (struct client_link *list);
 bool client_list_is_empty (const struct client_link *list);
-/* Returns a request with a copy of 'body', or NULL if out of memory. */
-struct client_request *client_request_new (struct client *client,
-                                           enum client_kind kind,
-                                           struct wire_view body);
-/* Moves a request to the end of another list. */
-void client_request_move (struct client *client, struct client_request *request,
-                          enum client_request_state place);
-struct client_request *client_first (const struct client *client,
-                                     enum client_request_state place);
+/* Makes a request wait, with a copy of 'body'. Errors: RAFT_ENOMEM. */
+int client_request_start (struct client *client, struct client_call *request,
+                          enum client_kind kind, struct wire_view body);
+/* Moves a request to the end of another list; CLIENT_FREE: to no list. */
+void client_request_move (struct client *client, struct client_call *request,
+                          enum client_place place);
+struct client_call *client_first (const struct client *client,
+                                  enum client_place place);
 /* Returns the next request of the same list, or NULL. */
-struct client_request *client_next (const struct client *client,
-                                    const struct client_request *request);
-uint32_t client_request_id (const struct client_request *request);
+struct client_call *client_next (const struct client *client,
+                                 const struct client_call *request);
 /* Returns the request with this id, or NULL if it is finished. */
-struct client_request *client_request_find (const struct client *client,
-                                            uint32_t id);
+struct client_call *client_request_find (const struct client *client,
+                                         uint32_t id);
 /* Sets the result of a request. client_leave completes it. 'text' may be NULL
 ** to use the description of 'status'. */
-void client_finish (struct client *client, struct client_request *request,
+void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text);
-void client_requests_free (struct client *client);
 /* Returns the lowest sequence in the session that is not answered yet. */
 uint64_t client_first_unacknowledged (const struct client *client);
 /* Empties the session's list, because the session no longer exists. */
@@ -185,15 +142,16 @@ void client_ordered_clear (struct client *client);
 
 /* ---- message.c: the bytes of a request ---------------------------------- */
 /* Copies the command, question or params. Errors: RAFT_ENOMEM. */
-int client_message_store (struct client *client, struct client_request *request,
+int client_message_store (struct client *client, struct client_call *request,
                           struct wire_view body);
 /* Sets *message to the bytes of the next attempt. The caller owns the
 ** reference. Errors: RAFT_ENOMEM. */
 int client_message_encode (struct client *client,
-                           struct client_request *request,
+                           struct client_call *request,
                            struct raft_slice *message);
-/* Frees the body of a finished request if it is large. */
-void client_message_trim (struct client_request *request);
+/* Takes the block from a finished request. */
+void client_message_release (struct client *client,
+                             struct client_call *request);
 
 /* ---- target.c: choice of the endpoint ----------------------------------- */
 /* Returns the endpoint with this address and adds it if necessary. Returns
@@ -224,25 +182,25 @@ raft_time client_pause_hinted (struct client *client, unsigned tries,
 /* Sends all waiting requests that can be sent. */
 void client_send_waiting (struct client *client);
 /* Puts a request back into the waiting list, for at least 'pause'. */
-void client_retry (struct client *client, struct client_request *request,
+void client_retry (struct client *client, struct client_call *request,
                    raft_time pause);
 /* Returns whether any member can answer this request. */
-bool client_accepts_any_member (const struct client_request *request);
+bool client_accepts_any_member (const struct client_call *request);
 /* Returns whether it is safe to send this request again. */
 bool client_may_resend (const struct client *client,
-                        const struct client_request *request);
+                        const struct client_call *request);
 
 /* ---- failure.c -------------------------------------------------------- */
 /* Returns whether the request may be applied, now or later. */
-bool client_outcome_is_unknown (const struct client_request *request);
+bool client_outcome_is_unknown (const struct client_call *request);
 /* The last attempt was refused. It is certain that it is not applied and never
 ** will be. */
-void client_refused (struct client *client, struct client_request *request,
+void client_refused (struct client *client, struct client_call *request,
                      int refusal, raft_time retry_us);
 /* Finishes a request whose deadline has passed. */
-void client_expire (struct client *client, struct client_request *request);
+void client_expire (struct client *client, struct client_call *request);
 /* Finishes a request because the only endpoint it may use is unreachable. */
-void client_unreachable (struct client *client, struct client_request *request);
+void client_unreachable (struct client *client, struct client_call *request);
 
 /* ---- answer.c --------------------------------------------------------- */
 void client_on_answer (struct client *client, unsigned endpoint,

@@ -19,7 +19,7 @@
 
 #define HEAD_MAX (16 + CLIENT_METHOD_MAX) /* bytes before the body */
 #define TAIL_MAX 48                       /* bytes after the body */
-/* A slot keeps a block of up to this size for its next request. */
+/* The client keeps blocks of up to this size for later requests. */
 #define KEPT_BYTES (64 * RAFT_KIB)
 
 static bool is_shared (const struct raft_block *block) {
@@ -35,36 +35,46 @@ static size_t block_size (size_t needed) {
   return size < needed ? needed : size;
 }
 
-int client_message_store (struct client *client, struct client_request *request,
-                          struct wire_view body) {
-  size_t needed = HEAD_MAX + body.size + TAIL_MAX;
-  struct raft_block *block = request->block;
-  if (block == NULL || block->size < needed || is_shared (block)) {
-    block = raft_block_new (client->options.memory, block_size (needed));
-    if (block == NULL) {
-      return RAFT_ENOMEM;
+static struct raft_block *take_block (struct client *client, size_t needed) {
+  if (client->spare_count > 0) {
+    struct raft_block *block = client->spare[--client->spare_count];
+    if (block->size >= needed) {
+      return block;
     }
+    raft_block_release (block);
+  }
+  return raft_block_new (client->options.memory, block_size (needed));
+}
+
+int client_message_store (struct client *client, struct client_call *request,
+                          struct wire_view body) {
+  struct raft_block *block
+    = take_block (client, HEAD_MAX + body.size + TAIL_MAX);
+  if (block == NULL) {
+    return RAFT_ENOMEM;
   }
   if (body.size > 0) {
     memcpy (block->bytes + HEAD_MAX, body.data, body.size);
   }
-  if (block != request->block) {
-    raft_block_release (request->block);
-    request->block = block;
-  }
+  raft_block_release (request->block);
+  request->block = block;
   request->body_size = body.size;
   return RAFT_OK;
 }
 
-void client_message_trim (struct client_request *request) {
-  if (request->block->size > KEPT_BYTES) {
+void client_message_release (struct client *client,
+                             struct client_call *request) {
+  if (request->block->size > KEPT_BYTES || is_shared (request->block)) {
     raft_block_release (request->block);
-    request->block = NULL;
+  } else {
+    raft_assert (client->spare_count < CLIENT_SLOTS);
+    client->spare[client->spare_count++] = request->block;
   }
+  request->block = NULL;
 }
 
 static int encode_propose (struct client *client,
-                           const struct client_request *request) {
+                           const struct client_call *request) {
   struct wire_propose propose = { 0 };
   uint64_t first = client_first_unacknowledged (client);
   propose.session = request->session;
@@ -79,7 +89,7 @@ static int encode_propose (struct client *client,
   return wire_propose_encode (&client->envelope, &propose);
 }
 
-static const char *method_of (const struct client_request *request) {
+static const char *method_of (const struct client_call *request) {
   switch (request->kind) {
     case CLIENT_PROPOSE: return "propose";
     case CLIENT_QUERY: return "query";
@@ -93,11 +103,11 @@ static const char *method_of (const struct client_request *request) {
 ** the offset at which the body belongs. A command or a question is the first of
 ** the params, so it follows the one byte that begins their array. */
 static int encode_envelope (struct client *client,
-                            const struct client_request *request,
+                            const struct client_call *request,
                             size_t *head) {
   struct raft_buffer *out = &client->envelope;
   out->size = 0;
-  if (wire_rpc_request_head (out, client_request_id (request),
+  if (wire_rpc_request_head (out, request->id,
                              method_of (request)) != RAFT_OK) {
     return RAFT_ENOMEM;
   }
@@ -112,7 +122,7 @@ static int encode_envelope (struct client *client,
 }
 
 int client_message_encode (struct client *client,
-                           struct client_request *request,
+                           struct client_call *request,
                            struct raft_slice *message) {
   const struct raft_buffer *envelope = &client->envelope;
   size_t head = 0, size = request->body_size;

@@ -8,19 +8,19 @@
 #include "client/inside.h"
 
 bool client_may_resend (const struct client *client,
-                        const struct client_request *request) {
+                        const struct client_call *request) {
   return request->kind != CLIENT_INVOKE
          && (request->kind != CLIENT_PROPOSE || !client->options.no_session
              || request->unresolved_tries == 0);
 }
 
-bool client_accepts_any_member (const struct client_request *request) {
+bool client_accepts_any_member (const struct client_call *request) {
   return request->kind == CLIENT_QUERY
          && (request->query.read == WIRE_READ_STALE
              || request->query.read == WIRE_READ_FOLLOWER);
 }
 
-void client_retry (struct client *client, struct client_request *request,
+void client_retry (struct client *client, struct client_call *request,
                    raft_time pause) {
   request->pause_until = client->now + pause;
   client_request_move (client, request, CLIENT_WAITING);
@@ -31,7 +31,7 @@ void client_retry (struct client *client, struct client_request *request,
 /* Assigns session and sequence, and appends the request to the session's list,
 ** which thereby stays sorted. */
 static void take_sequence (struct client *client,
-                           struct client_request *request) {
+                           struct client_call *request) {
   struct client_link *list = &client->ordered;
   if (request->kind != CLIENT_PROPOSE || client->options.no_session
       || request->session != 0) {
@@ -47,7 +47,7 @@ static void take_sequence (struct client *client,
 }
 
 /* If out of memory, the request is retried like after a lost message. */
-static void send_one (struct client *client, struct client_request *request,
+static void send_one (struct client *client, struct client_call *request,
                       unsigned endpoint) {
   struct raft_slice bytes;
   raft_time due;
@@ -70,16 +70,16 @@ static void send_one (struct client *client, struct client_request *request,
 /* ---- all requests ------------------------------------------------------- */
 
 static bool waits_for_session (const struct client *client,
-                               const struct client_request *request) {
+                               const struct client_call *request) {
   return request->kind == CLIENT_PROPOSE && !client->options.no_session
          && request->session == 0 && client->session == 0;
 }
 
 /* Returns the proposal that waits for a session and has the shortest
 ** timeout. */
-static const struct client_request *most_urgent (const struct client *client) {
-  const struct client_request *request = client_first (client, CLIENT_WAITING);
-  const struct client_request *found = NULL;
+static const struct client_call *most_urgent (const struct client *client) {
+  const struct client_call *request = client_first (client, CLIENT_WAITING);
+  const struct client_call *found = NULL;
   for (; request != NULL; request = client_next (client, request)) {
     if (waits_for_session (client, request)
         && (found == NULL || request->silence_us < found->silence_us)) {
@@ -89,38 +89,27 @@ static const struct client_request *most_urgent (const struct client *client) {
   return found;
 }
 
-static struct client_request *opening (const struct client *client) {
-  struct client_request *request = client_first (client, CLIENT_WAITING);
-  while (request != NULL && request->kind != CLIENT_OPEN) {
-    request = client_next (client, request);
-  }
-  return request;
-}
-
 /* Opens a session while a proposal waits for one, and gives up when none does.
 ** The request to open it gets the shortest timeout of these proposals. */
 static void pump_session (struct client *client) {
-  const struct client_request *waits;
-  struct client_request *open;
-  if (client->session != 0 && !client->is_opening) {
+  const struct client_call *waits;
+  struct client_call *open = &client->open;
+  if (client->session != 0 && open->place == CLIENT_FREE) {
     return;
   }
   waits = most_urgent (client);
-  open = opening (client);
-  if (waits != NULL && !client->is_opening) {
+  if (waits != NULL && open->place == CLIENT_FREE) {
     struct wire_view no_params = { NULL, 0 };
-    open = client_request_new (client, CLIENT_OPEN, no_params);
-    client->is_opening = open != NULL;
-  } else if (waits == NULL && open != NULL) {
-    client->is_opening = false;
+    (void)client_request_start (client, open, CLIENT_OPEN, no_params);
+  } else if (waits == NULL && open->place == CLIENT_WAITING) {
     client_finish (client, open, RAFT_OK, NULL);
   }
-  if (waits != NULL && open != NULL) {
+  if (waits != NULL && open->place == CLIENT_WAITING) {
     open->silence_us = waits->silence_us;
   }
 }
 
-static void pump_one (struct client *client, struct client_request *request) {
+static void pump_one (struct client *client, struct client_call *request) {
   unsigned target;
   if (request->deadline <= client->now || request->pause_until > client->now
       || waits_for_session (client, request)) {
@@ -139,11 +128,11 @@ static void pump_one (struct client *client, struct client_request *request) {
 }
 
 void client_send_waiting (struct client *client) {
-  struct client_request *request;
+  struct client_call *request;
   pump_session (client);
   request = client_first (client, CLIENT_WAITING);
   while (request != NULL) {
-    struct client_request *next = client_next (client, request);
+    struct client_call *next = client_next (client, request);
     pump_one (client, request);
     request = next;
   }

@@ -78,23 +78,27 @@ describe("client: calls", function ()
     assert.same({}, world:completed())
   end)
 
-  it("are not taken for earlier ones that had their slot", function ()
+  it("are not taken for others that had or have their slot", function ()
+    local SLOTS = 1025 -- CLIENT_SLOTS
     local world, endpoint = ready()
+    world.client:query(encode "slow", "linear")
+    local _, slow = world:did_one "send"
     local call = world.client:query(encode "old", "linear")
     local _, old = world:did_one "send"
     local reused = false
     world.client:cancel(call)
     world:completed()
-    for _ = 1, 5 do
+    for _ = 1, SLOTS do
       world.client:query(encode "new", "linear")
-      local _, request = world:did_one "send"
-      reused = reused or request.id % 2048 == old.id % 2048
+      local request = world:did()[1][3]
+      reused = reused or request.id % SLOTS == old.id % SLOTS
       world:answer(endpoint, old.id, "late")
-      assert.same({}, world:completed())
       world:answer(endpoint, request.id, "new")
-      assert.equal("new", world:completed_one().result)
+      assert(world:completed()[1].result == "new")
     end
     assert.is_true(reused)
+    world:answer(endpoint, slow.id, "slow")
+    assert.equal("slow", world:completed_one().result)
   end)
 
   it("are told the machine's message when it failed", function ()

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: MIT
+**
+** call.h - one call of a client: its request, its attempts and its result. */
+
+#ifndef RAFT_CLIENT_CALL_H
+#define RAFT_CLIENT_CALL_H
+
+#include "base/error.h"
+#include "wire/rpc.h"
+
+#define CLIENT_METHOD_MAX 32 /* length of a method name and a zero byte */
+
+enum client_kind {
+  CLIENT_PROPOSE,
+  CLIENT_QUERY,
+  CLIENT_INVOKE,
+  CLIENT_OPEN /* opens the client's own session */
+};
+
+enum client_place { CLIENT_FREE, CLIENT_WAITING, CLIENT_SENT,
+                    CLIENT_FINISHED };
+
+struct client_link {
+  struct client_link *next;
+  struct client_link *previous;
+};
+
+/* One call. The caller sets all fields to zero, fills in what it needs, and
+** keeps the struct valid until 'done'. */
+struct client_call {
+  void (*done) (struct client_call *call);
+  void *owner;
+  raft_time deadline_us; /* from now; 0: the client's default */
+  /* The result, valid during 'done': */
+  /* 0 or an error code. RAFT_EAPPLY_FAILED: the machine raised an error, and
+  ** 'result' is its message. */
+  int status;
+  struct wire_view result; /* one encoded value */
+  struct raft_detail detail;
+  raft_id leader;          /* the leader, if known, or RAFT_ID_NONE */
+  raft_time retry_us;      /* RAFT_EOVERLOADED: when to retry; 0: unknown */
+  /* Only core/client uses the rest: */
+  struct client_link link;    /* in the list of its 'place' */
+  struct client_link ordered; /* in the session's list, by sequence */
+  enum client_kind kind;
+  enum client_place place;
+  uint32_t id;              /* on the wire */
+  struct raft_block *block; /* holds the body; see message.c */
+  size_t body_size;
+  char method[CLIENT_METHOD_MAX]; /* CLIENT_INVOKE */
+  struct wire_query query; /* CLIENT_QUERY, without the question */
+  uint64_t checksum;
+  uint64_t session;        /* the session it was first sent in; 0: not sent */
+  uint64_t sequence;
+  raft_time deadline;
+  raft_time pause_until;   /* waiting: do not send before */
+  raft_time sent_at;       /* time of the last attempt */
+  raft_time check_at;      /* when to check the connection for silence */
+  raft_time silence_us;    /* how long the connection may be silent */
+  /* The endpoint of the last attempt; CLIENT_INVOKE: the only one allowed. */
+  unsigned endpoint;
+  unsigned tries;
+  unsigned unresolved_tries; /* attempts neither answered nor refused */
+  int refusal;               /* the last error that allowed a retry */
+};
+
+#endif
