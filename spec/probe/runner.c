@@ -9,6 +9,7 @@
 ** capital letter. Each completion submits the next job of its plan.
 **   l  the job is not declared short
 **   b  the job blocks until the loop has submitted the next job
+**   q  the job blocks until the loop has no timer: only its end wakes the loop
 **   x  the job blocks until its worker was abandoned
 **   z  the job sleeps for 3 ms
 ** Other jobs return at once. */
@@ -68,12 +69,13 @@ static void perform_planned (void *owner, void *argument) {
   struct plan *plan = owner;
   struct planned_job *job = argument;
   uv_thread_t self = uv_thread_self ();
-  if (job->letter == 'b' || job->letter == 'x') {
+  if (strchr ("bqx", job->letter) != NULL) {
     plan->blocked = job->letter;
     while (plan->blocked != 0) {
       uv_sleep (1);
     }
-  } else if (job->letter == 'z') {
+  }
+  if (job->letter == 'z' || job->letter == 'q') {
     uv_sleep (3);
   }
   if (!uv_thread_equal (&self, &plan->worker.thread)) {
@@ -85,6 +87,9 @@ static void complete_planned (void *owner, void *job) {
   struct plan *plan = owner;
   char *order = plan->trial->order;
   order[strlen (order)] = ((struct planned_job *)job)->letter;
+  if (!uv_is_active ((uv_handle_t *)&plan->trial->tick)) {
+    (void)uv_timer_again (&plan->trial->tick);
+  }
   if (++plan->completed == plan->submitted) {
     submit_next (plan);
   }
@@ -110,6 +115,9 @@ static void on_trial_tick (uv_timer_t *tick) {
     } else if (plan->blocked == 'b') {
       submit_next (plan);
       uv_sleep (2); /* lets a faulty worker start that job too early */
+      plan->blocked = 0;
+    } else if (plan->blocked == 'q') {
+      (void)uv_timer_stop (tick);
       plan->blocked = 0;
     }
     is_over &= plan->completed == plan->submitted || plan->blocked == 'x';

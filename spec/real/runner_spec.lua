@@ -33,6 +33,14 @@ describe("the runner #tsan", function ()
     assert_order("^Bs$", "bs")
   end)
 
+  it("takes the loop back after a long job", function ()
+    assert_order("^Bs.*S$", "b" .. ("s"):rep(30))
+  end)
+
+  it("wakes an idle loop when a long job ends", function ()
+    assert_order("^Q$", "q")
+  end)
+
   it("serves the other worker, and ends, while a job blocks", function ()
     local order, takeovers, is_abandoned = probe.runner_jobs("x", "ttt")
     assert.equal("ttt", order:lower())

@@ -188,7 +188,7 @@ describe("client: calls", function ()
     world.client:hold_next()
     world.client:propose(encode "first")
     local held = world.client:held()
-    for _ = 1, 5 do -- until the slot of the first call is used again
+    for _ = 1, 5 do -- later calls must not reuse the block of the first
       world:answer(endpoint, select(2, world:did_one "send").id, "done")
       world.client:propose(encode "other")
     end
