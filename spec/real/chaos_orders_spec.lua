@@ -63,8 +63,13 @@ local FAULTS = {
   { "clocks jump, and are as wrong when their members start again", [[
   each(function(id) cluster:clock(id, { jump = "300s" }) end)
   each(await_faults)
-  local jumped = client:propose "x"
-  assert(jumped - before >= 300e6)
+  -- The leader follows its clock once a probe has confirmed the jump.
+  local jumped, ends = client:propose "x", cluster:now() + 60e6
+  while jumped - before < 300e6 do
+    assert(cluster:now() < ends)
+    cluster:sleep "50ms"
+    jumped = client:propose "x"
+  end
   local from = cluster:now()
   each(function(id) cluster:kill(id) end)
   each(function(id) cluster:restart(id) end)

@@ -28,7 +28,9 @@ local SCENARIOS = {
 local SEEDS = helper.full and 200 or 2
 
 local function load(name)
-  return dofile("scripts/chaos/" .. name .. ".lua")
+  local scenario = dofile("scripts/chaos/" .. name .. ".lua")
+  scenario.folder = "scripts/chaos/" -- where the path of its machine starts
+  return scenario
 end
 
 local function told(result)
