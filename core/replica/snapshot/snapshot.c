@@ -97,6 +97,9 @@ raft_time replica_snapshots_deadline (const struct replica *replica) {
   if (replica->snapshots->send_count > 0) {
     first = sooner (first, replica_sends_deadline (replica));
   }
+  if (replica->snapshots->has_backups) {
+    first = replica_backups_deadline (replica, first);
+  }
   return first;
 }
 
