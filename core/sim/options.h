@@ -81,6 +81,8 @@
   X(sync_failure, 0, "per million", "syncs that fail")                         \
   X(write_failure, 0, "per million", "writes that fail")                       \
   X(disk_bytes, 0, "bytes", "capacity of each disk; 0: unlimited")             \
+  X(read_ahead_bytes, 0, "bytes",                                              \
+    "how much of the log is read with one request; 0: one batch")              \
   /* machine */                                                                \
   X(apply_us, 300, "us",                                                       \
     "longest ordinary duration of a request to a state machine")               \

@@ -79,7 +79,8 @@ local IGNORED = { apply_us = true, bug = true, calm_us = true, checks = true,
   operation_us = true, backlog_messages = true, record = true,
   redial_us = true, schedule = true, seed = true, settle_us = true,
   silent_us = true, start_us = true, starts = true, sync_max_us = true,
-  compare_from = true, sync_min_us = true, write_us = true }
+  compare_from = true, sync_min_us = true, write_us = true,
+  read_ahead_bytes = true }
 
 local REORDER_US, TAIL_US = 50000, 500000 -- defaults of the simulator
 local PRIORITIES = { 100, 200, 0, 100, 300 } -- by id, as in the simulator

@@ -92,6 +92,7 @@ static void begin_loss (struct sim_storage *storage) {
 int sim_storage_init (struct sim_storage *storage,
                       struct sim_member *member) {
   storage->port.submit = storage_submit;
+  storage->port.read_ahead_bytes = member->sim->options.read_ahead_bytes;
   storage->policy.keep = storage_keep;
   storage->member = member;
   storage->busy_until = 0;

@@ -288,6 +288,7 @@ profiles.upgrades = changing {
   slow_apply = 30, slow_apply_us = 60 * MS, slow_sync_us = 60 * MS,
   tail_us = 100 * MS, change = 4, transfer = 2, disk_full = 1, older = 0,
   disk_failure = 1, machine_death = 1, rot = 1, wipe = 1, jump = 1,
+  read_ahead_bytes = 4096,
 }
 
 --- Requests are rare, so that faults of all kinds hit members while they are
@@ -297,7 +298,7 @@ profiles.idle = changing {
   operation_us = 4000 * MS, duration_us = 40000 * MS, calm_us = 12000 * MS,
   fault_us = 1500 * MS, fault_length_us = 3000 * MS, change = 1, transfer = 2,
   deaf = 1, bridge = 1, disk_full = 1, slow_network = 1, jump = 1, obey = 1,
-  crash = 10, pause = 4,
+  crash = 10, pause = 4, read_ahead_bytes = 1024,
 }
 
 --- Each seed selects its own faults, limits and timings (sim/swarm.lua).
