@@ -87,7 +87,7 @@ return raft.scenario { nodes = 1, run = function(cluster)
 
   it("leaves a folder free where a run had nothing to keep", function ()
     local code, said = runs:run(runs:scenario("never", [[
-return raft.scenario { options = { spares = 2 }, run = function() end }
+return raft.scenario { machine = "register", run = function() end }
 ]]) .. " --keep never")
     assert.equal(3, code, said)
     code, said = runs:run(runs:scenario("quiet", QUIET) .. " --keep never")

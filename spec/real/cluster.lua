@@ -178,8 +178,8 @@ end
 --- Runs luaraft. @return its exit code, what it printed, what to stderr
 function Cluster:luaraft(format, ...)
   local err = self.dir .. "/err"
-  local code, out = Cluster.sh(("%s %s 2> %s"):format(Cluster.COMMAND,
-    format:format(...), err))
+  local code, out = Cluster.sh(("timeout 120 %s %s 2> %s"):format(
+    Cluster.COMMAND, format:format(...), err))
   return code, out, read_all(err)
 end
 

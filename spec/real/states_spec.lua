@@ -54,6 +54,30 @@ describe("real: states of members", function()
     end)
   end
 
+  local function snapshot(id)
+    cluster:wait("a snapshot", function()
+      local ok, _, code = require "raft".admin(cluster:dir_of(id)):snapshot()
+      return ok or code == "exists"
+    end)
+  end
+
+  -- Changes the leader's state and saves it in a snapshot that is not compared.
+  -- A member may stop before a compared one is durable: a restart repairs it.
+  local function spoil_leader()
+    local leader, status
+    repeat
+      local last = select(2, cluster:ready()).last
+      for id = 1, 3 do
+        snapshot(id)
+      end
+      assert(client:propose "x")
+      leader, status = cluster:ready()
+    until status.last == last + 1 -- no mark was due
+    assert.equal(1, ask(leader, "drift"))
+    snapshot(leader)
+    return leader, status
+  end
+
   before_each(function()
     cluster = Cluster.new { member = { machine = MACHINE,
       limits = { snapshot_bytes = "8KiB" } } }
@@ -68,9 +92,15 @@ describe("real: states of members", function()
   end)
 
   it("stop the minority, until its state is replaced", function()
-    local wrong, status = cluster:leader()
-    assert.equal(1, ask(wrong, "drift"))
-    write_until("the leader to stop", function()
+    local wrong, status = spoil_leader()
+    -- One command causes one mark. After further ones, the next leader would
+    -- repair this member with a snapshot. A busy member may skip a mark.
+    local again_at = 0
+    cluster:wait("the leader to stop", function()
+      if Cluster.now() > again_at then
+        assert(client:propose(("x"):rep(9000)))
+        again_at = Cluster.now() + 10
+      end
       return not cluster:is_running(wrong)
     end)
     assert.equal(1, cluster:exit_code(wrong))
