@@ -2,9 +2,10 @@
 **
 ** answer.c - handles responses from members.
 **
-** A success counts regardless of which attempt it answers, since a command has
-** only one result within its session. A refusal counts only if it answers the
-** last attempt. Otherwise late refusals could send the client in circles.
+** The client accepts a successful response to any attempt of a call, since a
+** command has only one result within its session. It acts on a refusal only if
+** the refusal answers the last attempt. Otherwise late refusals could send the
+** client in circles.
 **
 ** Invariant: a call ends with a refusal (raft_error_is_refusal) only if each of
 ** its attempts was refused. */
@@ -17,7 +18,8 @@
 /* ---- leader hints ------------------------------------------------------- */
 
 /* Returns the endpoint of the leader named in the response. Returns
-** CLIENT_NO_ENDPOINT if there is none or if it has just failed. */
+** CLIENT_NO_ENDPOINT if the response names no leader, or if the leader's
+** endpoint has failed recently. */
 static unsigned hinted (struct client *client, const struct wire_rpc *rpc,
                         raft_id *leader) {
   struct wire_view address;
@@ -50,9 +52,9 @@ static void on_not_leader (struct client *client,
     client_reader_drop (client, endpoint);
     hint = CLIENT_NO_ENDPOINT; /* this member does not know a leader */
   } else if (client->target == endpoint) {
-    /* Members may name each other although none of them is the leader any
-    ** more. After CLIENT_HOPS hints the client tries the next endpoint
-    ** instead. */
+    /* Members may redirect the client to each other although none of them is
+    ** the leader any more. After CLIENT_HOPS hints the client tries the next
+    ** endpoint instead. */
     if (client->hops == CLIENT_HOPS) {
       hint = CLIENT_NO_ENDPOINT;
     }
@@ -97,11 +99,12 @@ static bool is_worth_another_try (const struct client *client,
     case RAFT_ECLOSED:
     case RAFT_ENOMEM:
       return request->kind != CLIENT_INVOKE;
-    case RAFT_EUNKNOWN: /* may be applied: needs duplicate detection */
+    case RAFT_EUNKNOWN: /* may have been applied; a retry needs a session */
       return request->kind != CLIENT_INVOKE
              && (request->kind != CLIENT_PROPOSE
                  || !client->options.no_session);
-    case RAFT_ETOO_STALE: /* another member may be fresher; try each once */
+    /* Another member may be more up to date, so each is tried once. */
+    case RAFT_ETOO_STALE:
       return request->kind == CLIENT_QUERY
              && request->tries < client->endpoint_count;
     case RAFT_EMACHINE: /* only this member's machine has failed */
@@ -173,8 +176,9 @@ static bool is_last_attempt (const struct client_call *request,
 }
 
 /* The session has expired on all members, so this attempt was not applied. If
-** it was the only one, the command is sent again in a new session. An earlier
-** attempt may have been applied before the session expired. */
+** there was no earlier attempt, the command is sent again in a new session.
+** That is unsafe after an earlier attempt, which may have been applied before
+** the session expired. */
 static void session_expired (struct client *client,
                              struct client_call *request,
                              unsigned endpoint) {

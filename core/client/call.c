@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** call.c - the slots of requests and the lists they move through. */
+** call.c - assigns ids to requests and moves requests between the lists. */
 
 #include <stddef.h>
 
@@ -56,7 +56,8 @@ void client_request_move (struct client *client, struct client_call *request,
   }
 }
 
-/* Returns the next id whose slot is free. The id 0 is for close_session. */
+/* Returns the next id whose slot is free. The id 0 is reserved for
+** close_session. */
 static uint32_t next_id (struct client *client) {
   do {
     client->last_id++;

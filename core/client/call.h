@@ -26,11 +26,11 @@ struct client_link {
 };
 
 /* One call. The caller sets all fields to zero, fills in what it needs, and
-** keeps the struct valid until 'done'. */
+** keeps the struct valid until 'done' is called. */
 struct client_call {
   void (*done) (struct client_call *call);
   void *owner;
-  raft_time deadline_us; /* from now; 0: the client's default */
+  raft_time deadline_us; /* relative to now; 0: the client's default */
   /* The result, valid during 'done': */
   /* 0 or an error code. RAFT_EAPPLY_FAILED: the machine raised an error, and
   ** 'result' is its message. */
@@ -40,11 +40,12 @@ struct client_call {
   raft_id leader;          /* the leader, if known, or RAFT_ID_NONE */
   raft_time retry_us;      /* RAFT_EOVERLOADED: when to retry; 0: unknown */
   /* Only core/client uses the rest: */
-  struct client_link link;    /* in the list of its 'place' */
+  /* links the call into the list that 'place' names */
+  struct client_link link;
   struct client_link ordered; /* in the session's list, by sequence */
   enum client_kind kind;
   enum client_place place;
-  uint32_t id;              /* on the wire */
+  uint32_t id;              /* the request id in MessagePack-RPC */
   struct raft_block *block; /* holds the body; see message.c */
   size_t body_size;
   char method[CLIENT_METHOD_MAX]; /* CLIENT_INVOKE */
@@ -53,11 +54,12 @@ struct client_call {
   uint64_t session;        /* the session it was first sent in; 0: not sent */
   uint64_t sequence;
   raft_time deadline;
-  raft_time pause_until;   /* waiting: do not send before */
+  raft_time pause_until;   /* a waiting request is not sent before this time */
   raft_time sent_at;       /* time of the last attempt */
   raft_time check_at;      /* when to check the connection for silence */
   raft_time silence_us;    /* how long the connection may be silent */
-  /* The endpoint of the last attempt; CLIENT_INVOKE: the only one allowed. */
+  /* The endpoint of the last attempt. A CLIENT_INVOKE request may be sent only
+  ** to this endpoint. */
   unsigned endpoint;
   unsigned tries;
   unsigned unresolved_tries; /* attempts neither answered nor refused */

@@ -220,7 +220,8 @@ int client_query (struct client *client, struct client_call *call,
   status = accept (client, call, CLIENT_QUERY, query->question);
   if (status == RAFT_OK) {
     call->query = *query;
-    call->query.question = (struct wire_view){ NULL, 0 }; /* is the body */
+    /* The question is stored as the body of the request instead. */
+    call->query.question = (struct wire_view){ NULL, 0 };
   }
   client_leave (client);
   return status;
@@ -383,8 +384,9 @@ raft_time client_silence_end (const struct client *client,
   return since + request->silence_us + 2 * at->connect_us;
 }
 
-/* A request that cannot be repeated keeps its connection open: the response may
-** still arrive. */
+/* Returns whether the client may close the connection. It stays open while it
+** carries a request that cannot be sent again, because the response may still
+** arrive. */
 static bool may_hang_up (const struct client *client, unsigned endpoint) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL && (request->endpoint != endpoint
@@ -395,10 +397,10 @@ static bool may_hang_up (const struct client *client, unsigned endpoint) {
          && client->endpoints[endpoint].state == ENDPOINT_CONNECTED;
 }
 
-/* Members of older versions send no keep-alives. They get more time for the
-** next attempt, so that a slow response arrives in the end. A longer attempt
-** wastes more time if the member is dead, so the endpoint is also avoided for
-** longer. */
+/* Raises the silence timeout of the requests sent to this endpoint. Members of
+** older versions send no keep-alives, so a slow response can only arrive if the
+** next attempt waits longer. A longer attempt wastes more time if the member is
+** dead, so the endpoint is also avoided for longer. */
 static void be_patient (struct client *client, unsigned endpoint) {
   struct client_call *request = client_first (client, CLIENT_SENT);
   for (; request != NULL; request = client_next (client, request)) {
@@ -413,9 +415,9 @@ static void be_patient (struct client *client, unsigned endpoint) {
   }
 }
 
-/* A member that is alive sends keep-alives while a request takes long. So a
-** silent connection is dead: the packet that closed it may have been lost in
-** the network. */
+/* A running member sends keep-alives while it works on a slow request. The
+** client therefore treats a silent connection as dead, even if it looks open
+** (the packet that closed it may have been lost). */
 static void on_no_response (struct client *client,
                         struct client_call *request) {
   raft_time end = client_silence_end (client, request);

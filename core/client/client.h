@@ -28,10 +28,11 @@
 #define CLIENT_ENDPOINTS_MAX 64
 /* Maximum number of pending calls; further calls fail with RAFT_EOVERLOADED. */
 #define CLIENT_OUTSTANDING_MAX 1024
-/* The interval of keep-alives that a client's greeting asks for, while a
-** request waits for its response (wire/greeting.h). */
+/* In its greeting, the client asks the member to send keep-alives at this
+** interval while a request waits for its response (wire/greeting.h). */
 #define CLIENT_KEEP_ALIVE_MS 100
-/* Maximum size of a command: a member's limit per connection (base/limit.h). */
+/* Maximum size of a command. It matches the number of bytes that a member
+** allows per connection (base/limit.h). */
 #define CLIENT_COMMAND_MAX (8 * RAFT_MIB)
 
 struct client;
@@ -59,21 +60,21 @@ int client_new (struct client **client, const struct client_options *options);
 ** RAFT_ECLOSED otherwise, closes the session, and frees the client. */
 void client_free (struct client *client);
 
-/* Start a call. 'command' and 'question' are encoded values and are copied.
-** After an error 'done' is not called.
+/* These two functions start a call. 'command' and 'question' are encoded values
+** and are copied. After an error 'done' is not called.
 ** Errors: RAFT_ENOMEM, RAFT_EOVERLOADED, RAFT_ECLOSED, RAFT_ETOO_LARGE. */
 int client_propose (struct client *client, struct client_call *call,
                     struct wire_view command);
 int client_query (struct client *client, struct client_call *call,
                   const struct wire_query *query);
 /* Sends a request, such as "status", to one specific member, leader or not.
-** 'endpoint' is an index of the addresses. Errors: as client_propose,
-** RAFT_EINVALID. */
+** 'endpoint' is an index into the list of addresses.
+** Errors: as client_propose, RAFT_EINVALID. */
 int client_invoke (struct client *client, struct client_call *call,
                    unsigned endpoint, const char *method,
                    struct wire_view params);
-/* Completes the call before it returns: with RAFT_ECANCELLED, or with its real
-** result if that has already arrived. */
+/* Completes the call immediately. The call gets its real result if the response
+** has already arrived, and RAFT_ECANCELLED otherwise. */
 void client_cancel (struct client *client, struct client_call *call);
 
 /* ---- events from the runtime -------------------------------------------- */

@@ -3,8 +3,9 @@
 ** denied.c - connections on which one side refuses the other's certificate.
 **
 ** With TLS 1.3 a client sends requests before it learns that its certificate is
-** refused. The member has read none of them, so their outcome is known. One
-** member may have outdated files; if all are denied, waiting is useless. */
+** refused. The member has read none of them, so their outcome is known. A
+** single refusal may only mean that one member has outdated certificate files,
+** so calls fail early only when every endpoint is denied. */
 
 #include "client/inside.h"
 

@@ -4,8 +4,8 @@
 **
 ** The message lists why each endpoint did not answer. The outcome is reported
 ** as unknown only for proposals with an attempt that was neither answered nor
-** refused: queries change nothing, and a command that all members refused was
-** not applied. */
+** refused. Other outcomes are known, because queries change nothing, and a
+** command that all members refused was not applied. */
 
 #include <stdio.h>
 #include <string.h>
@@ -85,8 +85,8 @@ static bool is_opening_slow (const struct client *client) {
          && client->endpoints[open->endpoint].last_received > open->sent_at;
 }
 
-/* Returns whether the request was still under way. Then earlier refusals do not
-** explain why there is no response. */
+/* Returns whether the request was still being processed at its deadline. In
+** that case the error should not blame earlier refusals. */
 static bool is_slow (const struct client *client,
                      const struct client_call *request) {
   if (request->place == CLIENT_SENT) {
@@ -138,7 +138,9 @@ void client_refused (struct client *client, struct client_call *request,
   for (; request->kind == CLIENT_OPEN && other != NULL;
        other = client_next (client, other)) {
     if (other->kind == CLIENT_PROPOSE && other->session == 0) {
-      other->refusal = refusal; /* needs the same session */
+      /* This proposal was waiting for the session that the member refused to
+      ** open. */
+      other->refusal = refusal;
       other->retry_us = retry_us;
     }
   }

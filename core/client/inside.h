@@ -15,7 +15,8 @@
 ** session.
 **
 ** Invariant: a request is in exactly one list until it completes. Each request
-** gets a new id, so that late responses to an earlier one are recognised. */
+** gets a new id, so that late responses to an earlier request are
+** recognised. */
 
 #ifndef RAFT_CLIENT_INSIDE_H
 #define RAFT_CLIENT_INSIDE_H
@@ -28,27 +29,27 @@
 ** session. */
 #define CLIENT_SLOTS (CLIENT_OUTSTANDING_MAX + 1)
 /* How long a connection may be silent while a request waits for its response,
-** in addition to two round trips. Members send keep-alives more often. The
-** maximum is short enough that a failed leader is left soon, and doubles with
-** each attempt that timed out: members of older versions send no
-** keep-alives. */
+** in addition to two round trips. Members send keep-alives at a shorter
+** interval. The maximum is low so that the client soon gives up on a failed
+** leader. It doubles with each attempt that timed out, because members of older
+** versions send no keep-alives. */
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
-/* A member that fell silent is avoided for a few elections, and for at most
-** half of the request's remaining time: it may be a leader that the other
-** members do not know. */
+/* The client avoids a member that stopped responding for about as long as a few
+** elections take. That time is capped at half of the request's remaining time,
+** because the member may be the leader without the other members knowing it. */
 #define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
-/* A response is slow, and not just under way, if it takes longer than this. */
+/* A request counts as slow if its response takes longer than this. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
-/* The time for connecting. TCP, TLS and the greeting need a round trip each, so
-** it grows for a cluster that is far away. */
+/* The timeout for connecting. TCP, TLS and the greeting need a round trip each,
+** so the timeout grows if the latency to the cluster is high. */
 #define CLIENT_DIAL_US RAFT_SECOND
 #define CLIENT_DIAL_MAX_US (2 * RAFT_SECOND)
 #define CLIENT_DOUBLINGS 5        /* a pause grows at most 32-fold */
 /* Pauses grow less while there is no leader, because elections are short. */
 #define CLIENT_ELECTION_DOUBLINGS 1
-#define CLIENT_HOPS 3 /* maximum of leader hints to follow in a row */
+#define CLIENT_HOPS 3 /* maximum number of consecutive redirects */
 #define CLIENT_NO_ENDPOINT CLIENT_ENDPOINTS_MAX
 
 enum client_endpoint_state { ENDPOINT_IDLE, ENDPOINT_DIALLING,
@@ -59,17 +60,19 @@ struct client_endpoint {
   raft_id member;        /* RAFT_ID_NONE: unknown */
   enum client_endpoint_state state;
   unsigned failures;     /* consecutive failures */
-  raft_time pause_until; /* avoided until then if there are others */
-  raft_time dial_until;  /* connecting: timeout */
+  raft_time pause_until; /* other endpoints are preferred until this time */
+  raft_time dial_until;  /* when the connection attempt times out */
   raft_time dialled_at;
   raft_time connect_us;  /* how long connecting took: about one round trip */
   raft_time last_received; /* connected: when bytes last arrived */
   /* A string constant that describes why the last request to this endpoint
-  ** failed. NULL: it succeeded, or there was none. */
+  ** failed. NULL if that request succeeded, or if no request was sent yet. */
   const char *reason;
   const char *denial;     /* equals 'reason' if a certificate was refused */
   bool failed_to_connect; /* 'reason' is why connecting failed */
-  raft_time silent_until; /* avoided until then, after silence (target.c) */
+  /* An endpoint that stopped responding is avoided until this time
+  ** (target.c). */
+  raft_time silent_until;
 };
 
 struct client {
@@ -79,7 +82,7 @@ struct client {
   bool *freed;
   raft_time now;
   raft_time dial_us;      /* timeout for connecting; 0: not determined yet */
-  /* The waiting and sent requests, at their id modulo CLIENT_SLOTS. */
+  /* The waiting and sent requests, indexed by their id modulo CLIENT_SLOTS. */
   struct client_call *slots[CLIENT_SLOTS];
   uint32_t last_id;
   unsigned outstanding;   /* number of calls not yet completed */
@@ -94,7 +97,9 @@ struct client {
   unsigned next_reader;   /* the endpoint to try next as 'reader' */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
-  struct client_call open; /* opens the session; else it is CLIENT_FREE */
+  /* The request that opens the session. Its 'place' is CLIENT_FREE while no
+  ** session is being opened. */
+  struct client_call open;
   raft_time sent_due;     /* no sent request has a timeout before this time */
   struct raft_buffer envelope; /* see message.c */
   struct raft_buffer result;
@@ -107,7 +112,8 @@ RAFT_HIDDEN_BEGIN
 /* ---- client.c --------------------------------------------------------- */
 void client_enter (struct client *client);
 void client_leave (struct client *client);
-/* Returns until when the connection of a sent request may be silent. */
+/* Returns the time at which a sent request times out if nothing arrives on its
+** connection. */
 raft_time client_silence_end (const struct client *client,
                               const struct client_call *request);
 /* Returns when a sent request expires or has to be checked for silence. */
@@ -117,10 +123,12 @@ raft_time client_sent_due (const struct client *client,
 /* ---- call.c: slots and lists -------------------------------------------- */
 void client_list_init (struct client_link *list);
 bool client_list_is_empty (const struct client_link *list);
-/* Makes a request wait, with a copy of 'body'. Errors: RAFT_ENOMEM. */
+/* Copies 'body' into the request and adds the request to the waiting list.
+** Errors: RAFT_ENOMEM. */
 int client_request_start (struct client *client, struct client_call *request,
                           enum client_kind kind, struct wire_view body);
-/* Moves a request to the end of another list; CLIENT_FREE: to no list. */
+/* Moves a request to the end of the list for 'place'. With CLIENT_FREE, the
+** request is only removed from its current list. */
 void client_request_move (struct client *client, struct client_call *request,
                           enum client_place place);
 struct client_call *client_first (const struct client *client,
@@ -135,7 +143,8 @@ struct client_call *client_request_find (const struct client *client,
 ** to use the description of 'status'. */
 void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text);
-/* Returns the lowest sequence in the session that is not answered yet. */
+/* Returns the lowest sequence number in the session that has no response
+** yet. */
 uint64_t client_first_unacknowledged (const struct client *client);
 /* Empties the session's list, because the session no longer exists. */
 void client_ordered_clear (struct client *client);
@@ -149,7 +158,7 @@ int client_message_store (struct client *client, struct client_call *request,
 int client_message_encode (struct client *client,
                            struct client_call *request,
                            struct raft_slice *message);
-/* Takes the block from a finished request. */
+/* Releases the message block of a finished request, or keeps it for reuse. */
 void client_message_release (struct client *client,
                              struct client_call *request);
 
@@ -165,10 +174,11 @@ unsigned client_target (struct client *client);
 unsigned client_reader (struct client *client);
 /* Stops using this endpoint for requests that any member can answer. */
 void client_reader_drop (struct client *client, unsigned endpoint);
-/* Connects to an endpoint unless it is in a pause. Returns whether it is
-** connected. */
+/* Connects to an endpoint, unless the pause after its last failure is still
+** running. Returns whether the endpoint is connected. */
 bool client_dial (struct client *client, unsigned endpoint);
-/* Notes a failure. The client prefers other endpoints for a while. */
+/* Records that the endpoint has failed. The client prefers other endpoints for
+** a while. */
 void client_endpoint_failed (struct client *client, unsigned endpoint,
                              const char *reason);
 void client_endpoint_succeeded (struct client *client, unsigned endpoint);
@@ -193,8 +203,8 @@ bool client_may_resend (const struct client *client,
 /* ---- failure.c -------------------------------------------------------- */
 /* Returns whether the request may be applied, now or later. */
 bool client_outcome_is_unknown (const struct client_call *request);
-/* The last attempt was refused. It is certain that it is not applied and never
-** will be. */
+/* Records that a member refused the last attempt, which means that this attempt
+** was not applied and never will be. */
 void client_refused (struct client *client, struct client_call *request,
                      int refusal, raft_time retry_us);
 /* Finishes a request whose deadline has passed. */

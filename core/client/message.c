@@ -26,7 +26,8 @@ static bool is_shared (const struct raft_block *block) {
   return block->owners > 1;
 }
 
-/* Small blocks have a power of two as size, so that they seldom grow. */
+/* The size of a small block is rounded up to a power of two, so that a reused
+** block is seldom too small. */
 static size_t block_size (size_t needed) {
   size_t size = 128;
   while (size < needed && size < KEPT_BYTES) {
@@ -79,8 +80,8 @@ static int encode_propose (struct client *client,
   uint64_t first = client_first_unacknowledged (client);
   propose.session = request->session;
   propose.sequence = request->sequence;
-  /* If the session has been replaced, this is the only request left in the old
-  ** session. */
+  /* If the client has since opened a new session, this request is treated as
+  ** the only unanswered request of the old session. */
   propose.first_unacknowledged
     = request->session == 0 ? 0
       : request->session == client->session && first < request->sequence

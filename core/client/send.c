@@ -28,8 +28,8 @@ void client_retry (struct client *client, struct client_call *request,
 
 /* ---- one request -------------------------------------------------------- */
 
-/* Assigns session and sequence, and appends the request to the session's list,
-** which thereby stays sorted. */
+/* Assigns the session and the next sequence number, and appends the request to
+** the session's list, which thereby stays sorted. */
 static void take_sequence (struct client *client,
                            struct client_call *request) {
   struct client_link *list = &client->ordered;
@@ -46,7 +46,8 @@ static void take_sequence (struct client *client,
   list->previous = &request->ordered;
 }
 
-/* If out of memory, the request is retried like after a lost message. */
+/* If memory runs out, the request is retried as if its message had been
+** lost. */
 static void send_one (struct client *client, struct client_call *request,
                       unsigned endpoint) {
   struct raft_slice bytes;
@@ -89,8 +90,9 @@ static const struct client_call *most_urgent (const struct client *client) {
   return found;
 }
 
-/* Opens a session while a proposal waits for one, and gives up when none does.
-** The request to open it gets the shortest timeout of these proposals. */
+/* Opens a session if any proposal is waiting for a session, and cancels the
+** attempt once no proposal is waiting. The open_session request uses the
+** shortest timeout among the waiting proposals. */
 static void pump_session (struct client *client) {
   const struct client_call *waits;
   struct client_call *open = &client->open;

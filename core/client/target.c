@@ -64,8 +64,9 @@ bool client_dial (struct client *client, unsigned endpoint) {
   return at->state == ENDPOINT_CONNECTED;
 }
 
-/* A silent member is skipped while another member is connected. The connected
-** member will name the leader, even if the silent member leads. */
+/* A member that stopped responding is skipped while another member is
+** connected. If the skipped member is in fact the leader, the connected member
+** will redirect the client to it. */
 static bool is_avoided (const struct client *client, unsigned endpoint) {
   if (client->endpoints[endpoint].silent_until <= client->now) {
     return false;
@@ -79,8 +80,8 @@ static bool is_avoided (const struct client *client, unsigned endpoint) {
   return false;
 }
 
-/* Returns the next endpoint that is not in a pause, or the one whose pause
-** ends first. */
+/* Returns the next endpoint that is not paused after a failure. If all are
+** paused, returns the endpoint whose pause ends first. */
 static unsigned choose (const struct client *client, unsigned *next) {
   unsigned best = CLIENT_NO_ENDPOINT, i;
   for (i = 0; i < client->endpoint_count; i++) {
@@ -111,8 +112,8 @@ unsigned client_target (struct client *client) {
                                               : CLIENT_NO_ENDPOINT;
 }
 
-/* Keeps using the same endpoint, to reuse its connection. The first one is
-** random, which spreads clients over all members. */
+/* Keeps using the same endpoint, to reuse its connection. The initial endpoint
+** is chosen at random, which spreads clients over all members. */
 unsigned client_reader (struct client *client) {
   if (client->reader == CLIENT_NO_ENDPOINT) {
     client->reader = choose (client, &client->next_reader);

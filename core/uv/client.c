@@ -2,8 +2,8 @@
 **
 ** client.c - a client with real sockets.
 **
-** All calls into core/client go through one function, which sets the guard for
-** failed assertions. */
+** All calls into core/client go through one function, which installs the guard
+** that catches failed assertions. */
 
 #include "uv/client.h"
 
@@ -15,7 +15,8 @@
 #include "base/panic.h"
 #include "uv/clock.h"
 
-/* Maximum time for one iteration, so that the host can handle signals soon. */
+/* Maximum duration of one loop iteration, so that the host program can handle
+** signals promptly. */
 #define ITERATION_MAX (100 * RAFT_MILLISECOND)
 
 /* ---- completed calls ---------------------------------------------------- */
@@ -281,8 +282,9 @@ static bool is_due (struct real_client *caller) {
   return timeout_within (caller, 1) == 0;
 }
 
-/* Makes the descriptor readable. That costs two system calls and a loop
-** iteration, so it is done only if the host may wait for the descriptor. */
+/* Makes the event loop's descriptor readable. That costs two system calls and a
+** loop iteration, so it is done only if the host may wait for the
+** descriptor. */
 static void wake_host (struct real_client *caller) {
   if (caller->is_watched) {
     (void)uv_async_send (&caller->wake);
@@ -311,9 +313,8 @@ static void run_for (struct real_client *caller, raft_time wait_us) {
     (void)uv_run (&caller->loop, UV_RUN_NOWAIT);
     return;
   }
-  /* The timer repeats, because libuv runs timers before it waits as well. A
-  ** timer that ran at that point would otherwise leave the loop waiting
-  ** without a limit. */
+  /* The timer repeats because libuv also runs timers just before it polls. If a
+  ** one-shot timer fired at that point, the poll would have no timeout. */
   wait_ms = (wait_us + RAFT_MILLISECOND - 1) / RAFT_MILLISECOND;
   uv_update_time (&caller->loop);
   (void)uv_timer_start (&caller->timer, on_timer, wait_ms, wait_ms);
@@ -321,8 +322,8 @@ static void run_for (struct real_client *caller, raft_time wait_us) {
   (void)uv_timer_stop (&caller->timer);
 }
 
-/* If the user was busy for a while, responses may have arrived in time. They
-** are read before anything counts as late. */
+/* If the application has not run the loop for a while, responses that arrived
+** in time may still be unread. They are read before timeouts are checked. */
 static void turn (struct real_client *caller, raft_time wait_us) {
   if (is_due (caller)) {
     (void)uv_run (&caller->loop, UV_RUN_NOWAIT);

@@ -22,9 +22,10 @@ struct real_call {
   struct real_client *caller;
   struct real_call *next;     /* in one of the lists pending, done or spare */
   struct real_call *previous; /* in the list pending */
-  /* From 1; reused after real_client_recycle. So a Lua table of pending calls
-  ** is an array. With growing numbers and 64 or 256 calls, Lua would rebuild
-  ** its hash table for each call. */
+  /* Identifies the call. Numbers start at 1 and are reused after
+  ** real_client_recycle, so that Lua can keep the pending calls in an array.
+  ** With ever-growing numbers and 64 or 256 pending calls, Lua would rehash its
+  ** table on every call. */
   uint64_t number;
   struct raft_buffer result;  /* one encoded value */
   bool is_command;            /* started by real_client_propose */
@@ -33,7 +34,8 @@ struct real_call {
 struct real_client_options {
   const char *const *addresses;
   unsigned address_count;
-  raft_time deadline_us; /* default deadline of calls; 0: core/client's */
+  /* default deadline of calls; 0: the default of core/client */
+  raft_time deadline_us;
   raft_time retry_us;
   const char *tls;       /* a folder of certificates (tls/files.h), or NULL */
   bool no_session;
@@ -70,8 +72,8 @@ int real_client_init (struct real_client *caller,
                       const struct real_client_options *options,
                       struct raft_detail *detail);
 
-/* Start a call and set *number to its number. A deadline of 0 selects the
-** client's default.
+/* These functions start a call and store the call's number in *number. A
+** deadline of 0 selects the client's default.
 ** Errors: those of client_propose; RAFT_ECLOSED after closing or a failure. */
 int real_client_propose (struct real_client *caller, struct wire_view command,
                          raft_time deadline_us, uint64_t *number);
@@ -89,8 +91,8 @@ bool real_client_cancel (struct real_client *caller, uint64_t number);
 ** event. */
 void real_client_run (struct real_client *caller, raft_time wait_us);
 
-/* Returns the oldest completed call, or NULL. The caller must return it with
-** real_client_recycle. */
+/* Returns the oldest completed call, or NULL. The caller must release the call
+** with real_client_recycle. */
 struct real_call *real_client_take (struct real_client *caller);
 void real_client_recycle (struct real_client *caller,
                           struct real_call *call);

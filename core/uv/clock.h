@@ -11,7 +11,8 @@
 #include "port/clock.h"
 
 /* A clock that fetches many random numbers with one system call. Only one
-** thread at a time may draw from it, and no forked process. */
+** thread at a time may use the clock, and a forked child process must not use
+** it. */
 struct real_buffered_clock {
   struct port_clock port; /* must be first */
   uint64_t numbers[32];

@@ -30,10 +30,13 @@ struct waiting_disk {
 
 struct directory_maker {
   struct waiting_disk disk;
-  struct waiting_disk from; /* source of a recovery; path NULL: none */
+  /* The directory to recover from. Its path is NULL if there is no such
+  ** directory. */
+  struct waiting_disk from;
   struct port_clock clock;
   struct raft_arena arena;
-  /* NULL: join an existing cluster with 'entry'. */
+  /* The configuration of a new cluster. If NULL, the member joins an existing
+  ** cluster, and 'entry' is that cluster's first log entry. */
   const struct wire_configuration *value;
   struct raft_slice entry;
   raft_id id;
@@ -381,8 +384,9 @@ int real_directory_recover (const char *from, const char *into,
 
 /* ---- backups ------------------------------------------------------------ */
 
-/* Like 'init', a restore creates missing parents. A failure shows when the
-** directory itself is made. */
+/* A restore creates missing parent directories, as the 'init' command does.
+** Errors are ignored here, because creating the directory itself then fails
+** too. */
 static void make_parent (const char *path) {
   struct fs_request request = { .operation = FS_MAKE };
   struct real_disk disk;

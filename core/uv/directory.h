@@ -62,7 +62,7 @@ struct real_restore {
   bool (*is_interrupted) (void);
 };
 
-/* Like real_directory_recover, from a backup. */
+/* Like real_directory_recover, but reads from a backup. */
 int real_directory_restore (const struct real_restore *restore,
                             struct replica_survivor *survivor,
                             struct raft_detail *detail);

@@ -218,11 +218,12 @@ static int do_list (struct real_disk *disk, struct fs_request *request) {
 
 /* ---- files -------------------------------------------------------------- */
 
-/* On btrfs, overwriting a block needs a new one, which a full disk does not
-** have, even if the file has reserved blocks. The attribute "no copy-on-write"
-** (chattr(1), C) changes that. It only has an effect on empty files, and it
-** switches the checksums of btrfs off: our files have their own. Without it the
-** log waits for space (wal/writer.c), so errors are ignored. */
+/* Turns off copy-on-write for a file (attribute C in chattr(1)). Otherwise
+** btrfs needs a new block for every overwrite, which fails on a full disk even
+** if the file has preallocated blocks. The attribute only takes effect on empty
+** files. It also disables btrfs checksums, but our files have their own. Errors
+** are ignored, because without the attribute the log simply waits for free
+** space (wal/writer.c). */
 static void overwrite_in_place (int file) {
 #ifdef __linux__
   struct statfs about;
@@ -370,9 +371,10 @@ static int do_sync (int file) {
 #endif
 }
 
-/* Returns the number of names of an open file; 1 if that is unknown. fstat also
-** reads the file's times. Linux then updates them at the next write (its
-** document "Multigrain Timestamps"), which makes the next sync slower. */
+/* Returns the number of hard links to an open file, or 1 if that is unknown.
+** fstat is avoided where possible because it also reads the timestamps. Linux
+** then updates them at the next write (see "Multigrain Timestamps" in the
+** kernel documentation), which slows down the next sync. */
 static uint64_t link_count (int descriptor) {
   struct stat about;
 #ifdef STATX_NLINK
@@ -385,8 +387,9 @@ static uint64_t link_count (int descriptor) {
   return fstat (descriptor, &about) == 0 ? about.st_nlink : 1;
 }
 
-/* A removed file can be written and synced until it is closed, and is gone
-** then (unlink(2)). A file that was only moved keeps its link. */
+/* Writes and syncs of a deleted file still succeed, but its data is lost when
+** it is closed (unlink(2)). The link count detects this case, and is not
+** affected by renaming the file. */
 int real_disk_check_linked (struct real_disk *disk, int descriptor) {
   if (link_count (descriptor) == 0) {
     disk->was_removed = true;
@@ -441,7 +444,9 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       request->status = do_list (disk, request);
       break;
     case FS_OPEN:
-      request->status = open_directory (disk); /* a backup is read unlocked */
+      /* A backup is read without locking, so its directory may not be open
+      ** yet. */
+      request->status = open_directory (disk);
       if (request->status == RAFT_OK) {
         request->status = do_open (disk, request, 0);
       }
@@ -453,7 +458,9 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       request->status = of_call (
         renameat (directory, request->name, directory, request->target));
       break;
-    case FS_REMOVE: /* NFS would only rename a file that is open */
+    /* real_unlink keeps the file open, and NFS only renames an open file. It
+    ** is therefore not used on a network file system. */
+    case FS_REMOVE:
       request->status = of_call (
         disk->remote_lock >= 0
           ? unlinkat (directory, request->name, 0)
@@ -505,9 +512,9 @@ void real_disk_free (struct real_disk *disk) {
     (void)close (disk->remote_lock);
   }
   if (disk->directory >= 0) {
-    /* A process that was forked meanwhile has the descriptor, too, and would
-    ** keep the lock; LOCK_UN on either descriptor releases it (flock(2)). The
-    ** forked process itself must not do that. */
+    /* A forked child inherits the descriptor and would keep the lock after we
+    ** close our copy. LOCK_UN releases the lock for both processes (flock(2)),
+    ** so only the process that took the lock may use it. */
     if (disk->locked_by == getpid ()) {
       (void)flock (disk->directory, LOCK_UN);
     }

@@ -20,7 +20,8 @@
 #include "uv/thread/unlink.h"
 #include "uv/thread/worker.h"
 
-/* The file system of the directory. 0 bytes: unknown. */
+/* The size and free space of the directory's file system. 'bytes' is 0 if they
+** are unknown. */
 struct real_space {
   uint64_t bytes;
   uint64_t free_bytes; /* for users other than root */
@@ -37,7 +38,9 @@ struct real_disk {
   ** thread sets these flags. */
   _Atomic bool was_removed;
   _Atomic bool was_read_only;
-  struct fs_request watch; /* 'done' is NULL unless it is under way */
+  /* The job of real_disk_watch. Its 'done' is NULL while no check is
+  ** running. */
+  struct fs_request watch;
   pid_t locked_by;     /* the process that locked the directory; 0: none */
   /* Opens files for reading only. Operations that change anything fail with
   ** RAFT_EDENIED. */
@@ -51,7 +54,8 @@ struct real_disk {
   struct fs_request measuring;
   bool is_measuring;
   void *owner;
-  /* Set by the caller: calls request->done under the owner's guard. */
+  /* Set by the caller. This function must call request->done inside the owner's
+  ** guard, which catches failed assertions. */
   void (*complete) (void *owner, struct fs_request *request);
 };
 
@@ -74,23 +78,24 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request);
 ** if the system does not report it. Does not take the lock. */
 uint64_t real_disk_holder (struct real_disk *disk);
 
-/* Adds the cause to the text of an error that this disk has caused: its files
-** were removed, or its file system is read-only. */
+/* If a disk error occurred because the files were removed or the file system is
+** read-only, adds that cause to the message in *detail. */
 void real_disk_explain (const struct real_disk *disk, int status,
                         struct raft_detail *detail);
 
 /* Returns RAFT_EIO if this open file or directory was removed. May block. */
 int real_disk_check_linked (struct real_disk *disk, int descriptor);
 
-/* Lets the thread check that the directory still exists, unless a check is
-** under way. Calls 'removed' only if it does not. */
+/* Asks the disk thread to check that the directory still exists, unless a check
+** is already running. Calls 'removed' if the directory is gone. */
 void real_disk_watch (struct real_disk *disk,
                       void (*removed) (struct fs_request *request));
 
 /* Starts the thread. The caller has set 'owner' and 'complete'.
 ** Errors: RAFT_ENOMEM. */
 int real_disk_start (struct real_disk *disk, uv_loop_t *loop);
-/* Lets the thread update 'space'. */
+/* Asks the disk thread to measure the file system, which updates
+** disk->space. */
 void real_disk_measure (struct real_disk *disk);
 /* See real_worker_end. */
 bool real_disk_end (struct real_disk *disk, raft_time bound_us);

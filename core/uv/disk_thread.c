@@ -7,7 +7,8 @@
 #include "base/limit.h"
 #include "uv/disk.h"
 
-/* The loop checks this much of the log without a pause. */
+/* How much of the log is read ahead. The event loop verifies that many bytes
+** without handling other events. */
 #define READ_AHEAD_BYTES (512 * RAFT_KIB)
 #define SHORT_WRITE_BYTES (256 * RAFT_KIB)
 
@@ -16,7 +17,8 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   real_worker_submit (&disk->worker, request);
 }
 
-/* Some network file systems report more than Lua 5.1 can hold exactly. */
+/* The result is capped, because some network file systems report sizes that a
+** Lua 5.1 number cannot represent exactly. */
 static uint64_t bytes_of (uint64_t blocks, uint64_t block_bytes) {
   uint64_t bytes = blocks * block_bytes;
   return bytes < RAFT_INDEX_MAX ? bytes : RAFT_INDEX_MAX;
@@ -60,14 +62,17 @@ static bool can_wait (const void *job, const void *next) {
          && sync->file == done->file;
 }
 
-/* Small writes are short, and so is a sync that is submitted together with its
-** write, as the log does. Other syncs may have much more to write. */
+/* Returns whether a job is expected to finish quickly. That is true of small
+** writes, and of a sync that is submitted together with its write, as the log's
+** syncs are. Other syncs may have much more data to flush. */
 static bool is_short (void *owner, const void *job, const void *previous) {
   const struct fs_request *request = job;
   uint64_t size = 0;
   (void)owner;
   if (request->operation == FS_READ) {
-    return request->size == 0; /* fault/fs.c submits these for held writes */
+    /* fault/fs.c submits such empty requests in place of writes that it holds
+    ** back. */
+    return request->size == 0;
   }
   if (request->operation != FS_WRITE) {
     return previous != NULL && can_wait (previous, job);

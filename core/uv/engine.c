@@ -288,7 +288,7 @@ static void act_on_notices (struct real_server *server) {
              || notice.is_stopped) {
     set_end_status (server, notice.status, &notice.detail);
     if (server->state < REAL_STATE_CLOSING) {
-      real_links_flush (server); /* a last message may tell the leader why */
+      real_links_flush (server); /* may tell the leader why we are stopping */
       begin_shutdown (server);
     }
   } else if (notice.is_opened && server->state == REAL_STATE_RECOVERING) {

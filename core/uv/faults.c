@@ -295,8 +295,9 @@ struct port_clock *real_faults_clock (struct real_server *server) {
   return &server->faults.clock.port;
 }
 
-/* The member ignores some links altogether. On those it does not even refuse a
-** message that lacks its last byte. */
+/* The assertion has to allow for senders whose messages the member ignores
+** altogether. Such a sender is recognised by the fact that even a truncated
+** message from it causes no error. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size) {
   struct real_faults *faults = &server->faults;

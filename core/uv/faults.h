@@ -54,7 +54,7 @@ struct real_faults {
   size_t size;             /* number of bytes in 'line' */
   struct fs_request last;  /* the request that ends with killing the process */
   uint64_t forge_every;
-  uint64_t received;       /* messages of members since the last forged one */
+  uint64_t received;       /* member messages received since the last forgery */
   raft_id last_sender;
 };
 
@@ -67,7 +67,8 @@ int real_faults_start (struct real_server *server);
 void real_faults_close (struct real_server *server);
 void real_faults_free (struct real_server *server);
 
-/* The interfaces for the member, with or without decorators. */
+/* These functions return the interfaces that the member uses, wrapped in the
+** fault decorators if there are any. */
 struct port_fs *real_faults_fs (struct real_server *server);
 struct port_net *real_faults_net (struct real_server *server);
 struct port_clock *real_faults_clock (struct real_server *server);
@@ -75,13 +76,14 @@ struct port_clock *real_faults_clock (struct real_server *server);
 /* Called after each loop iteration: sets the timer for delayed operations. */
 void real_faults_set_timer (struct real_server *server);
 
-/* Called with each message of a member. About every Nth is also delivered on
-** the link of a third member. An assertion fails unless it is refused there. */
+/* Called for each message from another member. With "set forge_every N", about
+** every Nth message is also delivered as if it had arrived from a third member.
+** An assertion checks that this forged copy is refused. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size);
 
-/* Return whether a connection to this member can succeed, and whether requests
-** of clients arrive. */
+/* These functions return whether the injected faults allow connecting to
+** 'member', and whether they let client requests through. */
 bool real_faults_can_reach (struct real_server *server, raft_id member);
 bool real_faults_receives_clients (struct real_server *server);
 

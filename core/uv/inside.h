@@ -3,10 +3,10 @@
 ** inside.h - the internal structs and functions of a server.
 **
 ** Unless stated otherwise, everything here runs on the member's thread. Calls
-** into the member go through real_server_enter, which sets the guard for
-** failed assertions. While the guard is active, the network functions of
-** port/net.h only record what to do. It is done at the end of the loop
-** iteration. */
+** into the member go through real_server_enter, which installs the guard that
+** catches failed assertions. While the guard is active, the network functions
+** of port/net.h only record what to do. The recorded work is done at the end of
+** the loop iteration. */
 
 #ifndef RAFT_UV_INSIDE_H
 #define RAFT_UV_INSIDE_H
@@ -31,17 +31,18 @@
 #include "uv/thread/mailbox.h"
 #include "wire/configuration.h"
 
-/* Minimum time for a thread to end. */
+/* When closing, each thread is given at least this long to end. */
 #define REAL_END_LEAST_US (100 * RAFT_MILLISECOND)
 #define REAL_FLUSH_MS 1000 /* time for clients to read the last responses */
 #define REAL_SWEEP_MS 1000 /* interval of the search for idle connections */
-/* Time for the last data of a connection that is being closed. */
+/* How long a closing connection may take to send its remaining data. */
 #define REAL_LINGER_US (10 * RAFT_SECOND)
-/* How long a client may read nothing while responses wait. */
+/* How long a client may go without reading while responses are queued for
+** it. */
 #define REAL_STUCK_US (60 * RAFT_SECOND)
 /* The connection number that the host's own requests use. */
 #define REAL_HOST_CONNECTION ((uint64_t)1 << 52)
-/* Descriptors reserved for files, links and the host. */
+/* Descriptors reserved for files, outgoing connections and the host program. */
 #define REAL_DESCRIPTORS_KEPT 64
 
 struct real_link;
@@ -121,14 +122,16 @@ struct real_server {
   uint64_t clients_most;
   uint64_t connections_refused;
   uint64_t descriptors_reserved;  /* see real_connection_reserve */
-  uint64_t tls_connections;       /* counts members, and clients with rights */
+  /* number of TLS connections from members and from clients with access
+  ** rights */
+  uint64_t tls_connections;
   uint64_t plain_connections;
   uint64_t handshakes_failed;
   struct real_admission admission;
   struct real_security security;
   struct real_http *http;
   const struct real_handler *http_handler; /* NULL: HTTP is not served */
-  bool has_unaccepted; /* connections could not be accepted, out of memory */
+  bool has_unaccepted; /* accepting a connection failed for lack of memory */
   uint64_t writes;                /* number of writes to sockets */
   uint64_t next_number;
   struct real_connection *dirty;  /* connections with data to send */
@@ -137,8 +140,8 @@ struct real_server {
 
 RAFT_HIDDEN_BEGIN
 
-/* Calls a function that calls into the member, with the guard set. Does
-** nothing after an assertion has failed. */
+/* Runs 'call', which may call into the member, inside the guard that catches
+** failed assertions. Does nothing after an assertion has failed. */
 void real_server_enter (struct real_server *server,
                         void (*call) (struct real_server *server,
                                       void *argument),
@@ -164,12 +167,13 @@ void real_links_flush (struct real_server *server);
 /* Closes the links to members whose certificate is no longer valid. */
 void real_links_sweep (struct real_server *server);
 void real_links_close (struct real_server *server);
-/* Returns whether a member has another host than 'host', with an address that
-** is not loopback. */
+/* Returns whether any member has a non-loopback address on a host other than
+** 'host'. */
 bool real_links_have_other_host (struct real_server *server,
                                  const char *host);
-/* The member has connected to us, so it is running: connects to it without
-** further pause. 'address' is from its greeting; empty: unknown. */
+/* Connects to 'member' without waiting for the backoff. Called when that member
+** has connected to us, which shows that it is running. 'address' is the address
+** in its greeting, or empty if unknown. */
 void real_link_connect_now (struct real_server *server, raft_id member,
                             const char *address);
 /* Closes the connection to a member, as if its process had ended. */

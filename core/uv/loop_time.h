@@ -26,7 +26,8 @@ RAFT_HIDDEN_BEGIN
 
 /* Starts measuring. Returns 0 or a libuv error. */
 int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop);
-/* Call this on a thread that starts the loop or takes it from another one. */
+/* Call this on a thread that starts the loop or takes it over from another
+** thread. */
 void real_loop_time_change_thread (struct real_loop_time *loop_time);
 /* Call at the end of each iteration. */
 void real_loop_time_end (struct real_loop_time *loop_time, uv_loop_t *loop);

@@ -12,7 +12,8 @@
 
 #define PREFILL_BLOCK_BYTES 4096
 #define PREFILL_BLOCKS 64
-/* After larger writes, the zeros would cost more than they save. */
+/* Zeros are written ahead only of writes up to this size. For larger writes
+** they would cost more time than they save. */
 #define PREFILL_WRITE_MAX (PREFILL_BLOCKS * PREFILL_BLOCK_BYTES / 4)
 
 /* On a copy-on-write file system the zeros would only use up space. */

@@ -3,8 +3,9 @@
 ** prefill.h - writes zeros ahead of small appends to a preallocated file.
 **
 ** ext4 and XFS mark preallocated blocks as unwritten. The first write to a
-** block changes that mark, so fdatasync has to write metadata after the data.
-** Zeros ahead of the appends let one sync change the marks for many later ones.
+** block clears that flag, so fdatasync has to write metadata after the data. If
+** zeros are written ahead of the appends, a single sync updates the metadata
+** for many later appends.
 **
 **   | data | zeros, written | zeros, unwritten |
 **                        written            reserved
@@ -20,15 +21,16 @@
 /* An open file. */
 struct real_file {
   int descriptor;
-  uint64_t written;  /* its size when it was opened, or the end of all writes */
+  uint64_t written;  /* the end of the written data; initially the file size */
   uint64_t reserved; /* the end of blocks to prefill; 0: none */
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Blocks up to 'size' were preallocated. */
+/* Call this after preallocating the file up to 'size' bytes. */
 void real_prefill_on_allocated (struct real_file *file, uint64_t size);
-/* 'size' bytes were written at 'offset'. May write zeros after them. */
+/* Call this after writing 'size' bytes at 'offset'. It may write zeros after
+** those bytes. */
 void real_prefill_on_written (struct real_file *file, uint64_t offset,
                               uint64_t size);
 

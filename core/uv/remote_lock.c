@@ -19,8 +19,8 @@
 
 #include "wal/record.h"
 
-/* Locks of an open file survive when the process closes another descriptor of
-** that file; traditional ones do not (fcntl(2)). */
+/* Open file description (OFD) locks are preferred. A traditional POSIX lock is
+** lost when the process closes any descriptor of the file (fcntl(2)). */
 #ifndef F_OFD_SETLK
 #define F_OFD_SETLK F_SETLK
 #endif
@@ -54,8 +54,8 @@ static int set_lock (int file, short type) {
   return errno == EACCES ? EWOULDBLOCK : errno;
 }
 
-/* On a local disk the lock file exists if this computer exports the
-** directory. */
+/* An existing lock file is locked even on a local disk, because this computer
+** may export the directory to other computers. */
 int real_remote_lock (int directory, bool is_reader, int *file) {
   int flags = is_reader ? O_RDONLY : O_RDWR;
   if (!is_reader && is_remote (directory)) {

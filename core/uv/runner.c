@@ -13,7 +13,7 @@
 /* ---- both threads ------------------------------------------------------- */
 
 /* Returns a worker with jobs for the runner thread, or NULL. The workers take
-** turns: under steady load, one of them may always have a job. */
+** turns, because under steady load one of them may always have a job. */
 static struct real_worker *next_worker (const struct real_runner *runner) {
   struct real_worker *next = NULL;
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
@@ -126,7 +126,8 @@ static void stand_by (struct real_runner *runner) {
       uv_sleep (1);
     }
     uv_mutex_lock (&runner->mutex);
-    /* A younger job has set the timer again. */
+    /* If the current job started only recently, it has restarted the timer and
+    ** there is no need to take over yet. */
     if (runner->holder == REAL_LOOP_FREE
         && uv_hrtime () - runner->free_since_ns >= REAL_RUNNER_PATIENCE_NS) {
       take_over (runner);
@@ -136,7 +137,8 @@ static void stand_by (struct real_runner *runner) {
   }
 }
 
-/* The runner thread may be inside the job of an abandoned worker. */
+/* If a worker was abandoned, the runner thread may be stuck in that worker's
+** job, so the thread is detached instead of joined. */
 static void end_runner_thread (struct real_runner *runner, uv_thread_t thread) {
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
     if (real_worker_is_abandoned (runner->workers[i])) {

@@ -4,8 +4,8 @@
 **
 ** Waking a worker, and being woken by it, takes longer than applying a few
 ** commands. So the runner thread performs short jobs itself, between two calls
-** of uv_run. Any job can turn out to be long; the standby thread then continues
-** the loop, so that heartbeats are not delayed.
+** of uv_run. If a job turns out to be long, the standby thread takes over the
+** loop, so that heartbeats are not delayed.
 **
 **   runner    loop │ job │ loop │ a long job              │ waits │ loop
 **   standby   waits for a timer      │ loop                       │ waits
@@ -24,8 +24,8 @@
 #include "uv/thread/worker.h"
 
 #define REAL_RUNNER_WORKERS 2
-/* A job stops the loop for at least this long, and at most twice as long,
-** before the standby thread continues it. */
+/* The standby thread takes over the loop once a job has blocked the loop for
+** between one and two times this duration. */
 #define REAL_RUNNER_PATIENCE_NS 1000000u
 
 enum real_loop_holder {
@@ -36,7 +36,7 @@ enum real_loop_holder {
 };
 
 struct real_runner {
-  /* The caller sets these three. */
+  /* The caller sets the next three fields. */
   uv_loop_t *loop;
   struct real_loop_time *loop_time;
   struct real_worker *workers[REAL_RUNNER_WORKERS];

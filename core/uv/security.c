@@ -77,7 +77,8 @@ void real_security_deny (struct real_server *server, const char *format, ...) {
   va_start (arguments, format);
   (void)vsnprintf (text, sizeof text, format, arguments);
   va_end (arguments);
-  (void)raft_fail (&why, RAFT_EDENIED, "%s", text); /* cuts at a character */
+  /* Copies the text, truncating it at a character boundary if necessary. */
+  (void)raft_fail (&why, RAFT_EDENIED, "%s", text);
   if (server->state == REAL_STATE_SERVING) {
     real_server_enter (server, call_deny, why.text);
   }

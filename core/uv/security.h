@@ -10,7 +10,8 @@
 struct real_server;
 
 struct real_security {
-  /* NULL: without TLS, or the log with the member's id is not read yet. */
+  /* NULL without TLS. Also NULL until the member's id has been read from the
+  ** log. */
   struct tls_folder *folder;
   struct tls_facts facts;     /* for the status */
   struct raft_detail problem; /* the problem traced last; empty: none */
@@ -36,13 +37,13 @@ void real_security_describe (struct real_server *server,
                                           const uint64_t *numbers,
                                           uint32_t count));
 
-/* Calls replica_deny. */
+/* Formats the reason for a denial and passes it to replica_deny. */
 void real_security_deny (struct real_server *server, const char *format, ...)
   __attribute__ ((format (printf, 2, 3)));
 
-/* Returns whether a link from or to 'member' may be plain text. During the
-** change to TLS plain text is allowed only until the member has connected with
-** TLS. */
+/* Returns whether a link from or to 'member' may be plain text. While a cluster
+** migrates to TLS, plain text is allowed only until the member has connected
+** with TLS. */
 bool real_security_allows_plain (const struct real_server *server,
                                  raft_id member);
 

@@ -28,8 +28,9 @@ struct real_moved {
 struct real_server_options {
   const char *dir;         /* created by real_directory_create */
   const char *listen;      /* "host:port"; NULL: the member's own address */
-  /* Used instead of the addresses in the log, until the configuration there
-  ** is changed: without them no majority could connect to change it. */
+  /* These addresses override the addresses in the log until the configuration
+  ** is updated. Without them, members that have moved could not form the
+  ** majority that the update needs. */
   struct real_moved moved[RAFT_MEMBERS_MAX];
   uint32_t moved_count;
   const char *tls;         /* a folder of certificates (tls/files.h), or NULL */
@@ -39,7 +40,8 @@ struct real_server_options {
   bool is_controlled;      /* read fault commands from standard input */
   bool mixed_vm;
   bool replaces_state;
-  /* 1 or 2: the stored format. 0: format 2, once all members announce it. */
+  /* The storage format, 1 or 2. With 0, the member switches to format 2 once
+  ** all members announce that they support it. */
   uint64_t format;
   raft_time heartbeat_us;  /* 0: the engine's default */
   raft_time election_us;

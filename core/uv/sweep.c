@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** sweep.c - what a member checks every REAL_SWEEP_MS. */
+** sweep.c - the checks that a member runs every REAL_SWEEP_MS. */
 
 #include "uv/inside.h"
 

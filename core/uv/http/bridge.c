@@ -2,9 +2,11 @@
 **
 ** bridge.c - HTTP connections on the member's thread.
 **
-** The HTTP thread gets a descriptor with plain bytes: the socket itself, or
-** with TLS one end of a socket pair, whose other end is served here. The
-** connection stays one of the member's, so its limits and revocations apply.
+** The HTTP thread gets a descriptor that carries unencrypted data. Without TLS,
+** this is the client's socket. With TLS, it is one end of a socket pair, and
+** this file relays data between the other end and the TLS session. The member
+** still owns the connection, so connection limits and certificate revocations
+** apply to it.
 **
 ** Rule: one loop iteration passes about TURN_BYTES of requests to the member,
 **       or one larger request. */
@@ -22,7 +24,8 @@
 
 #define TURN_BYTES (128 * RAFT_KIB)
 #define CALL_BYTES RAFT_KIB /* cost of a request in addition to its size */
-/* The socket pair is not read while this many bytes wait for the client. */
+/* Reading from the socket pair pauses while this many bytes are waiting to be
+** sent to the client. */
 #define UNSENT_BYTES (64 * RAFT_KIB)
 
 struct bridge_link {
@@ -35,9 +38,10 @@ struct bridge_link {
   /* With TLS: */
   int pair;
   uv_poll_t poll;
-  int watched;                  /* the events of 'poll' */
-  bool is_drained;              /* the pair is at its end of file */
-  struct raft_buffer unwritten; /* what the pair has not accepted yet */
+  int watched;                  /* the events that 'poll' waits for */
+  /* reading the socket pair returned end of file */
+  bool is_drained;
+  struct raft_buffer unwritten; /* bytes not yet written to the socket pair */
 };
 
 struct http_bridge {
@@ -84,7 +88,7 @@ static void watch_pair (struct bridge_link *link) {
   }
 }
 
-/* Returns whether there were bytes. */
+/* Reads from the socket pair. Returns whether any bytes were read. */
 static bool read_pair (struct bridge_link *link) {
   uint8_t bytes[32 * RAFT_KIB];
   ssize_t count = read (link->pair, bytes, sizeof bytes);
@@ -97,8 +101,8 @@ static bool read_pair (struct bridge_link *link) {
   return count > 0;
 }
 
-/* Returns how many bytes need not be written again: all if the other end is
-** closed. */
+/* Writes to the socket pair and returns the number of bytes consumed. If the
+** other end is closed, the data is dropped and counts as consumed. */
 static size_t write_pair (struct bridge_link *link, const uint8_t *data,
                           size_t size) {
   ssize_t count = send (link->pair, data, size, MSG_NOSIGNAL);
@@ -126,7 +130,8 @@ static void on_plain_bytes (void *state, const uint8_t *data, size_t size) {
   size_t done = link->unwritten.size == 0 ? write_pair (link, data, size) : 0;
   if (raft_buffer_append (&link->unwritten, data + done, size - done)
       != RAFT_OK) {
-    (void)shutdown (link->pair, SHUT_WR); /* later bytes would follow a gap */
+    /* Some bytes were lost, so no later bytes may be passed on. */
+    (void)shutdown (link->pair, SHUT_WR);
   }
   watch_pair (link);
 }

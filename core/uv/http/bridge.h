@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** bridge.h - what the member's thread and the HTTP thread know of each
-** other. */
+** bridge.h - the interface between the member's thread and the HTTP thread. */
 
 #ifndef RAFT_UV_HTTP_BRIDGE_H
 #define RAFT_UV_HTTP_BRIDGE_H
@@ -16,7 +15,7 @@ struct http_daemon;
 /* One connection. Valid from HTTP_OPEN to HTTP_RELEASE. */
 struct http_link {
   /* Set before HTTP_OPEN: */
-  int descriptor; /* has plain bytes; the HTTP thread closes it */
+  int descriptor; /* carries unencrypted data; the HTTP thread closes it */
   struct raft_client client;
   bool has_tls;
   bool is_at_http_port;
@@ -39,10 +38,11 @@ struct http_context {
 RAFT_HIDDEN_BEGIN
 
 /* ---- bridge.c ----------------------------------------------------------- */
-/* Sets server->http_handler. NULL: out of memory. */
+/* Creates the bridge and sets server->http_handler. Returns NULL if memory runs
+** out. */
 struct http_bridge *http_bridge_new (struct real_server *server,
                                      struct http_events *events);
-/* See the functions real_http_… with the same verbs in http.h. */
+/* See real_http_flush, real_http_close and real_http_free in http.h. */
 void http_bridge_flush (struct http_bridge *bridge);
 void http_bridge_close (struct http_bridge *bridge);
 void http_bridge_free (struct http_bridge *bridge);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** http.c - the life cycle of HTTP in a member, and the port for HTTP only. */
+** http.c - starts and stops a member's HTTP service and HTTP-only port. */
 
 #include "uv/http/http.h"
 
@@ -13,7 +13,7 @@
 struct real_http {
   struct http_events *events;
   struct http_bridge *bridge;
-  struct sockaddr_storage address; /* address of the port for HTTP only */
+  struct sockaddr_storage address; /* address of the HTTP-only port */
   uv_tcp_t port;
   bool has_port;
 };
@@ -109,7 +109,8 @@ void real_http_close (struct real_server *server) {
     return;
   }
   if (http->has_port) {
-    /* A forked process would keep the port, as in net/listener.c. */
+    /* Without the shutdown, a forked child that inherited the socket would keep
+    ** the port in use (see net/listener.c). */
     if (uv_fileno ((uv_handle_t *)&http->port, &descriptor) == 0) {
       (void)shutdown (descriptor, SHUT_RDWR);
     }

@@ -2,7 +2,7 @@
 **
 ** http.h - HTTP for a member.
 **
-**   member's thread          HTTP thread                 thread of pages
+**   member's thread          HTTP thread                 rendering thread
 **   accepts, ends TLS ─────► libmicrohttpd, access,
 **   (bridge.c)               JSON (daemon.c)
 **   the member ◄── RPC ────► calls.c ─── the status ───► metrics, live page
@@ -29,17 +29,20 @@ struct real_http;
 /* Renders pages, such as the metrics, that need not be fast. One thread uses
 ** this interface at a time. */
 struct real_pages {
-  /* Replaces [status, events] in 'bytes' with the page called 'name'. It may
-  ** block for a short time. Errors: any, with an explanation in *why. */
+  /* Renders the page called 'name'. On entry 'bytes' holds the encoded array
+  ** [status, events], and on return it holds the page. The call may block
+  ** briefly.
+  ** Errors: any, with an explanation in *why. */
   int (*render) (struct real_pages *pages, const char *name,
                  struct raft_buffer *bytes, struct raft_detail *why);
   void (*free) (struct real_pages *pages);
 };
 
-/* An empty text stands for none. */
+/* An empty string means that the option is not set. */
 struct real_http_options {
-  char listen[WIRE_ADDRESS_MAX];   /* a further port, for HTTP only */
-  char hosts[REAL_HTTP_HOSTS_MAX]; /* further names for Host, with commas */
+  char listen[WIRE_ADDRESS_MAX];   /* address of an extra, HTTP-only port */
+  /* additional names allowed in the Host header, separated by commas */
+  char hosts[REAL_HTTP_HOSTS_MAX];
   char token[REAL_HTTP_TOKEN_MAX];
   struct real_pages *pages; /* the host frees it after real_server_free */
 };
@@ -51,20 +54,22 @@ RAFT_HIDDEN_BEGIN
 ** function was called. Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EUNREACHABLE,
 ** RAFT_EDENIED. */
 int real_http_init (struct real_server *server, struct raft_detail *why);
-/* Opens the port for HTTP only, if there is one.
+/* Opens the HTTP-only port, if one is configured.
 ** Errors: RAFT_EADDRESS_IN_USE, RAFT_EDENIED, RAFT_EINVALID. */
 int real_http_listen (struct real_server *server, struct raft_detail *why);
-/* Accepts a connection at the HTTP-only port that had to wait for memory. */
+/* Accepts a connection on the HTTP-only port that could not be accepted earlier
+** because memory ran out. */
 void real_http_accept (struct real_server *server);
 /* Keeps a trace record for the live page. */
 void real_http_record (struct real_server *server, raft_time wall,
                        const struct raft_trace *trace);
-/* Ends a loop iteration, after the connections have sent their data. */
+/* Call this at the end of each loop iteration, after the connections have sent
+** their data. */
 void real_http_flush (struct real_server *server);
 /* Sends the last responses and ends the threads. Call it before the
 ** connections are closed. */
 void real_http_close (struct real_server *server);
-/* Call it after the loop has ended. */
+/* Frees the HTTP state. Call this after the event loop has ended. */
 void real_http_free (struct real_server *server);
 
 RAFT_HIDDEN_END

@@ -3,7 +3,7 @@
 ** queue.h - messages between the member's thread and the HTTP thread.
 **
 ** A sender collects the messages of one loop iteration and publishes them
-** together: one lock and at most one wakeup, however many there are. */
+** together. The whole batch costs one lock operation and at most one wakeup. */
 
 #ifndef RAFT_UV_HTTP_QUEUE_H
 #define RAFT_UV_HTTP_QUEUE_H
@@ -23,8 +23,9 @@ enum http_message_kind {
   HTTP_RELEASE  /* after HTTP_GONE and HTTP_DONE: the link may be freed */
 };
 
-/* Only calls and answers are allocated. The other messages are parts of larger
-** structs, so that closing needs no memory. */
+/* Only HTTP_CALL and HTTP_ANSWER messages are allocated. The other kinds are
+** embedded in larger structs, so that closing a connection needs no
+** allocation. */
 struct http_message {
   struct http_message *next;
   enum http_message_kind kind;
@@ -49,10 +50,11 @@ struct http_queue {
 
 RAFT_HIDDEN_BEGIN
 
-/* 'loop' is the receiver's. The caller has set 'received' and 'owner' of the
-** wakeup, and the lists to zero. Errors: RAFT_ENOMEM. */
+/* Starts the queue on 'loop', the receiving thread's event loop. The caller
+** must have zeroed the lists and set the wakeup's 'received' and 'owner'.
+** Errors: RAFT_ENOMEM. */
 int http_queue_start (struct http_queue *queue, uv_loop_t *loop);
-/* Drops all messages. The other thread no longer uses the queue. */
+/* Drops all messages. The other thread must no longer use the queue. */
 void http_queue_end (struct http_queue *queue);
 
 /* Returns a message with a copy of 'data', or NULL. */
@@ -60,7 +62,8 @@ struct http_message *http_message_new (const uint8_t *data, size_t size);
 void http_queue_put (struct http_queue *queue, struct http_message *message,
                      enum http_message_kind kind, struct http_link *link);
 void http_queue_publish (struct http_queue *queue);
-/* Returns the oldest message, or NULL. The caller frees calls and answers. */
+/* Returns the oldest message, or NULL. The caller frees HTTP_CALL and
+** HTTP_ANSWER messages. */
 struct http_message *http_queue_take (struct http_queue *queue);
 
 RAFT_HIDDEN_END

@@ -8,21 +8,22 @@
 
 #include "uv/incoming/inside.h"
 
-/* Connections beside those of clients: members, admin requests, new
-** connections. */
+/* Connections allowed in addition to the client limit. They are for members,
+** admin requests and connections that are not identified yet. */
 #define OTHER_CONNECTIONS ((uint64_t)64)
-/* The part of OTHER_CONNECTIONS that the role admin may use when clients have
-** reached their limit. */
+/* The part of OTHER_CONNECTIONS that admin clients may use when the client
+** limit is reached. */
 #define ADMIN_CONNECTIONS 4u
-/* The memory that a session of OpenSSL can be made to allocate before
-** authentication. Most is the buffer for a ClientHello that announces 128
+/* The memory that an unauthenticated peer can make an OpenSSL session allocate.
+** Most of it is the buffer for a ClientHello that declares a size of 128
 ** KiB. */
 #define SESSION_BYTES (320 * RAFT_KIB)
 
 /* ---- slots -------------------------------------------------------------- */
 
-/* Sets the limits for connections. However many clients connect, the log can
-** open its next file, and members and admin requests can connect. */
+/* Sets the limits for connections. Enough descriptors are reserved that clients
+** can never keep the log from opening a file, or members and admins from
+** connecting. */
 int real_connections_init (struct real_server *server) {
   struct rlimit files;
   uint64_t clients = server->options.limits.connections;
@@ -37,7 +38,8 @@ int real_connections_init (struct real_server *server) {
   }
   beside = all > 2 * OTHER_CONNECTIONS ? OTHER_CONNECTIONS : all / 2;
   server->clients_most = clients < all - beside ? clients : all - beside;
-  server->options.limits.connections = all + 1; /* one for the host itself */
+  /* The extra connection is for the host program's own requests. */
+  server->options.limits.connections = all + 1;
   server->slot_count = (size_t)all;
   server->slots = calloc (server->slot_count, sizeof (void *));
   server->next_number = 1;
@@ -81,7 +83,7 @@ static void evict (struct real_applicant *applicant, const char *why) {
   incoming_free_slot (connection);
 }
 
-/* Closes new connections until 'wanted' descriptors are free. */
+/* Closes unauthenticated connections until 'wanted' descriptors are free. */
 static bool make_room (struct real_server *server, unsigned wanted) {
   while (server->connection_count + server->descriptors_reserved + wanted
          > server->slot_count) {
@@ -95,8 +97,8 @@ static bool make_room (struct real_server *server, unsigned wanted) {
   return true;
 }
 
-/* One connection may exceed the limit alone: the first message of a plain
-** client may be a command of any allowed size. */
+/* A single connection is allowed to exceed the memory limit, because the first
+** message of a client without TLS may be a command of the maximum size. */
 void incoming_charge (struct real_connection *connection) {
   struct real_server *server = connection->server;
   struct real_admission *admission = &server->admission;

@@ -7,8 +7,9 @@
 #include <netinet/in.h>
 #include <string.h>
 
-/* Handshakes per loop iteration. Each needs a signature and a key exchange, and
-** hundreds at once would delay heartbeats until an election starts. */
+/* Maximum number of TLS handshakes per loop iteration. Each needs a signature
+** and a key exchange, and hundreds at once would delay heartbeats long enough
+** to cause an election. */
 #define HANDSHAKES_MAX 4u
 
 /* ---- addresses ---------------------------------------------------------- */
@@ -31,7 +32,8 @@ static bool is_same_host (const struct real_host *a,
   return memcmp (a->bytes, b->bytes, sizeof a->bytes) == 0;
 }
 
-/* Returns 'member_count' if the host is not a member's. */
+/* Returns the index of 'host' among the members' addresses, or 'member_count'
+** if it is not among them. */
 static unsigned find_member (const struct real_admission *admission,
                              const struct real_host *host) {
   unsigned i = 0;
@@ -157,7 +159,8 @@ struct real_applicant *real_admission_surplus (
 
 /* ---- handshakes --------------------------------------------------------- */
 
-/* Returns the row of a host, or else the row that is forgotten first. */
+/* Returns the index of the host's entry in 'failures'. If the host has no
+** entry, returns the index of the entry that expires first. */
 static unsigned find_failures (const struct real_admission *admission,
                                const struct real_host *host) {
   unsigned first = 0;

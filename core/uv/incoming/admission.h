@@ -3,9 +3,10 @@
 ** admission.h - limits for connections that are not authenticated yet.
 **
 ** Until its handshake ends, a member can be recognised only by its IP address.
-** Addresses that members have or have connected from are exempt from the limits
-** per address. If a total is exceeded, the oldest connection is closed instead
-** of the new one, and one from a member's address only if there is no other.
+** The limits per address do not apply to a member's address, or to an address
+** from which a member has connected. If an overall limit is exceeded, the
+** oldest connection is closed instead of the new one. Connections from members'
+** addresses are closed last.
 **
 ** The limits per address apply only with TLS. */
 
@@ -24,15 +25,17 @@ struct real_host {
   uint8_t bytes[16];
 };
 
-/* The part of a connection that this module keeps. */
+/* The admission state of an applicant, that is, of a new connection that has
+** not been admitted yet. */
 struct real_applicant {
   struct real_applicant *older;
   struct real_applicant *newer;
   struct real_host host;
   uint64_t bytes;        /* memory that the connection uses */
   bool is_listed;
-  bool is_preferred;     /* from a member's address, or with its certificate */
-  bool is_authenticated; /* only its first message is missing */
+  bool is_preferred;     /* has a member's address or a member's certificate */
+  /* has a valid certificate, but has not sent its first message yet */
+  bool is_authenticated;
 };
 
 struct real_failures {
@@ -41,13 +44,14 @@ struct real_failures {
   raft_time until; /* when the failures are forgotten */
 };
 
-/* All zeros is the initial state. */
+/* A zeroed struct is ready for use. */
 struct real_admission {
   struct real_applicant *oldest;
   struct real_applicant *newest;
   uint64_t count; /* number of applicants that are not authenticated */
   uint64_t bytes;
-  unsigned handshakes[2]; /* in this loop iteration, by 'is_preferred' */
+  /* number of handshakes in this loop iteration, indexed by 'is_preferred' */
+  unsigned handshakes[2];
   struct real_host members[REAL_MEMBER_HOSTS]; /* the latest first */
   unsigned member_count;
   struct real_failures failures[REAL_FAILING_HOSTS];
@@ -60,7 +64,8 @@ struct real_host real_host_of (const struct sockaddr_storage *address);
 void real_admission_note_member (struct real_admission *admission,
                                  struct real_host host);
 
-/* Lists a new connection until real_admission_remove, which may be repeated. */
+/* Tracks a new connection until real_admission_remove is called. Removing a
+** connection twice is harmless. */
 void real_admission_add (struct real_admission *admission,
                          struct real_applicant *applicant,
                          struct real_host host);
@@ -69,23 +74,24 @@ void real_admission_remove (struct real_admission *admission,
 /* Sets the memory that an applicant uses. */
 void real_admission_charge (struct real_admission *admission,
                             struct real_applicant *applicant, uint64_t bytes);
-/* The applicant has a valid certificate: the limits no longer count it. */
+/* Records that the connection has a valid certificate, so that it no longer
+** counts towards the limits. */
 void real_admission_authenticate (struct real_admission *admission,
                                   struct real_applicant *applicant,
                                   bool is_member);
 
-/* Returns the applicant to close when descriptors, or with 'for_memory' bytes,
-** run short. NULL: there is none. */
+/* Returns the connection to close when descriptors run short, or when memory
+** runs short if 'for_memory' is set. Returns NULL if there is no candidate. */
 struct real_applicant *real_admission_victim (
   const struct real_admission *admission, bool for_memory);
-/* Returns the oldest applicant from the address of 'applicant' if there are
-** more than 'most', or NULL. */
+/* If more than 'most' new connections have the same address as 'applicant',
+** returns the oldest of them. Otherwise returns NULL. */
 struct real_applicant *real_admission_surplus (
   const struct real_admission *admission,
   const struct real_applicant *applicant, uint64_t most);
 
-/* Counts a failed handshake. An address is forgiven 'period_us' after its first
-** failure. */
+/* Counts a failed handshake. The count for an address is reset 'period_us'
+** after its first failure. */
 void real_admission_note_failure (struct real_admission *admission,
                                   const struct real_applicant *applicant,
                                   raft_time now, raft_time period_us);

@@ -69,8 +69,8 @@ bool incoming_is_open (const struct real_connection *connection) {
          && !connection->must_close;
 }
 
-/* The text omits the remote port, so that repeated denials are equal and are
-** traced once. */
+/* The text omits the remote port, so that repeated denials have the same text
+** and are logged only once. */
 void incoming_deny (struct real_connection *connection, const char *why) {
   const char *address = connection->address;
   const char *port = strrchr (address, ':');
@@ -105,8 +105,8 @@ static void on_end (struct real_stream *stream, int status) {
   if (problem != NULL && tls_session_state (stream->tls) > TLS_STATE_OPEN) {
     incoming_note_failure (connection, problem);
   } else if (problem != NULL) {
-    /* Not counted against the address: honest clients give up, too, when this
-    ** member has paused. */
+    /* This does not count as a failed handshake for the address, because
+    ** legitimate clients also disconnect when this member stalls. */
     incoming_deny (connection, problem);
   } else if (status == UV_EPROTO && connection->role == ROLE_MEMBER
              && !connection->is_detached) {
@@ -223,8 +223,8 @@ static void hang_up (struct port_net *net, uint64_t number) {
 
 /* Marks the connections from a member that was removed from the configuration.
 ** They are closed after this loop iteration, unless the member gets a new
-** address before that. The member then reconnects and receives the reason for
-** its refusal. */
+** address before that. When the removed member reconnects, it is refused and
+** learns the reason. */
 void real_connections_set_removed (struct real_server *server, raft_id member,
                                    bool yes) {
   for (size_t i = 0; i < server->slot_count; i++) {
@@ -273,7 +273,7 @@ void real_connections_flush (struct real_server *server) {
 }
 
 /* Accepts connections that had to wait because memory ran out. libuv does not
-** accept any others before them. */
+** accept further connections until these are accepted. */
 static void accept_pending (struct real_server *server) {
   server->has_unaccepted = false;
   real_connection_accept (server, (uv_stream_t *)&server->listener.tcp,

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** connection.h - incoming connections, as the code that serves HTTP sees them.
+** connection.h - the interface to incoming connections for the HTTP code.
 **
-** This directory accepts a connection, ends TLS and identifies the client. If
-** the first plain byte begins an HTTP request, it passes the connection to
-** server->http_handler. Without a handler it closes such a connection.
+** The code in this directory accepts a connection, terminates TLS and
+** identifies the client. If the first byte of application data begins an HTTP
+** request, it passes the connection to server->http_handler. Without a handler
+** it closes such a connection.
 **
 ** The handler limits the size and duration of requests, and idle time. A
-** connection with RAFT_ACCESS_NONE stays within the limits on the number of
-** unauthenticated connections (admission.h); any other counts as a client.
+** connection with RAFT_ACCESS_NONE still counts as unauthenticated
+** (admission.h). Every other connection counts towards the client limit.
 ** Everything runs on the member's thread. */
 
 #ifndef RAFT_UV_INCOMING_CONNECTION_H
@@ -27,17 +28,19 @@ enum real_entrance {
 };
 
 struct real_handler {
-  /* Returns the 'state' for the other functions. NULL closes the
-  ** connection. */
+  /* Called for a new connection. Returns the 'state' that is passed to the
+  ** other callbacks, or NULL to close the connection. */
   void *(*open) (struct real_server *server,
                  struct real_connection *connection);
-  /* Only with TLS: decrypted bytes. 'data' is valid during the call. */
+  /* Receives the decrypted bytes of a TLS connection. 'data' is valid during
+  ** the call. */
   void (*on_bytes) (void *state, const uint8_t *data, size_t size);
-  /* A MessagePack-RPC response to real_connection_request. Runs inside the
-  ** member, maybe before that function returns, so it must not make another
-  ** request. */
+  /* Receives the MessagePack-RPC response to real_connection_request, possibly
+  ** before that function returns. The callback runs inside the member's code,
+  ** so it must not make another request. */
   void (*on_response) (void *state, const uint8_t *data, size_t size);
-  /* The last call. Never runs inside a function of this header. */
+  /* The last callback for a connection. It is never called from inside a
+  ** function declared in this header. */
   void (*closed) (void *state);
 };
 
@@ -50,11 +53,13 @@ bool real_connection_has_tls (const struct real_connection *connection);
 const char *real_connection_address (const struct real_connection *connection);
 enum real_entrance real_connection_entrance (
   const struct real_connection *connection);
-/* Without TLS nothing is read from the socket: the handler uses this descriptor
-** until 'closed', and hangs up when it is done. With TLS: -1. */
+/* Returns the socket of an unencrypted connection, or -1 with TLS. The handler
+** reads from this socket itself and may use it until 'closed' is called. When
+** done, the handler calls real_connection_hang_up. */
 int real_connection_descriptor (const struct real_connection *connection);
-/* Counts descriptors of the handler like connections, until this one is closed.
-** Returns false if none are left. */
+/* Counts extra descriptors that the handler needs towards the connection limit,
+** until this connection is closed. Returns false if the limit leaves no
+** room. */
 bool real_connection_reserve (struct real_connection *connection,
                               unsigned descriptors);
 
@@ -64,13 +69,14 @@ int real_connection_request (struct real_connection *connection,
                              const struct raft_client *client,
                              const uint8_t *data, size_t size);
 
-/* Queues a copy of 'data' for the end of this loop iteration. The connection
-** is closed if memory runs out or too much waits. */
+/* Queues a copy of 'data' to be sent at the end of this loop iteration. The
+** connection is closed if memory runs out or too much data is queued. */
 void real_connection_send (struct real_connection *connection,
                            const void *data, size_t size);
 /* Returns the number of bytes that the kernel has not accepted yet. */
 size_t real_connection_unsent (const struct real_connection *connection);
-/* Stops or resumes reading. Bytes that were read already still arrive. */
+/* Stops or resumes reading. Bytes that were already read are still
+** delivered. */
 void real_connection_pause (struct real_connection *connection, bool yes);
 /* Closes the connection after all queued data is sent. */
 void real_connection_hang_up (struct real_connection *connection);

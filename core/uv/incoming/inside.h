@@ -5,7 +5,7 @@
 **   accept.c      descriptors, slots, limits per address
 **   opening.c     the first byte, TLS, the identity
 **   rpc.c         greetings, messages of members, requests of clients
-**   handler.c     or HTTP
+**   handler.c     HTTP, as the alternative to rpc.c
 **   connection.c  sending and closing */
 
 #ifndef RAFT_UV_INCOMING_INSIDE_H
@@ -31,9 +31,9 @@ struct real_connection {
   const struct real_handler *handler; /* ROLE_HTTP */
   void *state;                        /* the handler's state */
   unsigned reserved;    /* descriptors reserved in addition to the socket */
-  unsigned places;      /* its share of server->client_count */
-  /* the server's count of TLS or plain connections that includes this
-  ** connection, if any */
+  unsigned places;      /* what this connection adds to server->client_count */
+  /* Points to the server's counter (of TLS or of plain connections) in which
+  ** this connection is counted, or is NULL. */
   uint64_t *counter;
   raft_time accepted;
   struct real_connection *next_dirty;
@@ -48,10 +48,11 @@ struct real_connection {
 RAFT_HIDDEN_BEGIN
 
 /* ---- connection.c ------------------------------------------------------- */
-/* NULL: out of memory. */
+/* Creates a connection. Returns NULL if memory runs out. */
 struct real_connection *incoming_new (struct real_server *server,
                                       enum real_entrance entrance);
-/* Close the connection immediately, or after all data is sent. */
+/* incoming_close closes the connection immediately. incoming_finish first sends
+** all queued data. */
 void incoming_close (struct real_connection *connection);
 void incoming_finish (struct real_connection *connection);
 /* Flushes or closes the connection at the end of the loop iteration. */
@@ -61,7 +62,7 @@ void incoming_send (struct real_connection *connection,
                     struct raft_slice bytes);
 /* Returns whether data that the connection receives is still processed. */
 bool incoming_is_open (const struct real_connection *connection);
-/* Traces a denial, with the remote host before 'why'. */
+/* Logs that a connection was denied, giving the remote host and then 'why'. */
 void incoming_deny (struct real_connection *connection, const char *why);
 
 /* ---- accept.c ----------------------------------------------------------- */
@@ -79,7 +80,7 @@ void incoming_await_first_byte (struct real_connection *connection);
 /* Traces why a connection fails, and counts an unfinished handshake. */
 void incoming_note_failure (struct real_connection *connection,
                             const char *why);
-/* Closes the connection if its first message is late or its certificate no
+/* Closes the connection if its first message is late or its certificate is no
 ** longer valid. */
 void incoming_check (struct real_connection *connection, raft_time now);
 

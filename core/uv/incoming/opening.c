@@ -6,7 +6,7 @@
 **               └────────────────────────────────────────┴─► HTTP
 **
 ** Until its role is known, a connection is read here, one chunk at a time, and
-** the limits are checked after each. */
+** the limits are checked after each chunk. */
 
 #include "uv/incoming/first_byte.h"
 #include "uv/incoming/inside.h"
@@ -85,7 +85,8 @@ static enum raft_access plain_access (const struct real_server *server) {
 
 /* ---- reading ------------------------------------------------------------ */
 
-/* A client with rights may send a large command as its first message. */
+/* Reads one chunk. The limit greeting_bytes applies only to clients without
+** access rights, because other clients may begin with a large command. */
 static void read_within_limits (struct real_connection *connection) {
   uint64_t most = connection->server->options.limits.greeting_bytes;
   struct real_stream *stream = &connection->stream;
@@ -105,8 +106,8 @@ static void read_within_limits (struct real_connection *connection) {
   incoming_charge (connection);
 }
 
-/* A connection that is not read stays readable, so the next loop iteration
-** calls its callback again. */
+/* Returns whether the handshake may proceed in this loop iteration. If not, the
+** socket stays readable, so the next iteration tries again. */
 static bool take_turn (struct real_connection *connection) {
   return real_admission_take_turn (&connection->server->admission,
                                    &connection->applicant);

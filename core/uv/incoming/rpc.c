@@ -6,8 +6,9 @@
 ** member, the greeting of a client, or a request from a third-party client
 ** that sends no greeting.
 **
-** Rule: a message counts as one of the member that greeted on its connection,
-**       and with TLS only the member that the certificate names may greet. */
+** Rule: every message is attributed to the member that sent the greeting on its
+**       connection. With TLS, the greeting must name the same member as the
+**       certificate. */
 
 #include <string.h>
 
@@ -16,7 +17,7 @@
 #include "wire/greeting.h"
 #include "wire/message.h"
 
-/* Maximum size of a message without its entry. */
+/* Maximum size of a message, not counting the log entry that it carries. */
 #define ENVELOPE_BYTES ((uint64_t)64 * 1024)
 #define ELEMENTS_MAX ((uint64_t)1024 * 1024)
 
@@ -62,10 +63,10 @@ static void send_refusal (struct real_connection *connection,
   raft_buffer_free (&bytes);
 }
 
-/* Handles a member that connects again although we still have a connection
-** from it. Normally the member has lost the old connection and will not read
-** this message. If a process does receive it, there are two processes with the
-** same identity. */
+/* Handles a member that connects again although we still have a connection from
+** it. Normally the member has lost the old connection and will not read the
+** refusal that is sent on it here. If a process does receive the refusal, there
+** are two processes with the same identity. */
 static void replace (struct real_connection *older,
                      const struct wire_greeting *ours) {
   struct wire_refusal refusal;
@@ -124,8 +125,9 @@ static bool is_greeting (const struct wire_rpc *rpc) {
          && memcmp (rpc->method.data, WIRE_GREETING_METHOD, size) == 0;
 }
 
-/* A certificate of the right authority is not enough: it must name the member
-** that the greeting names (CVE-2021-37219). */
+/* It is not enough that a trusted authority signed the certificate. The
+** certificate must also name the same member as the greeting
+** (CVE-2021-37219). */
 static int check_identity (const struct real_connection *connection,
                            raft_id member, struct raft_detail *why) {
   const struct tls_session *tls = connection->stream.tls;
@@ -179,7 +181,8 @@ static int take_role (struct object_call *call) {
   int status = wire_rpc_decode (call->data, call->size, &rpc);
   if (status == RAFT_EMALFORMED
       && wire_rpc_explain (call->data, call->size, &id, &why)) {
-    status = RAFT_OK; /* a client: the member answers with an error */
+    /* The sender is treated as a client, and will get an error response. */
+    status = RAFT_OK;
   } else if (status == RAFT_OK && is_greeting (&rpc)) {
     status = call->size > WIRE_GREETING_MAX
                ? RAFT_ETOO_LARGE

@@ -189,7 +189,7 @@ static int start_thread (const struct real_address *address, uint32_t choice,
 static void on_answer (uv_poll_t *poll, int status, int events) {
   struct real_search *search = poll->data;
   struct real_lookup *lookup = search->lookup;
-  /* Used if the pipe closes without a result. */
+  /* This error is reported if the pipe closes without a result. */
   struct answer answer = { .status = UV_EAI_FAIL };
   ssize_t size = read (search->end, &answer, sizeof answer);
   (void)status;

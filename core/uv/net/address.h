@@ -27,9 +27,9 @@ struct real_address {
 ** called or real_lookup_cancel returns. */
 struct real_lookup {
   struct real_search *search; /* NULL: not running */
-  /* Which address of the name is wanted, in the resolver's order (RFC 6724);
-  ** begins again after the last one. Set by the owner, who increases it after
-  ** an address that did not work. */
+  /* Selects one of the addresses that the name resolves to, in the resolver's
+  ** order (RFC 6724). The index wraps around after the last address. The owner
+  ** increments it when an address does not work. */
   uint32_t choice;
   uint32_t count; /* result: the number of addresses */
   struct sockaddr_storage found;
@@ -50,8 +50,9 @@ int real_address_parse (const char *text, struct real_address *address,
 bool real_address_numeric (const struct real_address *address,
                            struct sockaddr_storage *found);
 
-/* Converts any address. Blocks while a name is resolved. 'choice' selects one
-** address of a name, as in struct real_lookup; *count is their number.
+/* Converts an address whose host is numeric or a name. Blocks while a name is
+** resolved. 'choice' selects one address of a name, as in struct real_lookup.
+** *count is set to the number of addresses.
 ** Errors: RAFT_EUNREACHABLE with an explanation in *detail. */
 int real_address_find (const struct real_address *address, uint32_t choice,
                        uint32_t *count, struct sockaddr_storage *found,

@@ -52,7 +52,8 @@ static enum net_down reason_of (int status) {
   }
 }
 
-/* The client keeps the reason, which must therefore outlive the session. */
+/* The client keeps a pointer to the error text, so the text is copied to memory
+** that outlives the TLS session. */
 static void fail_tls (struct real_attempt *attempt, const char *problem) {
   struct real_dialer *dialer = attempt->dialer;
   struct raft_detail *kept = &dialer->problems[attempt->endpoint];
@@ -288,8 +289,9 @@ void real_dialer_report (struct real_dialer *dialer) {
   }
 }
 
-/* Only large requests take long to send. Acknowledgements of small ones would
-** tell nothing: they come from the member's host, even if the member hangs. */
+/* TCP acknowledgements count as progress only for large requests, which take
+** long to send. For small requests they prove nothing, because the remote
+** kernel sends them even if the member hangs. */
 void real_dialer_check (struct real_dialer *dialer) {
   for (unsigned i = 0; i < dialer->endpoint_count; i++) {
     struct real_attempt *attempt = dialer->attempts[i];

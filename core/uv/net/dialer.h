@@ -47,15 +47,15 @@ struct real_dialer {
   /* See 'on_congested' in stream.h. */
   void (*congested) (void *owner);
   struct tls_folder *tls;       /* NULL: plain text */
-  struct raft_detail *problems; /* with TLS, by endpoint: the last failure */
+  struct raft_detail *problems; /* the last TLS failure of each endpoint */
   uint8_t *chunk;
   struct raft_buffer greeting; /* the encoded greeting */
-  /* By endpoint; NULL: none. */
+  /* The current attempt of each endpoint, or NULL. */
   struct real_attempt *attempts[CLIENT_ENDPOINTS_MAX];
-  /* By endpoint: which address of its name is tried next. Changes after an
-  ** attempt that could not connect. */
+  /* For each endpoint, the index of the resolved address to try next. The index
+  ** advances when connecting fails. */
   uint32_t choices[CLIENT_ENDPOINTS_MAX];
-  unsigned endpoint_count; /* endpoints from this one on were never dialled */
+  unsigned endpoint_count; /* 1 + the highest endpoint index dialled so far */
   bool has_errors; /* real_dialer_report has errors to report */
   bool has_news;   /* handles were added since the loop ran */
 };

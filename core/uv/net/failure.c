@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** failure.c - what a libuv error on a link to another member means. */
+** failure.c - classifies libuv errors on connections to other members. */
 
 #include "uv/net/failure.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** failure.h - what a libuv error on a link to another member means. */
+** failure.h - classifies libuv errors on connections to other members. */
 
 #ifndef RAFT_UV_NET_FAILURE_H
 #define RAFT_UV_NET_FAILURE_H
@@ -10,8 +10,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Classifies the error for the engine: whether the other process may have
-** ended. */
+/* Classifies the error so that the engine can tell whether the remote process
+** may have ended. */
 enum net_down real_failure_kind (int status);
 /* Returns the reason that traces and the status show for the error. */
 enum raft_reason real_failure_reason (int status);

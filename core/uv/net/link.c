@@ -15,7 +15,8 @@
 
 #include "uv/net/link.h"
 
-/* In bytes. Above the engine's limit for entries in flight to one follower. */
+/* Maximum number of unsent bytes on a link. It is higher than the engine's
+** limit on entries in flight to one follower. */
 #define UNSENT_MAX ((size_t)32 * 1024 * 1024)
 
 static struct real_server *server_of (struct port_net *net) {
@@ -88,8 +89,9 @@ void real_link_connect_now (struct real_server *server, raft_id member,
     address = "";
   }
   if (strcmp (address, link->greeted) != 0) {
-    /* The member greets only once. If an attempt is in progress and fails, the
-    ** next one uses this address. */
+    /* The address is saved because the other member sends its greeting only
+    ** once. If an attempt is in progress and fails, the next attempt uses this
+    ** address. */
     memcpy (link->greeted, address, strlen (address) + 1);
     link->uses_greeted = address[0] != '\0' && link->state == LINK_WAITING;
   }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** link.h - an outgoing connection to another member. link.c keeps the list of
-** them, link_dial.c keeps one connected. */
+** link.h - an outgoing connection to another member. link.c manages the list of
+** links, and link_dial.c connects and reconnects each link. */
 
 #ifndef RAFT_UV_NET_LINK_H
 #define RAFT_UV_NET_LINK_H
@@ -13,8 +13,8 @@
 
 enum link_state { LINK_WAITING, LINK_LOOKING, LINK_DIALLING, LINK_UP };
 
-/* One connection attempt. May exist longer than its link, until it is
-** closed. */
+/* One connection attempt. It may outlive its link, because it is freed only
+** when its stream has closed. */
 struct link_dial {
   struct real_stream stream; /* must be first */
   uv_connect_t connect;
@@ -26,13 +26,15 @@ struct real_link {
   struct real_server *server;
   raft_id member;
   char address[WIRE_ADDRESS_MAX]; /* in the configuration */
-  /* the address in the other member's greeting, if it differs; or empty */
+  /* The address in the other member's greeting if it differs from 'address',
+  ** otherwise empty. */
   char greeted[WIRE_ADDRESS_MAX];
   bool uses_greeted;              /* the current attempt uses 'greeted' */
   enum link_state state;
   enum raft_reason obstacle; /* why the current attempt failed */
   bool is_bulk;
-  bool falls_back;           /* this attempt is plain, since TLS failed */
+  /* this attempt omits TLS, which the peer did not answer */
+  bool falls_back;
   raft_time used;            /* when a snapshot was last sent */
   raft_time backoff_us;
   raft_time greeted_at;      /* when our greeting was sent */
@@ -50,9 +52,10 @@ void real_link_close (struct real_link *link);
 
 /* Starts an attempt in the next loop iteration. */
 void real_link_dial_soon (struct real_link *link);
-/* Ends the connection or attempt, reports that, and tries again later. */
+/* Ends the connection or attempt, notifies the member, and tries again
+** later. */
 void real_link_go_down (struct real_link *link, enum net_down why);
-/* Ends the connection or attempt without reporting that. */
+/* Ends the connection or attempt without notifying the member. */
 void real_link_disconnect (struct real_link *link);
 /* Ends the connection if the other member's certificate has expired or was
 ** revoked. */

@@ -6,15 +6,16 @@
 ** BACKOFF_MOST_US. If the other member connects to us, it is running, and we
 ** connect to it immediately.
 **
-** A refused connection is reported separately: if the connection was closed
-** before, this proves that the remote process has ended, and an election can
-** start early (vote.c).
+** A refused connection is reported separately from other failures. If it
+** follows a closed connection, it proves that the remote process has ended, and
+** an election can start early (vote.c).
 **
-** A member that was away, or has just joined, may have a configuration with old
-** addresses. So after an attempt at the configured address failed, the next one
-** is at the address that the other member sent in its own greeting.
+** A member that was offline, or has just joined, may have a configuration with
+** old addresses. So after an attempt at the configured address failed, the next
+** attempt uses the address that the other member sent in its own greeting.
 **
-** The member also learns why an attempt failed, for its log and its status. */
+** The local member is also informed of why an attempt failed, for its log and
+** its status. */
 
 #include <stdlib.h>
 
@@ -25,10 +26,10 @@
 /* The pause before reconnecting, if the link was up for a while. */
 #define BACKOFF_SOON_US (2 * RAFT_MILLISECOND)
 #define BACKOFF_MOST_US RAFT_SECOND
-/* A link that fails sooner does not reset the pause. */
+/* A link must stay up this long before its reconnect backoff is reset. */
 #define LIVED_US (300 * RAFT_MILLISECOND)
 #define BULK_IDLE_MS ((uint64_t)10000) /* idle time until a bulk link closes */
-#define DIAL_MS 2000 /* from connecting to the other side's greeting */
+#define DIAL_MS 2000 /* time limit for connecting and exchanging greetings */
 
 static void dial (struct real_link *link);
 

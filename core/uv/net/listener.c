@@ -56,7 +56,7 @@ static void listen_at (struct real_server *server,
   }
 }
 
-/* Returns whether this computer has the address. */
+/* Returns whether the address belongs to this computer. */
 static bool is_local (const struct sockaddr_storage *found) {
   struct sockaddr_storage any_port = *found;
   int status;
@@ -100,7 +100,8 @@ static void warn_if_unreachable (struct real_server *server,
 
 static void find (struct real_server *server);
 
-/* Listens at the first address of the name that this computer has. */
+/* Listens on the first of the resolved addresses that belongs to this
+** computer. */
 static void on_found (struct real_lookup *lookup, int status) {
   struct real_server *server = lookup->owner;
   if (status == 0 && lookup->choice + 1 < lookup->count
@@ -150,8 +151,8 @@ void real_listener_close (struct real_server *server) {
   real_lookup_cancel (&listener->lookup);
   if (listener->has_tcp) {
     listener->has_tcp = false;
-    /* A process that was forked meanwhile has the socket, too, and would keep
-    ** the port. Linux stops listening for both with shutdown(2). */
+    /* A forked child inherits the socket and would keep the port in use. On
+    ** Linux, shutdown(2) stops the socket from listening in both processes. */
     if (uv_fileno ((uv_handle_t *)&listener->tcp, &file) == 0) {
       (void)shutdown (file, SHUT_RDWR);
     }

@@ -8,9 +8,12 @@
 
 #include "uv/net/stream.h"
 
-#define OPENINGS_MAX 16u /* maximum number of 'opening' within one object */
-/* In bytes per millisecond. At this rate even a large object ends soon, so the
-** connection is not closed. */
+/* Limit on the reads within one unfinished object that look like the start of a
+** new message (see has_damaged_length). */
+#define OPENINGS_MAX 16u
+/* In bytes per millisecond. An object that arrives at least this fast is not
+** suspected of a corrupt length, because it will end soon even if it is
+** large. */
 #define BRISK_RATE 256u
 
 /* ---- objects ------------------------------------------------------------ */
@@ -47,9 +50,10 @@ static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
   return start;
 }
 
-/* Returns whether the unfinished object has probably a damaged length: reads
-** keep starting like new messages, and data arrives slowly. Commands of
-** clients may contain such bytes, but then the object ends soon. */
+/* Returns whether the length field of the unfinished object is probably
+** corrupt. The signs are that many reads begin like a new message and that data
+** arrives slowly. A client's command may also contain such bytes, but a real
+** command arrives quickly. */
 static bool has_damaged_length (struct real_stream *stream, const uint8_t *data,
                                 size_t size) {
   uint64_t now = uv_now (stream->tcp.loop);
@@ -109,7 +113,8 @@ void real_stream_deliver (struct real_stream *stream, const uint8_t *data,
 
 /* ---- TLS ---------------------------------------------------------------- */
 
-/* The session copies the chunk, so the plain bytes can take its place. */
+/* The TLS session copies the encrypted chunk, so the chunk's buffer can be
+** reused for the decrypted bytes. */
 static void decrypt (struct real_stream *stream, size_t size) {
   struct tls_session *tls = stream->tls;
   bool was_open = tls_session_state (tls) == TLS_STATE_OPEN;
@@ -128,7 +133,7 @@ static void decrypt (struct real_stream *stream, size_t size) {
     stream->is_finishing = true; /* answers with close_notify */
   }
   if (!was_open || state != TLS_STATE_OPEN) {
-    real_stream_flush (stream); /* the handshake, or an alert */
+    real_stream_flush (stream); /* sends handshake data or a TLS alert */
   }
   if (state > TLS_STATE_OPEN) {
     real_stream_end (stream, state == TLS_STATE_ENDED ? UV_EOF : UV_EPROTO);

@@ -19,7 +19,7 @@
 #define KEEPALIVE_SECONDS 5
 #define BUFFERS_MAX 1024 /* buffers of one sendmsg(2): IOV_MAX on Linux */
 /* The kernel closes a connection if sent data is not acknowledged for this
-** long, also if the peer is alive and does not read. */
+** long, even if the peer is alive and has merely stopped reading. */
 #define UNACKNOWLEDGED_MS 5000
 /* Maximum number of bytes encrypted in one step. It bounds the buffer of
 ** OpenSSL and the work that is done before the socket has room. */
@@ -27,8 +27,8 @@
 
 /* ---- slices ------------------------------------------------------------ */
 
-/* A slice that continues the last one is merged with it, because the kernel
-** copies one large buffer faster than many small ones. */
+/* A slice that directly follows the previous slice in memory is merged with it,
+** because the kernel copies one large buffer faster than many small ones. */
 static int slices_push (struct real_slices *slices, struct raft_slice slice) {
   struct raft_slice *last
     = slices->count > 0 ? &slices->items[slices->count - 1] : NULL;
@@ -207,7 +207,8 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
   if (ioctl (real_stream_descriptor (stream), SIOCOUTQ, &in_kernel) != 0) {
     in_kernel = 0;
   }
-  /* 'flying' contains the whole write until its last byte is accepted. */
+  /* The size of 'flying' is not used here, because it still includes the bytes
+  ** of the pending write that the kernel has already accepted. */
   *waiting = stream->queued.bytes + (uint64_t)in_kernel
              + uv_stream_get_write_queue_size (
                  (const uv_stream_t *)&stream->tcp);
@@ -216,7 +217,7 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
 
 raft_time real_stream_unread (struct real_stream *stream, raft_time now) {
   uint64_t waiting = 0;
-  /* An idle connection costs no system call. */
+  /* The system call is skipped if all data is already acknowledged. */
   uint64_t taken = stream->taken == stream->accepted
                      ? stream->taken
                      : real_stream_acknowledged (stream, &waiting);

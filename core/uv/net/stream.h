@@ -5,12 +5,12 @@
 ** All received bytes pass through wire/scan.h, which limits the size of
 ** objects. Data to send is collected until real_stream_flush, so there is one
 ** write per loop iteration; at most one write is pending. With TLS, data is
-** encrypted then, and waits for the end of the handshake.
+** encrypted during the flush, and stays queued until the handshake is complete.
 **
-** A damaged length could make a small message appear as a very large one,
-** which would absorb all following messages for minutes. The stream detects
-** this: if the beginning of further messages arrives inside one unfinished
-** object, the connection is closed. */
+** A corrupt length field could make a small message appear as a very large one,
+** which would absorb all following messages for minutes. The stream therefore
+** closes the connection if reads inside one unfinished object keep looking like
+** the start of a new message. */
 
 #ifndef RAFT_UV_NET_STREAM_H
 #define RAFT_UV_NET_STREAM_H
@@ -45,7 +45,8 @@ struct real_stream {
   const bool *is_broken;
   struct tls_session *tls; /* owned by the stream; NULL: plain text */
   uint64_t received;       /* total number of bytes from the socket */
-  struct raft_buffer in; /* uses raft_memory_plain: an incomplete object */
+  /* the incomplete object received so far; allocated from raft_memory_plain */
+  struct raft_buffer in;
   struct wire_scan scan;
   /* The prefix that every expected message has. NULL: anything may be
   ** received. */
@@ -63,8 +64,8 @@ struct real_stream {
   bool is_connected;
   bool is_closing;
   bool is_finishing;         /* close after all data is sent */
-  /* The peer may stop reading for as long as the owner allows. Otherwise the
-  ** kernel closes the connection after 5 s. */
+  /* If set, the owner decides how long the peer may go without reading. If not
+  ** set, the kernel closes such a connection after 5 s. */
   bool may_stop_reading;
   uint64_t taken;            /* see real_stream_unread */
   raft_time taken_at;
@@ -74,7 +75,8 @@ struct real_stream {
   void (*on_readable) (struct real_stream *stream);
   /* Called when the TLS handshake is complete. May be NULL. */
   void (*on_secured) (struct real_stream *stream);
-  /* While this is set, it receives all plain bytes instead of 'on_object'. */
+  /* While this callback is set, it receives all application data unparsed, and
+  ** 'on_object' is not called. */
   void (*on_bytes) (struct real_stream *stream, const uint8_t *data,
                     size_t size);
   /* Called for each complete object. 'data' is valid during the call. */
@@ -82,8 +84,9 @@ struct real_stream {
                      size_t size);
   /* Called before and after the objects of one read. May be NULL. */
   void (*on_batch) (struct real_stream *stream, bool begins);
-  /* Called before libuv takes over bytes for which the socket has no room. Only
-  ** such a write can raise SIGPIPE, while 'is_writing' is set. May be NULL. */
+  /* Called when the socket is full, before the remaining bytes are passed to
+  ** uv_write. Only that write can raise SIGPIPE, and 'is_writing' is set while
+  ** it is pending. May be NULL. */
   void (*on_congested) (struct real_stream *stream);
   /* Called when bytes of an incomplete object were received. May be NULL. */
   void (*on_progress) (struct real_stream *stream);
@@ -97,8 +100,8 @@ struct real_stream {
 RAFT_HIDDEN_BEGIN
 
 /* Initialises a TCP stream. The caller has set 'chunk', 'writes', 'is_broken',
-** 'owner' and the three functions, and all other fields to 0. Returns 0 or a
-** libuv error. */
+** 'owner' and the callbacks, and all other fields to 0. Returns 0 or a libuv
+** error. */
 int real_stream_init (struct real_stream *stream, uv_loop_t *loop);
 
 /* Like real_stream_init, for a Unix domain socket. */
@@ -112,9 +115,10 @@ void real_stream_set_limits (struct real_stream *stream,
 ** reading. Returns 0 or a libuv error. */
 int real_stream_start (struct real_stream *stream);
 
-/* On an outgoing connection, after real_stream_start: begins a TLS handshake
-** with 'member' (0: any), which the next flush sends. Calls 'on_secured' when
-** it is complete, or at once if 'folder' is NULL. Returns 0 or UV_ENOMEM. */
+/* Begins a TLS handshake with 'member' (0: any member) on an outgoing
+** connection. Call this after real_stream_start. The next flush sends the first
+** handshake message. Calls 'on_secured' when the handshake is complete, or at
+** once if 'folder' is NULL. Returns 0 or UV_ENOMEM. */
 int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
                         raft_id member,
                         void (*on_secured) (struct real_stream *stream));
@@ -122,17 +126,20 @@ int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
 /* Stops or resumes reading. Returns 0 or a libuv error. */
 int real_stream_pause (struct real_stream *stream, bool yes);
 
-/* For 'on_readable': looks at the next byte without reading it, and returns
-** false if there is none; or reads one chunk. Both may call 'on_end'. */
+/* These functions are for use in 'on_readable'. real_stream_peek gets the next
+** byte without consuming it, and returns false if no byte is available.
+** real_stream_read reads one chunk. Both may call 'on_end'. */
 bool real_stream_peek (struct real_stream *stream, uint8_t *byte);
 void real_stream_read (struct real_stream *stream);
-/* For 'on_bytes', after it has changed the callbacks: passes the bytes on. */
+/* Passes bytes to the stream's current callbacks. 'on_bytes' uses this to hand
+** on its data after it has installed other callbacks. */
 void real_stream_deliver (struct real_stream *stream, const uint8_t *data,
                           size_t size);
 
 /* Returns the socket, or -1. */
 int real_stream_descriptor (const struct real_stream *stream);
-/* For 'on_end': see tls_session_problem. NULL without TLS. */
+/* Returns tls_session_problem of the stream's session, or NULL without TLS.
+** Meant for use in 'on_end'. */
 const char *real_stream_problem (const struct real_stream *stream);
 
 /* Queues a slice and takes ownership of the reference.
@@ -153,15 +160,16 @@ size_t real_stream_unsent (const struct real_stream *stream);
 uint64_t real_stream_acknowledged (const struct real_stream *stream,
                                    uint64_t *waiting);
 
-/* Returns for how long the peer has taken no data although some waits, as far
-** as the calls of this function show. */
+/* Returns how long data has been waiting without the peer accepting any of it.
+** Progress is sampled only when this function is called. */
 raft_time real_stream_unread (struct real_stream *stream, raft_time now);
 
 /* Calls 'on_end', unless the stream is being closed. */
 void real_stream_end (struct real_stream *stream, int status);
 
-/* Close the stream after all data is sent, or immediately. Only 'closed' is
-** called afterwards. */
+/* real_stream_finish closes the stream after all data is sent, and
+** real_stream_close closes it immediately. After either call, 'closed' is the
+** only callback that still runs. */
 void real_stream_finish (struct real_stream *stream);
 void real_stream_close (struct real_stream *stream);
 

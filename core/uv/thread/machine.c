@@ -10,8 +10,9 @@
 
 #include "base/limit.h"
 
-/* Larger results are copied here instead of on the member's thread, because
-** allocating and filling a new MiB takes milliseconds. */
+/* Results above this size are copied on the apply thread instead of on the
+** member's thread, because allocating and filling a new MiB takes
+** milliseconds. */
 #define APART_BYTES (16 * RAFT_KIB)
 
 static void submit (struct port_machine *port,

@@ -21,7 +21,8 @@ struct real_apply {
   struct raft_durations took; /* batch times; used by the loop's thread */
   raft_time batch_us;       /* duration of the current batch */
   void *owner;
-  /* Set by the caller: calls request->done under the owner's guard. */
+  /* Set by the caller. This function must call request->done inside the owner's
+  ** guard, which catches failed assertions. */
   void (*complete) (void *owner, struct machine_request *request);
 };
 

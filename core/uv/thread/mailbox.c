@@ -70,8 +70,9 @@ void real_mailbox_free (struct real_mailbox *mailbox) {
 
 /* ---- the descriptor ---------------------------------------------------- */
 
-/* The descriptor is readable while the pipe contains a byte. There is one byte
-** while records wait, and one more after the member has ended. */
+/* The descriptor is readable while the pipe contains a byte. The pipe holds one
+** byte while trace records are queued, and gets another byte after the member
+** has ended. */
 static void make_readable (struct real_mailbox *mailbox) {
   ssize_t ignored = write (mailbox->descriptors[1], "", 1);
   (void)ignored;
@@ -115,7 +116,7 @@ void real_mailbox_set_phase (struct real_mailbox *mailbox,
     mailbox->detail = *detail;
   }
   if (phase == REAL_ENDED) {
-    make_readable (mailbox); /* and stays readable */
+    make_readable (mailbox); /* the descriptor stays readable from now on */
   }
   uv_cond_broadcast (&mailbox->changed);
   uv_mutex_unlock (&mailbox->mutex);

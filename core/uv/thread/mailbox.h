@@ -7,8 +7,8 @@
 ** readable while there are records to take, and after the member has ended.
 **
 ** If the host is too slow, new records are counted and dropped; the member
-** never waits. No assertion may be evaluated while the lock is held, since it
-** could leave the lock locked. */
+** never waits. No assertion may be evaluated while the lock is held, since a
+** failed assertion would skip the unlock. */
 
 #ifndef RAFT_UV_THREAD_MAILBOX_H
 #define RAFT_UV_THREAD_MAILBOX_H
@@ -78,7 +78,8 @@ enum real_phase real_mailbox_phase (struct real_mailbox *mailbox,
 /* Waits until the member has opened or failed to open. Returns true if it has
 ** opened, even if it has ended since; its records can still be taken. */
 bool real_mailbox_await (struct real_mailbox *mailbox);
-/* Announces request number 'call' and returns it. */
+/* Records that the host is waiting for the response to request number 'call'.
+** Returns 'call'. */
 uint32_t real_mailbox_call (struct real_mailbox *mailbox, uint32_t call);
 /* Waits up to 'bound_us' for the response and moves it to 'answer', which must
 ** be empty and use raft_memory_plain.

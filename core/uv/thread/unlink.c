@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #define LARGE_BYTES (1024 * 1024)
-#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024) /* of free disk space */
+/* Files are freed in the background only if the disk has this much free
+** space. */
+#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024)
 
 static bool may_free_later (int directory, const char *name) {
   struct stat file;

@@ -4,8 +4,9 @@
 **
 ** Freeing the blocks and cached pages of a file can take a millisecond per MiB.
 ** The system does that when both its last name and its last descriptor are
-** gone. So the name is removed at once, and another thread closes a descriptor.
-** Truncating in steps would damage a snapshot that is still being read. */
+** gone. So the file is opened and then unlinked, and another thread closes the
+** descriptor. Truncating in steps would damage a snapshot that is still being
+** read. */
 
 #ifndef RAFT_UV_THREAD_UNLINK_H
 #define RAFT_UV_THREAD_UNLINK_H
@@ -15,9 +16,11 @@
 
 #include "base/types.h"
 
-#define REAL_UNLINK_THREADS 8 /* a further removal waits for the oldest */
+/* If this many threads are busy, the next removal waits for the oldest
+** thread. */
+#define REAL_UNLINK_THREADS 8
 
-/* All zeros is a valid start. */
+/* A zeroed struct is ready for use. */
 struct real_unlinker {
   pthread_t threads[REAL_UNLINK_THREADS];
   pid_t started_by[REAL_UNLINK_THREADS]; /* 0: no thread */
@@ -26,7 +29,8 @@ struct real_unlinker {
 
 RAFT_HIDDEN_BEGIN
 
-/* Like unlinkat. If the disk is nearly full, the space is free on return. */
+/* Like unlinkat. If the disk is nearly full, the file's space is freed before
+** the function returns. */
 int real_unlink (struct real_unlinker *unlinker, int directory,
                  const char *name);
 /* Waits until all removed files are freed. */

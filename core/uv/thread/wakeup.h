@@ -30,8 +30,8 @@ RAFT_HIDDEN_BEGIN
 ** Errors: RAFT_ENOMEM, also if no file descriptors are left. */
 int real_wakeup_start (struct real_wakeup *wakeup, uv_loop_t *loop);
 void real_wakeup_send (const struct real_wakeup *wakeup); /* from any thread */
-/* Stops. There must be no further signals. The struct must stay valid until
-** the loop has closed its handles. */
+/* Closes the wakeup. No thread may call real_wakeup_send afterwards. The struct
+** must stay valid until the loop has closed its handles. */
 void real_wakeup_end (struct real_wakeup *wakeup);
 
 RAFT_HIDDEN_END

@@ -45,15 +45,15 @@ static bool can_wait (const struct real_worker *worker, const void *job) {
          && worker->can_wait (job, worker->first);
 }
 
-/* Adds a duration to the moving average. One very long job counts little, so a
-** single pause does not end inline jobs. */
+/* Adds a duration to the moving average. The duration is capped, so that a
+** single slow job does not stop later jobs from running inline. */
 static void note_duration (struct real_worker *worker, uint64_t took_ns) {
   took_ns = took_ns < 4 * SHORT_NS ? took_ns : 4 * SHORT_NS;
   worker->typical_ns = (7 * worker->typical_ns + took_ns) / 8;
 }
 
-/* Performs the first job. The caller holds the mutex, which is released
-** meanwhile. Returns whether the loop should complete the job now. */
+/* Performs the first job. The caller holds the mutex, which is released while
+** the job runs. Returns whether the loop should complete the job now. */
 static bool perform_first (struct real_worker *worker) {
   void *job = take (worker, &worker->first);
   worker->performing = job;

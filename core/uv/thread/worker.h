@@ -2,9 +2,9 @@
 **
 ** worker.h - a thread that performs jobs in order.
 **
-** Jobs are kept in two lists, one to do and one done, both protected by one
-** lock. A job is any struct with a field 'void *runtime_data'. The lists use
-** that field as the link, so no memory is allocated for them.
+** Jobs are kept in a list of pending jobs and a list of finished jobs, both
+** protected by one lock. A job is any struct with a field 'void *runtime_data'.
+** The lists use that field as the link, so no memory is allocated for them.
 **
 ** Invariant: 'complete' is called exactly once per job, on the loop's thread,
 ** in the order of submission, and never from inside submit.
@@ -45,8 +45,9 @@ struct real_worker {
   void *last_done;
   bool is_woken;           /* the loop was woken and has not run yet */
   bool allows_inline;
-  /* The jobs to do wait for the runner thread. Only the loop's thread writes
-  ** this flag, so it can read it without the lock. */
+  /* Set if the pending jobs are to be performed by the runner thread. Only the
+  ** loop's thread writes this flag, so that thread can read it without the
+  ** lock. */
   bool has_inline_jobs;
   bool is_claimed;         /* the runner thread is performing the jobs */
   uint64_t typical_ns;     /* moving average of the durations of jobs */
@@ -93,11 +94,13 @@ uint64_t real_worker_wakes (struct real_worker *worker);
 
 /* ---- for the runner ----------------------------------------------------- */
 
-/* Forbidding inline jobs gives the queued ones to the worker's thread. */
+/* Allows or forbids inline jobs. When they are forbidden, inline jobs that are
+** already queued are handed to the worker's thread. */
 void real_worker_allow_inline (struct real_worker *worker, bool yes);
 bool real_worker_has_inline_jobs (const struct real_worker *worker);
-/* Reserves the inline jobs. Call this before leaving the loop: the worker
-** cannot end until real_worker_perform_claimed has returned. */
+/* Reserves the inline jobs for the runner thread, which must call this before
+** it releases the loop. The worker then cannot end until
+** real_worker_perform_claimed has returned. */
 void real_worker_claim (struct real_worker *worker);
 void real_worker_perform_claimed (struct real_worker *worker);
 /* Calls 'complete' for the jobs that are done. */

@@ -2,7 +2,9 @@
 **
 ** authority.c - issues and revokes certificates (RFC 5280). */
 
-#define OPENSSL_NO_FILENAMES /* or OPENSSL_free stores the path of this file */
+/* Keeps OPENSSL_free from embedding the path of this source file in the
+** binary. */
+#define OPENSSL_NO_FILENAMES
 
 #include "uv/tls/authority.h"
 
@@ -17,7 +19,7 @@
 #define SERIAL_BITS 127
 #define HOST_MAX 256
 
-/* Everything that one operation holds. */
+/* The resources of one operation, which end_work frees together. */
 struct work {
   STACK_OF (X509) *authorities;
   X509 *issuer;          /* one of the authority's certificates, or 'made' */
@@ -45,7 +47,8 @@ static BIO *open_text (struct work *work, const char *text) {
   return work->text;
 }
 
-/* Notes the status of reading or checking 'what'. Returns whether it is 0. */
+/* If 'status' is an error, records it and prefixes its message with 'what'.
+** Returns whether 'status' is RAFT_OK. */
 static bool note (struct work *work, const char *what, int status) {
   if (status != RAFT_OK) {
     struct raft_detail inner = *work->why;
@@ -170,7 +173,8 @@ static bool sign_certificate (struct work *work, EVP_PKEY *key) {
          && PEM_write_bio_X509 (open_text (work, NULL), work->made);
 }
 
-/* A part of the serial number tells two authorities of one cluster apart. */
+/* The authority's name includes part of its serial number, so that two
+** authorities of the same cluster have different names. */
 int tls_make_authority (const char *cluster, const struct tls_order *order,
                         struct raft_buffer *out, struct tls_receipt *receipt,
                         struct raft_detail *why) {
@@ -238,7 +242,8 @@ static int read_cluster (const X509 *issuer, struct tls_identity *identity,
   return RAFT_OK;
 }
 
-/* A new certificate for a revoked key would make a stolen key usable again. */
+/* Reads the certificate to be renewed. A revoked certificate is refused,
+** because renewing it could make a stolen key usable again. */
 static int read_previous (struct work *work, const char *text,
                           struct tls_identity *identity) {
   struct raft_detail *why = work->why;

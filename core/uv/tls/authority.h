@@ -12,7 +12,7 @@
 #include "uv/tls/identity.h"
 
 struct tls_authority {
-  const char *certificates; /* one of them belongs to the key */
+  const char *certificates; /* one of these certificates matches the key */
   const char *key;
   const char *lists;        /* revocation lists; NULL: none */
 };
@@ -20,9 +20,11 @@ struct tls_authority {
 struct tls_order {
   const char *key;
   struct raft_client client; /* the name of a member is its id */
-  const char *hosts;         /* names and addresses, with commas; or NULL */
+  /* comma-separated host names and addresses, or NULL */
+  const char *hosts;
   /* An earlier certificate of 'key' that is not revoked, or NULL. The new
-  ** certificate keeps its role, and its hosts unless 'hosts' is set. */
+  ** certificate inherits the earlier certificate's role. It also inherits the
+  ** hosts, unless 'hosts' is set. */
   const char *previous;
   uint64_t seconds;          /* how long the certificate is valid */
 };
@@ -37,7 +39,8 @@ RAFT_HIDDEN_BEGIN
 
 int tls_make_key (struct raft_buffer *out, struct raft_detail *why);
 
-/* Makes a self-signed certificate from 'key' and 'seconds' of the order. */
+/* Creates a self-signed certificate. Uses only order->key and
+** order->seconds. */
 int tls_make_authority (const char *cluster, const struct tls_order *order,
                         struct raft_buffer *out, struct tls_receipt *receipt,
                         struct raft_detail *why);

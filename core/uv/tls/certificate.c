@@ -18,7 +18,8 @@ void tls_library_init (void) {
 
 /* ---- reading ------------------------------------------------------------ */
 
-/* Without this callback OpenSSL would prompt on the terminal. */
+/* Without this callback OpenSSL would prompt for a passphrase on the
+** terminal. */
 static int no_passphrase (char *text, int size, int is_writing, void *data) {
   (void)text;
   (void)size;
@@ -186,8 +187,9 @@ int tls_chain_verify (X509_STORE_CTX *store, struct raft_detail *why) {
   }
 }
 
-/* X509_V_FLAG_CRL_CHECK is not used: it refuses every certificate once a list
-** is overdue, or while one of several authorities has none. */
+/* X509_V_FLAG_CRL_CHECK is not used. With that flag, OpenSSL refuses
+** certificates when a revocation list is past its next update time, or when
+** their authority has no list. */
 int tls_chain_check_lists (STACK_OF (X509) *chain, STACK_OF (X509_CRL) *lists,
                            struct raft_detail *why) {
   for (int i = 0; i < sk_X509_CRL_num (lists); i++) {

@@ -20,8 +20,9 @@ RAFT_HIDDEN_BEGIN
 /* Initialises OpenSSL. May be called many times, on any thread. */
 void tls_library_init (void);
 
-/* Read all certificates, all lists (PEM, or one in DER), or one key. There is
-** at least one. The caller frees the result, also after an error. */
+/* These functions read all certificates, all revocation lists (in PEM, or a
+** single list in DER), or one key. They fail if the input has no such item. The
+** caller frees the result, even after an error. */
 int tls_read_certificates (BIO *in, STACK_OF (X509) **certificates,
                            struct raft_detail *why);
 int tls_read_lists (BIO *in, STACK_OF (X509_CRL) **lists,
@@ -34,7 +35,8 @@ const char *tls_name_text (const X509_NAME *name, char text[TLS_SUBJECT_MAX]);
 /* Returns the end of validity, in seconds since 1970. */
 uint64_t tls_certificate_expires (const X509 *certificate);
 
-/* Reads the identity. A certificate must have exactly one. */
+/* Reads the member or client identity from a certificate, which must contain
+** exactly one identity. */
 int tls_certificate_identity (const X509 *certificate,
                               struct tls_identity *identity,
                               struct raft_detail *why);

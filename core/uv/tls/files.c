@@ -15,7 +15,9 @@
 #include "base/checksum.h"
 
 #define FILE_BYTES_MAX (4 * 1024 * 1024)
-#define SHOWN_BYTES 80 /* bytes shown of a path, so that the message fits */
+/* Paths in error messages are shortened to this length, so that the message
+** fits. */
+#define SHOWN_BYTES 80
 
 static int blame_path (const char *path, struct raft_detail *why) {
   struct raft_detail what = *why;

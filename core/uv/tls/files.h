@@ -25,20 +25,22 @@ enum tls_file {
 };
 
 struct tls_files {
-  /* Absolute, because the host may change its working directory. */
+  /* The paths are absolute, because the host may change its working
+  ** directory. */
   char paths[TLS_FILE_COUNT][PATH_MAX];
   size_t given; /* offset of the part of each path that the user gave */
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* 'path' is a folder, or a certificate in it. For a client, 'member' is 0, and
-** the certificate is the folder's only client certificate, else tls.crt, else a
-** member's certificate. Errors: RAFT_EDENIED. */
+/* 'path' is a folder, or a certificate in it. A client passes 0 as 'member'. It
+** uses the folder's client certificate if there is exactly one, and otherwise
+** falls back to tls.crt and then to a member's certificate.
+** Errors: RAFT_EDENIED. */
 int tls_files_find (struct tls_files *files, const char *path, raft_id member,
                     struct raft_detail *why);
 
-/* Returns a number that changes when one of the files does. */
+/* Returns a number that changes when any of the files changes. */
 uint64_t tls_files_stamp (const struct tls_files *files);
 
 /* Errors: RAFT_ENOT_FOUND, RAFT_EDENIED. */

@@ -2,9 +2,10 @@
 **
 ** folder.c - loads a folder of certificates, and reloads it after changes.
 **
-** Authorities, certificate and key are replaced together, and only if they fit
-** each other: files that are being copied cause no outage. Revocation lists are
-** replaced separately, so that a mistake in another file cannot delay them. */
+** Authorities, certificate and key are replaced together, and only if they
+** match each other, so that a half-finished update of the files causes no
+** outage. Revocation lists are replaced separately, so that a mistake in
+** another file cannot delay them. */
 
 #include "uv/tls/folder.h"
 
@@ -20,8 +21,9 @@
 
 struct credentials {
   STACK_OF (X509) *authorities;
-  STACK_OF (X509) *own;   /* as in the file: ours, then intermediates */
-  STACK_OF (X509) *chain; /* verified, from ours to an authority */
+  STACK_OF (X509) *own;   /* our certificate, then any intermediates */
+  /* the verified chain from our certificate to an authority */
+  STACK_OF (X509) *chain;
   EVP_PKEY *key;
   SSL_CTX *context;
   struct tls_facts facts;
@@ -70,8 +72,9 @@ static int fail_in_library (struct raft_detail *why) {
                     reason != NULL ? reason : raft_error_text (RAFT_ENOMEM));
 }
 
-/* There are no tickets and no session cache: a resumed session would skip the
-** checks of its certificate. The authorities of the system are not trusted. */
+/* Session tickets and the session cache are disabled, because a resumed session
+** would skip the checks of its certificate. The authorities of the system are
+** not trusted. */
 static bool configure (SSL_CTX *context, const struct credentials *set) {
   X509_STORE *store = SSL_CTX_get_cert_store (context);
   bool ok = SSL_CTX_set_min_proto_version (context, TLS1_3_VERSION)
@@ -89,7 +92,8 @@ static bool configure (SSL_CTX *context, const struct credentials *set) {
   }
   for (int i = 0; ok && i < sk_X509_num (set->authorities); i++) {
     X509 *authority = sk_X509_value (set->authorities, i);
-    /* With these names a browser offers only certificates that fit. */
+    /* The authorities' names are sent to clients, so that a browser offers only
+    ** certificates that these authorities issued. */
     ok = X509_STORE_add_cert (store, authority)
          && SSL_CTX_add_client_CA (context, authority);
   }
@@ -186,7 +190,8 @@ static bool is_signed_by_any (X509_CRL *list, STACK_OF (X509) *signers) {
   return false;
 }
 
-/* A revocation list of another cluster would silently cancel all
+/* Checks that a trusted authority signed each revocation list. Otherwise,
+** installing another cluster's list by mistake would silently undo all
 ** revocations. */
 static int check_lists (const struct credentials *set,
                         STACK_OF (X509_CRL) *lists, struct raft_detail *why) {
@@ -269,8 +274,9 @@ static void load_folder (struct tls_folder *folder) {
   ERR_clear_error ();
 }
 
-/* After a failure the files are read again each second: a certificate may
-** become valid, or descriptors available, although no file changes. */
+/* After a failure the files are read again each second, even if they have not
+** changed. A certificate may have become valid since, or a shortage of
+** descriptors may have ended. */
 const char *tls_folder_refresh (struct tls_folder *folder) {
   uint64_t stamp = tls_files_stamp (&folder->files);
   time_t now = time (NULL);

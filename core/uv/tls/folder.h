@@ -3,8 +3,8 @@
 ** folder.h - the certificate, key, authorities and revocation lists that one
 ** member or client uses (files.h).
 **
-** A folder and its sessions belong to one thread at a time. It must outlive
-** them. */
+** A folder and its sessions belong to one thread at a time. The folder must
+** outlive its sessions. */
 
 #ifndef RAFT_UV_TLS_FOLDER_H
 #define RAFT_UV_TLS_FOLDER_H
@@ -25,16 +25,18 @@ struct tls_facts {
 
 RAFT_HIDDEN_BEGIN
 
-/* Reads and checks the files of 'member' of 'cluster', or with 0 and NULL those
-** of a client. Errors: RAFT_EDENIED, RAFT_ENOMEM, explained in *why. */
+/* Reads and checks the certificate files of 'member' in 'cluster'. A client
+** passes 0 and NULL for these arguments.
+** Errors: RAFT_EDENIED, RAFT_ENOMEM, explained in *why. */
 int tls_folder_open (struct tls_folder **folder, const char *path,
                      const char *cluster, raft_id member,
                      struct raft_detail *why);
 void tls_folder_free (struct tls_folder *folder); /* NULL is allowed */
 
 /* Reads the files again if they have changed. If they are unusable, the
-** previous contents stay in use. Returns the current problem, which may also be
-** that our own certificate has expired or was revoked; or NULL. */
+** previous contents stay in use. Returns a description of the current problem,
+** or NULL if there is none. Expiry or revocation of our own certificate also
+** counts as a problem. */
 const char *tls_folder_refresh (struct tls_folder *folder);
 
 /* The returned pointer stays valid; the facts change when files are

@@ -15,7 +15,8 @@ static int hex_digit (char c) {
 }
 
 /* Decodes the text from *at to the next colon or to 'end'. Control characters
-** are refused: a zero would cut the name, and others would forge log lines. */
+** are refused, because a zero byte would truncate the name and other control
+** characters could forge log lines. */
 static bool read_part (const char **at, const char *end, char *text,
                        size_t capacity) {
   size_t size = 0;
@@ -58,7 +59,7 @@ enum raft_access tls_access_of (const char *role) {
   return RAFT_ACCESS_NONE;
 }
 
-/* Returns 0 unless the text is an id without leading zeros. */
+/* Parses a member id. Returns 0 if the text is invalid or has leading zeros. */
 static raft_id id_of (const char *text) {
   raft_id id = 0;
   for (; *text >= '0' && *text <= '9'; text++) {

@@ -7,8 +7,8 @@
 **   urn:luaraft:CLUSTER:member:ID
 **   urn:luaraft:CLUSTER:ROLE:NAME
 **
-** CLUSTER and NAME are percent-encoded. The subject is not used: an existing
-** PKI may have issued any subject for another purpose. */
+** CLUSTER and NAME are percent-encoded. The subject is not used, because an
+** existing PKI may have issued any subject for another purpose. */
 
 #ifndef RAFT_UV_TLS_IDENTITY_H
 #define RAFT_UV_TLS_IDENTITY_H
@@ -27,7 +27,8 @@ struct tls_identity {
 
 RAFT_HIDDEN_BEGIN
 
-/* Returns RAFT_ACCESS_NONE unless a certificate may have this role. */
+/* Returns the access level for a role name, or RAFT_ACCESS_NONE if certificates
+** cannot have this role. */
 enum raft_access tls_access_of (const char *role);
 
 /* Returns false if the URI has none of the forms above. */

@@ -6,13 +6,14 @@
 **   SSL_get_error(3)  The thread's error queue is empty before each call. We
 **                     also leave it empty, for other users in the host.
 **   SSL_write(3)      Without SSL_MODE_ENABLE_PARTIAL_WRITE a write succeeds as
-**                     a whole. A memory BIO never asks for a repetition.
-**   SSL_shutdown(3)   Not after a fatal error, and no write follows. We do not
-**                     wait for the peer's close_notify: each message has a
-**                     length, so a truncated one is never used.
+**                     a whole. A memory BIO never asks for a retry.
+**   SSL_shutdown(3)   It must not be called after a fatal error, and nothing
+**                     may be written after it. We do not wait for the peer's
+**                     close_notify, because each message has a length, so a
+**                     truncated message is never used.
 **   openssl-threads(7) Objects are not for simultaneous use: no two threads
 **                     share a folder. An SSL_CTX is not changed after its first
-**                     SSL_new: new files get a new one. */
+**                     SSL_new, so reloading the files creates a new SSL_CTX. */
 
 #include "uv/tls/session.h"
 
@@ -183,8 +184,8 @@ void tls_session_receive (struct tls_session *session, const void *data,
   }
 }
 
-/* OpenSSL's error queue is nearly always empty, and looking costs less than
-** clearing. */
+/* OpenSSL's error queue is nearly always empty, and checking the queue is
+** cheaper than clearing it. */
 static void clear_errors (void) {
   if (ERR_peek_error () != 0) {
     ERR_clear_error ();

@@ -6,7 +6,8 @@
 **   to the peer   ◄─ tls_session_output  ◄─ tls_session_write ◄─ plain bytes
 **
 ** A handshake succeeds only if the peer's certificate is valid and names a
-** member or client of our cluster. A client may also send none. */
+** member or client of our cluster. A client may also connect without a
+** certificate. */
 
 #ifndef RAFT_UV_TLS_SESSION_H
 #define RAFT_UV_TLS_SESSION_H
@@ -30,8 +31,9 @@ enum tls_state {
 
 RAFT_HIDDEN_BEGIN
 
-/* Start a session as the server, or as the client of 'member' (0: of any
-** member). Both refresh the folder. NULL: out of memory. */
+/* These functions start a session as the TLS server, or as a client that
+** expects to reach 'member' (0: any member). Both reload changed certificate
+** files. They return NULL if memory runs out. */
 struct tls_session *tls_session_accept (struct tls_folder *folder);
 struct tls_session *tls_session_connect (struct tls_folder *folder,
                                          raft_id member);
@@ -40,8 +42,8 @@ void tls_session_free (struct tls_session *session); /* NULL is allowed */
 /* Copies bytes from the peer, and continues the handshake. */
 void tls_session_receive (struct tls_session *session, const void *data,
                           size_t size);
-/* Returns the number of plain bytes that it has copied to 'data'. Call it until
-** it returns less than 'capacity'. */
+/* Copies decrypted bytes to 'data' and returns their number. Call it until it
+** returns less than 'capacity'. */
 size_t tls_session_read (struct tls_session *session, uint8_t *data,
                          size_t capacity);
 
@@ -49,20 +51,23 @@ size_t tls_session_read (struct tls_session *session, uint8_t *data,
 ** Returns false if the session has failed. */
 bool tls_session_write (struct tls_session *session,
                         const struct raft_slice *slices, size_t count);
-/* Writes close_notify, once. */
+/* Writes the TLS close_notify alert, unless it was already written. */
 void tls_session_shut_down (struct tls_session *session);
-/* Takes the bytes for the peer; there may be none. The caller releases them.
+/* Moves the bytes that are ready to be sent into *bytes, which may be empty.
+** The caller releases the slice.
 ** Errors: RAFT_ENOMEM. */
 int tls_session_output (struct tls_session *session, struct raft_slice *bytes);
 
 enum tls_state tls_session_state (const struct tls_session *session);
-/* Returns why the session is not open, for a connection that has ended. NULL:
-** TLS is not the reason. */
+/* Returns a description of the TLS problem that ended the connection, or NULL
+** if TLS was not the cause. */
 const char *tls_session_problem (const struct tls_session *session);
-/* NULL: the handshake is not complete, or the peer has no certificate. */
+/* Returns the peer's identity, or NULL if the handshake is not complete or the
+** peer has no certificate. */
 const struct tls_identity *tls_session_peer (const struct tls_session *session);
-/* Checks the peer's certificate again, against the clock and the folder as it
-** was last read. Errors: RAFT_EDENIED. */
+/* Checks the peer's certificate again, against the current time and the most
+** recently loaded authorities and revocation lists.
+** Errors: RAFT_EDENIED. */
 int tls_session_check (const struct tls_session *session,
                        struct raft_detail *why);
 

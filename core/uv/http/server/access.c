@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** access.c - who may make a request.
+** access.c - decides whether an HTTP request is allowed.
 **
-** A browser sends its user's certificate, and reaches loopback addresses, also
-** for the scripts of other sites. Origin shows such a script. If the site lets
-** its own name resolve to the member (DNS rebinding), Host shows it; that is
-** not possible with a numeric address.
+** A script from another site can make a browser send requests with the user's
+** certificate, or to loopback addresses. The Origin header reveals such
+** requests. If the site makes its own name resolve to the member (DNS
+** rebinding), the Host header reveals that instead. Rebinding is not possible
+** with a numeric address.
 **
 ** The member itself checks the role of each call, as for any other client. */
 
@@ -42,7 +43,8 @@ static bool is_known_host (const struct http_context *context,
          || http_list_has (options->http.hosts, host, size);
 }
 
-/* Accepts https:// also on a plain connection: a proxy may have ended TLS. */
+/* Accepts an https:// origin even on an unencrypted connection, because a proxy
+** may have terminated TLS. */
 static bool is_own_origin (const char *origin, const char *host, bool has_tls) {
   size_t scheme = strncmp (origin, "https://", 8) == 0              ? 8
                   : !has_tls && strncmp (origin, "http://", 7) == 0 ? 7 : 0;
@@ -50,7 +52,8 @@ static bool is_own_origin (const char *origin, const char *host, bool has_tls) {
 }
 
 bool http_check_site (struct http_connection *connection) {
-  const char *host = connection->request.headers.host; /* none in HTTP/1.0 */
+  /* HTTP/1.0 requests may have no Host header. */
+  const char *host = connection->request.headers.host;
   const char *origin = connection->request.headers.origin;
   if (host != NULL && !is_known_host (connection->daemon->context, host)) {
     return http_refuse (connection, MHD_HTTP_MISDIRECTED_REQUEST, RAFT_EDENIED,

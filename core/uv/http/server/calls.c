@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** calls.c - the routes, and the calls of the member that they stand for. */
+** calls.c - maps each HTTP route to RPC calls to the member. */
 
 #include "base/checksum.h"
 #include "uv/http/server/field.h"
@@ -47,7 +47,8 @@ void http_call (struct http_connection *connection, const char *method,
   http_connection_become (connection, HTTP_CALLING);
 }
 
-/* 'status' is the result of encoding the params. Clears the params. */
+/* Makes the call and then clears 'params'. 'status' tells whether encoding the
+** params succeeded. */
 static void call_encoded (struct http_connection *connection,
                           const char *method, struct raft_buffer *params,
                           int status) {
@@ -83,7 +84,8 @@ void http_call_on_answer (struct http_connection *connection,
 
 /* ---- the routes --------------------------------------------------------- */
 
-/* Replaces the JSON in request.bytes with its value, or responds. */
+/* Converts the JSON in request.bytes to an encoded value. On failure, sends an
+** error response and returns false. */
 static bool read_body (struct http_connection *connection) {
   struct http_request *request = &connection->request;
   size_t most = connection->daemon->context->options->limits.entry_bytes
@@ -140,8 +142,9 @@ static void start_status (struct http_connection *connection) {
   http_call (connection, "status", no_params);
 }
 
-/* "members" is an admin request, but anyone who may read the status may make
-** it: it changes nothing, and the status lists the members too. */
+/* The "members" call normally needs admin rights. Here the right to read the
+** status is enough, because the call changes nothing and the status lists the
+** members too. */
 static void start_members (struct http_connection *connection) {
   if (raft_access_allows (connection->request.access, RAFT_RIGHT_STATUS)) {
     connection->request.access = RAFT_ACCESS_ADMIN;

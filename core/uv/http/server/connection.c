@@ -2,16 +2,18 @@
 **
 ** connection.c - connections of the HTTP thread: phases, deadlines, closing.
 **
-** The library's own timeout begins again with every byte, so a slow request
-** would never end. Here each phase has a deadline.
+** The timeout of libmicrohttpd restarts with every byte, so a client that sends
+** slowly would never time out. This file therefore gives each phase of a
+** request a deadline.
 **
-** A socket that is closed with unread bytes sends a reset, and the client loses
-** the refusal that it has not read yet. So the rest of a refused request is
-** read and dropped, for as long as a request may take (RFC 9112, 9.6).
+** Closing a socket that has unread data sends a TCP reset, which can make the
+** client lose an error response that it has not read yet. So the rest of a
+** refused request is read and dropped, up to the time limit for a request (RFC
+** 9112, 9.6).
 **
-** Suspending and resuming a connection costs three system calls; the request
-** itself costs two. So a POST is not suspended at first: the library polls for
-** its response in each run. */
+** Suspending and resuming a connection costs three system calls, while the
+** request itself costs only two. A POST is therefore not suspended at first.
+** Instead, libmicrohttpd polls for the response in each MHD_run. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +23,8 @@
 #include "uv/http/server/inside.h"
 
 #define POLLED_MS 20
-#define POLLED_MOST 256 /* connections; each run visits all of them */
+/* Maximum number of polled connections. Each MHD_run visits all of them. */
+#define POLLED_MOST 256
 
 static bool is_waiting_phase (enum http_phase phase) {
   return phase == HTTP_CALLING || phase == HTTP_RENDERING;
@@ -88,7 +91,8 @@ void http_connection_become (struct http_connection *connection,
   http_connection_set_advanced (connection, !is_waiting_phase (phase));
   connection->phase = phase;
   connection->is_probed = false;
-  /* Headers and body share one deadline, and so do all calls of a request. */
+  /* The headers and the body share one deadline. Likewise, all RPC calls made
+  ** for one request share one deadline. */
   if (phase != HTTP_BODY && !(phase == HTTP_CALLING && before == phase)) {
     connection->deadline_ms = uv_now (&daemon->loop)
                               + phase_time (connection) / RAFT_MILLISECOND;
@@ -179,8 +183,8 @@ void http_connection_notify (void *owner, struct MHD_Connection *library,
   struct http_daemon *daemon = owner;
   struct http_connection *connection = *state;
   if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-    /* Without threads of its own, the library calls this from inside
-    ** MHD_add_connection. */
+    /* libmicrohttpd runs without threads of its own here, so it calls this
+    ** function from inside MHD_add_connection. */
     daemon->connections->library = library;
     *state = daemon->connections;
     return;
@@ -214,7 +218,8 @@ void http_connection_open (struct http_daemon *daemon, struct http_link *link) {
   }
   daemon->connections = connection;
   http_connection_become (connection, HTTP_IDLE);
-  /* After a failure the library may or may not have reported the end. */
+  /* If adding fails, libmicrohttpd may or may not have already reported the
+  ** connection as closed. */
   if (MHD_add_connection (daemon->library, link->descriptor, &address,
                           sizeof address) == MHD_NO
       && link->connection != NULL && connection->phase == HTTP_IDLE) {
@@ -247,8 +252,8 @@ static void expire_phase (struct http_connection *connection) {
   cut_connection (connection);
 }
 
-/* The library overlooks an end of file that arrives together with data. The
-** shutdown only makes it read again. */
+/* libmicrohttpd misses an end of file that arrives together with data. Shutting
+** down the read side makes the library read again and notice it. */
 static void probe_end_of_file (struct http_connection *connection) {
   char byte;
   connection->is_probed = connection->phase == HTTP_IDLE;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** daemon.c - the HTTP thread: its loop around libmicrohttpd, and the thread of
-** pages. */
+** daemon.c - the HTTP thread, which runs libmicrohttpd in an event loop, and
+** the thread that renders pages. */
 
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,13 +10,15 @@
 #include "wire/value.h"
 
 #define DEADLINES_MS 50 /* how often deadlines are checked */
-#define POLL_MS 5       /* between runs while a connection is polled */
-/* Runs of the library that take a response, send it, end its request and read
-** the next request. */
+#define POLL_MS 5       /* interval of MHD_run while a connection is polled */
+/* libmicrohttpd needs this many calls of MHD_run to pick up a response, send
+** it, finish the request and read the next request. */
 #define RUNS_IN_A_ROW 4
-#define PAGES_END_US (24 * 3600 * RAFT_SECOND) /* pages limit their own time */
+/* How long to wait for the rendering thread to end. In effect there is no
+** limit, because rendering has its own timeout. */
+#define PAGES_END_US (24 * 3600 * RAFT_SECOND)
 
-/* ---- the thread of pages ------------------------------------------------ */
+/* ---- the rendering thread ----------------------------------------------- */
 
 static void render_page (void *owner, void *job) {
   struct http_daemon *daemon = owner;
@@ -95,15 +97,16 @@ static void on_wait_over (uv_timer_t *timer) {
 
 static uint64_t time_to_next_run (struct http_daemon *daemon) {
   MHD_UNSIGNED_LONG_LONG wait_ms;
-  if (daemon->polled > 0) { /* the library's timeout would always be 0 */
+  /* While connections are polled, MHD_get_timeout would always report 0. */
+  if (daemon->polled > 0) {
     return daemon->advanced > 0 ? 0 : POLL_MS;
   }
   return MHD_get_timeout (daemon->library, &wait_ms) == MHD_YES
              && wait_ms < DEADLINES_MS ? wait_ms : DEADLINES_MS;
 }
 
-/* Deadlines are checked after the runs, so that a pause of this thread does not
-** end a request that has arrived in time. */
+/* Deadlines are checked only after libmicrohttpd has run. Otherwise a stall of
+** this thread could time out a request that arrived in time. */
 static void run_library (uv_prepare_t *prepare) {
   struct http_daemon *daemon = prepare->data;
   unsigned runs = 0;
@@ -124,7 +127,8 @@ static void run_library (uv_prepare_t *prepare) {
   }
 }
 
-/* This thread has inherited the raised priority of the member's thread. */
+/* Resets this thread to normal priority, because it has inherited the raised
+** priority of the member's thread. */
 static void take_usual_priority (void) {
   int nice = 0;
   if (uv_os_getpriority (getpid (), &nice) == 0) {
@@ -148,7 +152,7 @@ static void run_daemon (void *argument) {
 
 /* ---- start and end ------------------------------------------------------ */
 
-/* The library determines these parameters. */
+/* The parameter list that libmicrohttpd requires of a request handler. */
 #define HANDLER_PARAMETERS                                                    \
   void *daemon, struct MHD_Connection *library, const char *path,             \
   const char *method, const char *version, const char *data, size_t *size,    \
@@ -169,8 +173,8 @@ static bool start_library (struct http_daemon *daemon) {
     /* the member enforces its own limit on connections */
     MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
     MHD_OPTION_CONNECTION_MEMORY_LIMIT, HTTP_CONNECTION_MEMORY,
-    /* Before version 1, this option only adds two checks that we make
-    ** too, with a refusal in JSON. */
+    /* Off before libmicrohttpd 1.0, where it only adds two checks that we make
+    ** ourselves and report in JSON. */
     MHD_OPTION_STRICT_FOR_CLIENT, MHD_VERSION >= 0x01000000,
     MHD_OPTION_NOTIFY_CONNECTION, http_connection_notify, daemon,
     MHD_OPTION_URI_LOG_CALLBACK, http_request_begin, daemon,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** field.c - the values of headers and of parameters in URLs. */
+** field.c - parses the values of headers and URL parameters. */
 
 #include "uv/http/server/field.h"
 
@@ -47,7 +47,7 @@ size_t http_host_size (const char *authority) {
 
 struct wire_view http_key_of (const char *value) {
   size_t size = strlen (value);
-  /* Older versions of the library leave white space at the end. */
+  /* Older versions of libmicrohttpd do not strip trailing white space. */
   while (size > 0 && (value[size - 1] == ' ' || value[size - 1] == '\t')) {
     size--;
   }
@@ -80,7 +80,7 @@ bool http_read_duration (const char *text, raft_time *us) {
                   ? point
                   : point + 1 + strspn (text + point + 1, DECIMAL_DIGITS);
   uint64_t digits = 0, divisor = 1;
-  if (point == 0 || size > 9) { /* more could overflow */
+  if (point == 0 || size > 9) { /* more digits could overflow */
     return false;
   }
   for (size_t i = 0; i < size; i++) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** field.h - the values of headers and of parameters in URLs. */
+** field.h - parses the values of headers and URL parameters. */
 
 #ifndef RAFT_UV_HTTP_SERVER_FIELD_H
 #define RAFT_UV_HTTP_SERVER_FIELD_H
@@ -11,13 +11,13 @@ RAFT_HIDDEN_BEGIN
 
 /* Whether all bytes are ASCII characters other than controls and the space. */
 bool http_is_printable (const char *text, size_t size);
-/* Whether a list such as "a,b" has the word, in upper or lower case. */
+/* Returns whether a comma-separated list contains 'word', ignoring case. */
 bool http_list_has (const char *list, const char *word, size_t size);
-/* Whether a Content-Type, which may be NULL, is that of JSON. */
+/* Returns whether a Content-Type value, which may be NULL, denotes JSON. */
 bool http_is_json_type (const char *type);
 /* Returns the length of the host in "host", "host:port" or "[::1]:port". */
 size_t http_host_size (const char *authority);
-/* Returns an Idempotency-Key without the quotation marks that it may have. */
+/* Returns the value of an Idempotency-Key header without surrounding quotes. */
 struct wire_view http_key_of (const char *value);
 
 /* Reads a whole number of at most 15 digits. */

@@ -10,10 +10,12 @@
 #include "uv/http/server/field.h"
 #include "uv/http/server/inside.h"
 
-/* The library builds the headers of the response in the memory that the request
-** has left. If they did not fit, an applied command would get no response. */
+/* libmicrohttpd builds the response headers in the part of the connection's
+** memory that the request did not use. This limit leaves room for them, because
+** otherwise a command could be applied and get no response. */
 #define HEADERS_MOST (HTTP_CONNECTION_MEMORY - 1024)
-#define ITEM_BYTES 64 /* the library's record of a header, cookie, parameter */
+/* Memory that libmicrohttpd needs to track one header, cookie or parameter. */
+#define ITEM_BYTES 64
 
 #define KNOWN(name, field)                                                    \
   { name, sizeof (name) - 1, offsetof (struct http_headers, field) }
@@ -30,8 +32,8 @@ static const struct {
 
 struct header_survey {
   struct http_headers *headers;
-  size_t bytes;         /* of the library's memory */
-  const char *repeated; /* the name of a header, or NULL */
+  size_t bytes;         /* memory that the request uses in libmicrohttpd */
+  const char *repeated; /* name of a header that occurs twice, or NULL */
   bool has_bad_name;
 };
 
@@ -58,8 +60,9 @@ static enum MHD_Result survey_item (void *argument, enum MHD_ValueKind kind,
   size_t size = strlen (name);
   survey->bytes += ITEM_BYTES;
   if (kind == MHD_HEADER_KIND) {
-    /* Before version 1, the library appends a continuation line to a copy of
-    ** the name. The copy lies behind the value. */
+    /* Before version 1.0, libmicrohttpd appends a continuation line to a copy
+    ** of the header name. We detect this by the copy's address, which is higher
+    ** than the value's. */
     survey->has_bad_name |= size == 0 || !http_is_printable (name, size)
                             || (MHD_VERSION < 0x01000000 && name > value);
     /* The library copies the cookies to split them. */

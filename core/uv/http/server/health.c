@@ -2,15 +2,17 @@
 **
 ** health.c - /health: whether this member can serve.
 **
-** The status decides most of it. 'linear' and 'max_lag' need a second call, a
-** read that does not reach the machine: only the leader knows how far behind a
-** follower is, and only a majority knows who leads. */
+** Most checks need only the member's status. The parameters 'linear' and
+** 'max_lag' also need a read request, which does not reach the state machine.
+** The reason is that only the leader knows how far behind a follower is, and
+** only a majority can confirm the leader. */
 
 #include "uv/http/server/inside.h"
 #include "uv/http/server/json.h"
 #include "wire/value.h"
 
-/* Returns a number or boolean of the status; 0 if there is none. */
+/* Returns the number or boolean stored under 'key' in the status, or 0 if the
+** key is missing. */
 static int64_t status_number (struct wire_view status, const char *key) {
   struct wire_cursor cursor = { status.data, status.size, 0 };
   struct wire_value value;
@@ -28,7 +30,8 @@ static int64_t status_number (struct wire_view status, const char *key) {
   return 0;
 }
 
-/* Returns false after responding. */
+/* Checks the member's status. Returns false if this function has already sent
+** the response. */
 static bool check_status (struct http_connection *connection,
                           struct wire_view status) {
   static const struct {

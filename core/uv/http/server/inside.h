@@ -17,8 +17,9 @@
 #include "wire/rpc.h"
 
 #define HTTP_TARGET_MAX 256 /* bytes of path and query, with the final zero */
-/* The library's memory for one connection. The library clears all of it after
-** each request, so more would slow down every request. */
+/* The memory that libmicrohttpd gets for each connection. The library zeroes
+** all of it after each request, so a larger size would slow down every
+** request. */
 #define HTTP_CONNECTION_MEMORY ((size_t)16 * 1024)
 
 enum http_phase {
@@ -26,15 +27,16 @@ enum http_phase {
   HTTP_HEADERS,   /* the request line has arrived */
   HTTP_BODY,
   HTTP_CALLING,   /* waits for the member */
-  HTTP_RENDERING, /* waits for the thread of pages */
+  HTTP_RENDERING, /* waits for the thread that renders pages */
   HTTP_SENDING,
-  HTTP_CUT,       /* waits until the library closes it */
+  HTTP_CUT,       /* waits for libmicrohttpd to close the connection */
   HTTP_LINGERING  /* drops the rest of a refused request */
 };
 
 enum http_wait { HTTP_NOT_WAITING, HTTP_POLLED, HTTP_SUSPENDED };
 
-/* Who may use a route, beside clients whose role allows its call. */
+/* Which clients may use a route without having the required role: none, clients
+** that send the token, or all clients. */
 enum http_guests { HTTP_NO_GUESTS, HTTP_TOKEN_GUESTS, HTTP_ALL_GUESTS };
 
 struct http_connection;
@@ -43,8 +45,9 @@ struct http_route {
   const char *path;
   bool is_post;
   enum http_guests guests;
-  const char *parameters; /* names of the URL parameters, with commas */
-  /* 'start' and 'on_result' each end with a response, a call or http_render. */
+  const char *parameters; /* allowed URL parameters, separated by commas */
+  /* 'start' and 'on_result' must each finish by sending a response, making a
+  ** call to the member, or calling http_render. */
   void (*start) (struct http_connection *connection);
   void (*on_result) (struct http_connection *connection,
                      struct wire_view result);
@@ -70,13 +73,15 @@ struct http_parameters {
 
 struct http_request {
   const struct http_route *route;
-  char target[HTTP_TARGET_MAX]; /* as it was sent; empty: not acceptable */
-  enum raft_access access;      /* the role that its calls are made with */
+  /* the path and query as the client sent them; empty if they are invalid */
+  char target[HTTP_TARGET_MAX];
+  enum raft_access access;      /* the role used for calls to the member */
   struct http_headers headers;
   struct http_parameters parameters;
   unsigned step;                /* number of calls made for this request */
   struct raft_buffer bytes;     /* the request's body, later the response's */
-  size_t counted;               /* its share of daemon->body_bytes */
+  /* bytes that this request adds to daemon->body_bytes */
+  size_t counted;
   int error;                    /* error from rendering the page */
   struct raft_detail why;
   unsigned status;
@@ -91,16 +96,19 @@ struct http_connection {
   int descriptor;
   enum http_phase phase;
   enum http_wait wait;
-  uint64_t suspend_ms;  /* when HTTP_POLLED ends */
+  uint64_t suspend_ms;  /* when to stop polling and suspend the connection */
   uint64_t deadline_ms; /* end of the phase, in the loop's time */
-  uint64_t advanced_in; /* the run whose daemon->advanced includes it */
+  /* the value of daemon->run when this connection was counted in
+  ** daemon->advanced */
+  uint64_t advanced_in;
   bool is_read;         /* the last request was read to its end */
-  /* was probed for an end of file; once is enough when idle */
+  /* The socket was checked for end of file. An idle connection needs this check
+  ** only once. */
   bool is_probed;
   uint32_t call;        /* the id of its latest call */
   struct http_request request;
   uv_poll_t lingering;
-  void *runtime_data;   /* for the thread of pages */
+  void *runtime_data;   /* list link for the worker that renders pages */
 };
 
 struct http_daemon {
@@ -115,8 +123,9 @@ struct http_daemon {
   struct http_connection *connections;
   uint64_t swept_ms;
   unsigned polled;   /* connections that are HTTP_POLLED */
-  uint64_t run;      /* counts the runs of the library, from 1 */
-  unsigned advanced; /* connections that may need another run at once */
+  uint64_t run;      /* counts the calls of MHD_run, starting at 1 */
+  /* number of connections that may need another MHD_run immediately */
+  unsigned advanced;
   size_t body_bytes; /* size of the bodies of all requests under way */
   struct raft_buffer value, params; /* reused by calls.c to encode each call */
   struct real_worker pages;
@@ -137,16 +146,19 @@ void http_connection_notify (void *daemon, struct MHD_Connection *library,
 /* Sets the phase and its deadline; suspends or resumes the connection. */
 void http_connection_become (struct http_connection *connection,
                              enum http_phase phase);
-/* Notes whether the library may have more to do for the connection at once. */
+/* Records whether the connection has made progress, in which case libmicrohttpd
+** should run again without waiting. */
 void http_connection_set_advanced (struct http_connection *connection,
                                    bool has_advanced);
-/* Returns false if a call would suspend the connection at once. */
+/* Returns whether the connection can be polled while it waits for the member.
+** If not, making a call suspends the connection immediately. */
 bool http_connection_can_poll (const struct http_connection *connection);
-/* The library asks again for a response that is not ready. */
+/* Called when libmicrohttpd polls for a response that is not ready yet. */
 void http_connection_on_poll (struct http_connection *connection);
 /* Ends the phases whose deadline has passed. */
 void http_connections_sweep (struct http_daemon *daemon);
-/* Responds to all requests that wait, and ends lingering. */
+/* Responds to all waiting requests, and closes the connections that are only
+** discarding the rest of a refused request. */
 void http_connections_stop (struct http_daemon *daemon);
 
 /* ---- request.c: callbacks of the library -------------------------------- */
@@ -160,7 +172,7 @@ void http_request_end (void *daemon, struct MHD_Connection *library,
                        void **state, enum MHD_RequestTerminationCode code);
 /* Prepares connection->request for the next request. */
 void http_request_reset (struct http_connection *connection);
-/* Empties a buffer. A small one keeps its memory for the next request. */
+/* Empties a buffer. A small buffer keeps its memory for the next request. */
 void http_buffer_clear (struct raft_buffer *buffer);
 
 /* ---- headers.c, access.c, parameters.c: false means refused ------------- */
@@ -190,8 +202,8 @@ void http_render (struct http_connection *connection, struct wire_view status);
 /* ---- response.c --------------------------------------------------------- */
 /* Responds with status 200 and request.bytes. */
 void http_respond (struct http_connection *connection);
-/* Responds with an error. A 'status' of 0 selects the usual one of 'error'.
-** Returns false. */
+/* Responds with an error. If 'status' is 0, the HTTP status is derived from
+** 'error'. Always returns false. */
 bool http_refuse (struct http_connection *connection, unsigned status,
                   int error, const char *format, ...)
   __attribute__ ((format (printf, 4, 5)));
@@ -201,8 +213,9 @@ void http_respond_failure (struct http_connection *connection,
 /* Adds a header to a response that one of the three functions above made. */
 void http_add_header (struct http_connection *connection, const char *name,
                       const char *value);
-/* Writes an error to the socket while a request is arriving, when the library
-** accepts no response. The connection cannot be used afterwards. */
+/* Writes an error response directly to the socket. This is needed while a
+** request is still arriving, because libmicrohttpd accepts no response then.
+** The connection cannot be used afterwards. */
 void http_interrupt (struct http_connection *connection, unsigned status,
                      int error, const char *text);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** json.c - converts between JSON and encoded values. The parser is that of
-** recorded histories. */
+** json.c - converts between JSON and encoded values. It reuses the JSON parser
+** that reads recorded histories. */
 
 #include "uv/http/server/json.h"
 
@@ -67,8 +67,8 @@ static bool needs_escape (uint8_t byte, bool is_utf8) {
          | (byte > 127 && !is_utf8);
 }
 
-/* Returns how many bytes need no escape. The compiler turns the loop over a
-** block into a few vector instructions. */
+/* Returns the length of the prefix of 'text' that needs no escaping. The
+** compiler turns the loop over a block into a few vector instructions. */
 static size_t plain_size (const uint8_t *text, size_t size, bool is_utf8) {
   enum { BLOCK = 16 };
   size_t at = 0;
@@ -102,7 +102,8 @@ bool http_json_write_text (struct raft_buffer *out, struct wire_view text) {
   return put_quoted (out, text, wire_is_utf8 (text.data, text.size));
 }
 
-/* The name of an object's member must be a string: "$bytes:00ff". */
+/* A JSON object key must be a string, so a key that is not UTF-8 is written in
+** the form "$bytes:00ff". */
 static bool put_string (struct raft_buffer *out, const struct wire_value *value,
                         bool is_name) {
   struct wire_view text = { value->data, value->count };
@@ -132,7 +133,7 @@ static bool put_double (struct raft_buffer *out, double number) {
   if (strtod (text, NULL) != number) {
     (void)snprintf (text, sizeof text, "%.17g", number);
   }
-  /* The locale of the host program may have another decimal point. */
+  /* The host program's locale may use a decimal separator other than ".". */
   point = strspn (text, "0123456789-+e");
   after = point + strcspn (text + point, "0123456789");
   return raft_buffer_append (out, text, point) == RAFT_OK

@@ -2,7 +2,7 @@
 **
 ** json.h - converts between JSON and encoded values (wire/value.h), with the
 ** conventions of the command line: {"$bytes":"00ff"} is a string that is not
-** UTF-8, {"$number":"nan"} a number that JSON lacks. */
+** UTF-8, {"$number":"nan"} is a number that JSON cannot express. */
 
 #ifndef RAFT_UV_HTTP_SERVER_JSON_H
 #define RAFT_UV_HTTP_SERVER_JSON_H
@@ -11,12 +11,13 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Appends the one value that 'text' must be.
+/* Parses 'text', which must be exactly one JSON value, and appends the encoded
+** value to 'out'.
 ** Errors: RAFT_EMALFORMED, RAFT_ENOMEM, with an explanation in *why. */
 int http_json_read (struct wire_view text, struct raft_buffer *out,
                     struct raft_detail *why);
 
-/* These append text, and return whether they could. */
+/* The following functions append text to 'out' and return false on failure. */
 bool http_json_write (struct raft_buffer *out, struct wire_view value);
 /* Always writes a string. If the text is not UTF-8, it is read as Latin-1. */
 bool http_json_write_text (struct raft_buffer *out, struct wire_view text);

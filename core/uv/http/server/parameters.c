@@ -2,8 +2,8 @@
 **
 ** parameters.c - the parameters in the URL of a request.
 **
-** An unknown parameter is refused: a probe with a misspelt condition would
-** otherwise always succeed. */
+** An unknown parameter is refused, because a health check with a misspelt
+** condition would otherwise always succeed. */
 
 #include <strings.h>
 
@@ -12,7 +12,8 @@
 
 #define CALL_TIMEOUT_US (5 * RAFT_SECOND)
 
-/* Each reader returns NULL, or what it expected. */
+/* Each read_ function returns NULL on success, or else a description of the
+** value that it expected. */
 
 static const char *read_flag (const char *text, bool *flag) {
   *flag = text[0] == '\0' || http_list_has ("true,1", text, strlen (text));

@@ -2,8 +2,8 @@
 **
 ** request.c - receives a request: its line, its headers and its body.
 **
-** Rule: everything that the headers decide is checked before a byte of the
-**       body is stored. */
+** Rule: all checks that need only the headers are made before any of the body
+**       is stored. */
 
 #include <strings.h>
 
@@ -11,7 +11,8 @@
 #include "uv/http/server/inside.h"
 
 #define BODY_TOO_LARGE "expected a body of at most %zu bytes, got more"
-#define KEPT_BYTES RAFT_KIB /* the largest buffer that outlives its request */
+/* Buffers up to this size are kept for the next request. */
+#define KEPT_BYTES RAFT_KIB
 
 void http_buffer_clear (struct raft_buffer *buffer) {
   if (buffer->capacity > KEPT_BYTES) {
@@ -20,7 +21,8 @@ void http_buffer_clear (struct raft_buffer *buffer) {
   buffer->size = 0;
 }
 
-/* The largest command fits also as {"$bytes":"…"}, two digits per byte. */
+/* The limit leaves room for the largest command even when it is written as
+** {"$bytes":"…"}, which takes two hex digits per byte. */
 static size_t body_limit (const struct http_connection *connection) {
   return connection->request.route->is_post
            ? 2 * connection->daemon->context->options->limits.entry_bytes : 0;
@@ -112,7 +114,8 @@ void *http_request_begin (void *daemon, const char *target,
   struct http_connection *connection = MHD_get_connection_info (
     library, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
   (void)daemon;
-  /* The target is repeated in the header of a redirect. */
+  /* The target (path and query) must be safe to copy into the Location header
+  ** of a redirect. */
   if (target != NULL && strlen (target) < HTTP_TARGET_MAX
       && http_is_printable (target, strlen (target))
       && strstr (target, "%00") == NULL) {
@@ -151,9 +154,9 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     }
     *size = 0;
   } else if (connection->phase == HTTP_BODY) {
-    /* If the connection were suspended in the first call after the body, the
-    ** library would read again later, and drop the response to a client that
-    ** has shut down its sending side. */
+    /* The connection must not be suspended in the first callback after the
+    ** body. libmicrohttpd would read from the socket again on resuming, and
+    ** would drop the response if the client has shut down its sending side. */
     if (connection->is_read || http_connection_can_poll (connection)) {
       request->route->start (connection);
     }

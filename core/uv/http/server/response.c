@@ -12,7 +12,8 @@
 #define JSON_TYPE "application/json"
 #define ADDRESS_CHARACTERS                                                    \
   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]"
-/* The live page loads nothing, and its script cannot turn text into markup. */
+/* This Content-Security-Policy keeps the live page from loading external
+** resources, and keeps its script from turning text into markup. */
 #define PAGE_POLICY                                                           \
   "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline';"\
   " connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none';"  \
@@ -50,8 +51,9 @@ void http_add_header (struct http_connection *connection, const char *name,
   }
 }
 
-/* The library reads request.bytes until the request ends. Without memory for
-** the response the connection is closed. */
+/* request.bytes must stay valid until the request ends, because libmicrohttpd
+** does not copy it. If the response cannot be allocated, the connection is
+** closed. */
 static void send_bytes (struct http_connection *connection, unsigned status,
                         const char *type) {
   struct http_request *request = &connection->request;
@@ -79,7 +81,8 @@ void http_respond (struct http_connection *connection) {
 
 /* ---- errors ------------------------------------------------------------- */
 
-/* Replaces the contents of 'out'; it is empty if memory has run out. */
+/* Replaces the contents of 'out' with the error as JSON. Leaves 'out' empty if
+** memory runs out. */
 static void write_error (struct raft_buffer *out, const struct wire_rpc *rpc) {
   out->size = 0;
   if (!(http_put (out, "{\"error\":\"")
@@ -122,8 +125,9 @@ bool http_refuse (struct http_connection *connection, unsigned status,
   return false;
 }
 
-/* Writes the URL of this request at the leader. A client of the port for HTTP
-** only is sent to the same port there, unless the leader is on this host. */
+/* Writes the URL that redirects this request to the leader. A request that
+** arrived on the HTTP-only port is redirected to the same port number on the
+** leader's host, unless the leader runs on this host. */
 static bool find_location (const struct http_connection *connection,
                            struct wire_view detail, char *url, size_t size) {
   const struct http_context *context = connection->daemon->context;
