@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
 #
-# For developers: one static library per directory of core/, and the two modules
-# raft.core and raft.probe for every Lua that is installed, in
-# build/<name>/lua-<version>/raft/. Users install the rock instead; it lists
-# the same sources, and scripts/tidy compares the two lists with the disk.
+# This is the developer build. It makes one static library per directory of
+# core/, and the two modules raft.core and raft.probe for every Lua that is
+# installed, in build/<name>/lua-<version>/raft/. Users install the rock
+# instead; it lists the same sources, and scripts/tidy compares the two lists
+# with the disk.
 #
 #   cmake -S . -B build/gcc -G Ninja && ninja -C build/gcc
 #   scripts/spec 5.4 spec/unit
@@ -12,7 +13,7 @@
 #   -DRAFT_LUA="5.4;jit"           only these of 5.1 5.3 5.4 jit
 #   -DRAFT_OPTIMIZE="-O1 -g1"      in place of -O2 -g
 #   -DRAFT_FUZZ=ON                 with clang: ninja fuzz, for spec/fuzz
-#   -DRAFT_JOINED=ON               sooner, where all must be compiled
+#   -DRAFT_JOINED=ON               unity build: faster for a full rebuild
 
 cmake_minimum_required (VERSION 3.18)
 project (luaraft C)
@@ -434,7 +435,7 @@ if (RAFT_SANITIZE)
   add_link_options (-fsanitize=${RAFT_SANITIZE})
 endif ()
 
-# ---- libraries of others --------------------------------------------------
+# ---- third-party libraries ------------------------------------------------
 
 find_package (PkgConfig REQUIRED)
 find_package (Threads REQUIRED)
@@ -450,9 +451,10 @@ target_include_directories (msgpack SYSTEM INTERFACE ${MSGPACK_INCLUDE_DIRS})
 
 # ---- files that are compiled as one ---------------------------------------
 
-# Most of a compiler's time goes to its start and to headers. With RAFT_JOINED
-# the files of a target are put into groups, each compiled as one file: a file
-# goes to the first group in which nothing has a name of its own names.
+# Most of a compiler's time is spent starting up and parsing headers. With
+# RAFT_JOINED the files of a target are therefore put into groups, and each
+# group is compiled as one file. A file joins the first group in which none of
+# its private names is already defined.
 function (raft_join target)
   if (NOT RAFT_JOINED)
     return ()
@@ -486,7 +488,7 @@ endfunction ()
 
 # ---- libraries ------------------------------------------------------------
 
-# A directory without sources is skipped, also where another names it.
+# A directory without sources is skipped, even if another library depends on it.
 set (libraries "")
 function (raft_library name)
   if (NOT ${name}_sources)
@@ -522,7 +524,7 @@ raft_library (uv fault client recover replica session wal wire raft base
 
 # ---- modules --------------------------------------------------------------
 
-# The parts of raft.probe, for specs: the lines of parts.h.
+# raft.probe is the test-only module. Its parts are read from parts.h.
 set_property (DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS
   spec/probe/parts.h)
 file (STRINGS spec/probe/parts.h lines REGEX "^X \\([a-z_]+\\)$")
@@ -566,7 +568,7 @@ foreach (version IN LISTS RAFT_LUA)
     ${LUA_${version}_INCLUDE_DIRS})
   raft_module (${version} core bindings/module.c
     $<TARGET_OBJECTS:bindings_${version}>)
-  # The copy that scripts/bugs builds has no scripts.
+  # scripts/bugs builds a copy of the sources that has no scripts/ directory.
   if (EXISTS ${PROJECT_SOURCE_DIR}/scripts/outdated)
     add_custom_command (TARGET core_${version} POST_BUILD VERBATIM
       COMMAND ${PROJECT_SOURCE_DIR}/scripts/outdated ${CMAKE_BINARY_DIR}
@@ -578,8 +580,8 @@ endforeach ()
 
 # ---- fuzz targets ---------------------------------------------------------
 
-# Needs -DRAFT_SANITIZE=address,undefined,fuzzer-no-link. Only what the targets
-# look at is built: values, the codec, a member, and a simulated disk.
+# Needs -DRAFT_SANITIZE=address,undefined,fuzzer-no-link. Only the code that the
+# targets exercise is built: values, the codec, a member, and a simulated disk.
 if (RAFT_FUZZ)
   pkg_search_module (LUA REQUIRED IMPORTED_TARGET lua5.4 lua-5.4)
   add_library (fuzzed OBJECT bindings/value/value.c bindings/value/encode.c
@@ -598,7 +600,8 @@ if (RAFT_FUZZ)
     target_link_options (fuzz_${name} PRIVATE -fsanitize=fuzzer)
     add_dependencies (fuzz fuzz_${name})
   endforeach ()
-  # These take most of the time to compile, and little of them is fuzzed.
+  # These libraries take the longest to compile, and little of their code is
+  # fuzzed.
   foreach (name raft replica recover client fault uv)
     target_compile_options (raft_${name} PRIVATE -O0)
   endforeach ()

@@ -6,10 +6,10 @@ rockspec_format = "3.0"
 package = "luaraft"
 version = "scm-1"
 source = {
-  -- The directory of this file: a file in it, and the way back. luarocks has
-  -- no other URL that is relative to where it was called, and `luarocks pack`
-  -- takes only absolute ones: `scripts/rock --source URL DIR` writes a
-  -- rockspec with one, of a git repository or an archive.
+  -- The source is this directory: 'url' names a file below it, and 'dir' leads
+  -- back up. luarocks has no other form of relative URL. `luarocks pack` needs
+  -- an absolute URL, so `scripts/rock --source URL DIR` writes a rockspec that
+  -- names a git repository or an archive.
   url = "file://lua/raft/init.lua", dir = "../..",
 }
 description = {

@@ -183,7 +183,7 @@ end
 --- Calls a function until it returns a true value; raises after 30 seconds.
 ---@param what string what the script waits for, for the error message
 ---@param fn fun(): any
----@param meanwhile fun()? is called between, instead of waiting
+---@param meanwhile fun()? is called between attempts, instead of sleeping
 ---@return any result of fn
 function Cluster:wait(what, fn, meanwhile)
   local ends = now() + WAIT

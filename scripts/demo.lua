@@ -1,16 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- demo.lua DIR - three members, a data set, three killed leaders.
+-- demo.lua DIR - checks that no write is lost while three leaders are killed.
 --
--- Story:  concurrent clients write, for each path that one Debian package
---         alone has, which package that is; and go round again with another
---         value until 10 seconds and three kills are over. Three times the
---         leader gets SIGKILL while writes are in flight, and is started
---         again. At the end all three have applied the same index, and the
---         last acknowledged write of each path is read back by a linear read
---         and compared. Each write answers the value before it: so a lost one
---         and one that was applied twice are seen on the way, too.
--- Ends:   "demo: ok", or an error and code 1.
+-- Concurrent clients store which Debian package owns each installed path. They
+-- keep rewriting the paths with new values until 10 seconds have passed and
+-- three leaders have been killed. Each leader gets SIGKILL while writes are in
+-- flight, and is then restarted. At the end all members must have applied the
+-- same index, and a linear read of each path must return its last acknowledged
+-- write. Each write also returns the previous value, so lost and duplicated
+-- writes are detected during the run.
+--
+-- The demo prints "demo: ok", or prints an error and exits with code 1.
 
 local Cluster = require("cluster")
 local shell = require("raft.support.shell")
@@ -19,7 +19,7 @@ local now = Cluster.now
 
 local LISTS = "/var/lib/dpkg/info"
 local CLIENTS = 4
-local EACH = 64 -- calls under way of each client
+local EACH = 64 -- concurrent calls per client
 local LEAST_WRITES, LEAST_SECONDS = 10000, 10
 local MOST_SECONDS = 45
 local KILLS = { 2, 5, 8 } -- seconds after the first write
@@ -30,7 +30,8 @@ local function fail(format, ...)
   error(format:format(...), 0)
 end
 
--- Path -> package, of the paths that occur once; and the paths.
+-- Returns a map from path to package, and the list of its paths. Paths that
+-- belong to several packages are left out.
 local function read_data()
   local owner, paths = {}, {}
   local names = shell.open("ls %s 2> /dev/null", LISTS)
@@ -72,7 +73,7 @@ function Load.new(cluster, paths, owner)
     paths = paths, owner = owner, next = 1, round = 1, count = 0, wrong = 0,
     unknown = 0, refused = 0, under_way = 0, clients = {}, is_on = true,
     acknowledged = {}, -- path -> the value of the last acknowledged write
-    possible = {},     -- path -> a value that may be there, too
+    possible = {},     -- path -> the value of a write with unknown outcome
     acknowledged_at = 0,
   }, Load)
   for i = 1, CLIENTS do
@@ -104,8 +105,9 @@ function Load:on_answer(path, value, ok, old, code)
   end
 end
 
--- The next path to be written. A round begins when the last one is over, so
--- that no two writes of a path are under way at once.
+-- The next path to be written. A pass over the paths begins only after the
+-- previous pass has finished, so that two writes of one path are never in
+-- flight together.
 function Load:next_path()
   if self.next > #self.paths then
     if self.under_way > 0 then
@@ -131,7 +133,7 @@ function Load:fill(client)
   end
 end
 
--- One turn of every client.
+-- Runs one event loop iteration of every client.
 function Load:turn()
   for i, client in ipairs(self.clients) do
     self:fill(client)
@@ -165,8 +167,8 @@ end
 
 -- ---- killing --------------------------------------------------------------
 
--- Kills the leader; ends when another leads and writes go on, and the killed
--- one is back.
+-- Kills the leader. Returns once another member leads, writes succeed again,
+-- and the killed member has restarted.
 local function kill_leader(cluster, load, turn)
   local id = cluster:wait_leader(turn)
   cluster:wait("writes in flight", function()
@@ -183,7 +185,8 @@ local function kill_leader(cluster, load, turn)
       return true
     end
   end, turn)
-  -- What was in flight may still have come out of the dead leader's socket.
+  -- Answers that the old leader sent before it died may still have arrived, so
+  -- they do not show that writes have resumed.
   local mark = now()
   cluster:wait("a write after the kill", function()
     return load.acknowledged_at > mark
@@ -225,7 +228,7 @@ end
 
 -- ---- reading back ---------------------------------------------------------
 
--- How many acknowledged writes are not there, or are another value.
+-- Counts the acknowledged writes whose value is missing or different.
 local function count_lost(load)
   local expected, lost, read, failed = {}, 0, 0, nil
   for path in pairs(load.acknowledged) do

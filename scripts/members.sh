@@ -32,7 +32,8 @@ members_run() {
   trap 'exit 129' HUP
   trap 'exit 130' INT
   trap 'exit 143' TERM
-  # In the background: a shell runs traps only after a foreground command ends.
+  # Lua runs in the background, because a shell delays its traps until a
+  # foreground command ends.
   file=$1
   shift
   lua5.4 "scripts/$file" "$work" "$@" &

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- mutants.lua - searches known bugs by simulation, for scripts/mutants.
+-- mutants.lua - searches for known bugs by simulation, for scripts/mutants.
 --
 -- For each bug it prints the check that failed, the number of runs, the
 -- seconds, and the length of the shortest schedule. The simulations are the
--- general profiles of raft/sim/profiles.lua; none was written for a bug. Bugs
--- that they cannot find are listed with the spec that does.
+-- general profiles of raft/sim/profiles.lua; none was written for a bug. A bug
+-- that the simulations cannot find is listed with the spec that finds it.
 
 local core = require "raft.core"
 local keep = require "scripts.mutants_keep"
@@ -18,8 +18,9 @@ local sim = require "raft.sim"
 local RESET = "impossible by design: one record both installs a snapshot "
     .. "and empties the log"
 
--- Number in our list of bugs of other implementations -> names of patches in
--- spec/bugs; or a text that says why the bug is impossible here.
+-- Maps the number of each known bug of other implementations to the names of
+-- its patches in spec/bugs, or to a text that says why the bug is impossible
+-- here.
 local ENTRIES = {
   [1] = { "stale_vote" },
   [2] = { "step_down_forgets_vote" },
@@ -89,8 +90,9 @@ local ENTRIES = {
 }
 local ENTRY_COUNT = 56
 
--- Bugs that no general simulation finds within a minute, with the spec that
--- does. spec/paper/paper_bugs_spec.lua runs these with the bug switched on.
+-- Bugs that no general simulation finds within a minute, each with the spec
+-- that finds it. spec/paper/paper_bugs_spec.lua runs these with the bug
+-- switched on.
 local BY_SPEC = {
   file_before_first_version = "spec/sim/upgrade_bugs_spec only",
   lease_gone_with_link = "spec/paper/diss_6_4_1 only",
@@ -99,14 +101,14 @@ local BY_SPEC = {
 
 -- ---- the search -----------------------------------------------------------
 
--- Profiles in the order in which they run, with each seed.
+-- Each seed runs with these profiles, in this order.
 local ORDER = { "swarm", "small", "members", "contested", "everything",
                 "crashes", "disks", "reads", "partitions", "messages",
                 "leases", "handovers", "contested_five", "clock_31", "tight",
                 "priorities", "bulk", "rots", "set_backs", "upgrades",
                 "extremes" }
 
--- Bug that is found rarely -> profile that finds it soonest.
+-- Maps each hard-to-find bug to the profile that finds it soonest.
 local HINTS = {
   commands_during_upgrade = "upgrades", conversions_not_compared = "upgrades",
   first_version_unheard = "upgrades", migration_skipped = "upgrades",
@@ -135,8 +137,9 @@ local HINTS = {
   believe_page_cache = "contested_five", vote_error_ignored = "disks",
 }
 
--- Bug -> seed at which the search in that profile starts, because it has found
--- the bug before. After a change of the traces it is as good as any other.
+-- Maps a bug to a seed that has found it before; the search in the hinted
+-- profile starts there. Once a code change alters the simulated runs, that seed
+-- is no better than any other.
 local FIRST_SEEDS = {
   block_out_of_order = 65, lease_of_old_round = 165,
   believe_page_cache = 209, learner_refuses = 610, lease_forgotten = 202,
@@ -180,8 +183,8 @@ end
 
 -- ---- shorter schedules ----------------------------------------------------
 
--- Searches a shorter schedule that fails in the same way, for at most so many
--- seconds.
+-- Searches for a shorter schedule that fails in the same way, for at most
+-- 'seconds'.
 local function reduce(bug, found, seconds)
   local result = sim.run(sim.mix(sim.profiles[found.profile],
     { seed = found.seed, bug = bug, record = 1 }))
@@ -220,7 +223,7 @@ end
 
 local lengths = {}
 
--- Searches one bug and prints the result.
+-- Searches for one bug and prints the result.
 ---@return boolean is_found
 local function try(number, row, given)
   if BY_SPEC[row.name] then

@@ -6,8 +6,8 @@
 -- Later changes to luaraft shift the times of messages by some milliseconds. A
 -- schedule that fails only with exact timing would then pass. So a schedule is
 -- saved only if it fails with several seeds, which change the election timeouts
--- and the random faults; for the spec one of them is enough. Where possible,
--- its rows do not refer to a message by its number.
+-- and the random faults. The spec needs only one of those seeds to fail. Where
+-- possible, its rows do not refer to a message by its number.
 
 local core = require "raft.core"
 local quantity = require "raft.support.quantity"
@@ -61,7 +61,8 @@ local function with_random_faults(given)
   return copied(given, options, actions_of(given))
 end
 
--- The same schedule with more time: with another seed it may fail later.
+-- Returns the schedule with a longer duration, because another seed may take
+-- longer to fail.
 local function lengthened(given)
   local options = given.options
   if options.settle_us ~= 0 or not options.duration_us then
@@ -120,8 +121,9 @@ function keep.replay(given, seed, bug)
   return sim.replay(varied, { bug = bug })
 end
 
--- How many seeds are needed until FAILURES of them fail. Returns nil if they
--- are too many, or if a seed also fails without the bug.
+-- Returns how many seeds must be tried until FAILURES of them have failed.
+-- Returns nil if that takes too many seeds, or if a seed also fails without the
+-- bug.
 local function seeds_of(bug, check, given)
   local failures = 0
   given.seeds = SEEDS
@@ -149,7 +151,8 @@ local function write(bug, best)
   return assert(file:close())
 end
 
--- The schedule with only its own seed, if that fails.
+-- Returns the schedule restricted to its original seed, provided that this seed
+-- reproduces the failure.
 local function with_own_seed(bug, check, best)
   local with = sim.replay(best, { bug = bug })
   if #best.schedule <= ROWS and with.violation

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- mutate.lua - makes changes of single lines of C and runs tests against them,
+-- mutate.lua - mutates single lines of C and runs tests against each mutation,
 -- for scripts/mutate.
 --
 -- A change is a typical mistake, such as "<=" for "<" or a missing statement.
@@ -219,8 +219,8 @@ end
 
 -- ---- tests ------------------------------------------------------------------
 
--- Directory below core/ -> its specs: those that take a few seconds and run
--- before the simulations, and slower ones that run after them.
+-- Maps each directory below core/ to its specs. The quick specs run before the
+-- simulations, and the slower ones after them.
 local QUICK = {
   raft = "spec/unit/raft_* spec/paper spec/fault/raft_* "
     .. "spec/lua/core_spec.lua spec/lua/textbook_spec.lua",

@@ -7,7 +7,8 @@
 --   seeds.lua sum …                   prints the sums of all chunks
 --   seeds.lua branches                lists branches from the output of gcov
 --
--- build/seeds has one line per chunk; these chunks are not run again.
+-- Each finished chunk of seeds is recorded as a line in build/seeds, and is not
+-- run again.
 
 local read_list = require("raft.support.list").read
 
@@ -15,8 +16,8 @@ local CHUNK = 1000
 local TWICE = 100          -- every hundredth seed runs twice
 local LEAST_US = 30000000  -- the shortest simulated time with faults
 
--- The file with the results. Runs for coverage have their own, because they are
--- always repeated.
+-- The file with the results. Coverage runs use a separate file, because they
+-- are always repeated.
 local function path_of(given)
   return ("build/seeds/%s%s.%s"):format(given.profile,
     given.seconds and "-" .. given.seconds or "",

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- formats.lua - bytes on disk for each put beyond its command, in both formats
+-- formats.lua - the disk overhead of a put, in both stored formats.
 --
--- They include the heads of entry, record and batch, and the padding of a batch
--- to a whole sector.
+-- The overhead includes the headers of entry, record and batch, and the padding
+-- of a batch to a whole sector.
 
 local core = require "raft.core"
 local raft = require "raft"

@@ -3,7 +3,7 @@
 -- growth.lua [members|clients|restart] - how costs grow with the cluster.
 --
 -- The cost of a put is the processor time of all members together, with 64 puts
--- under way. 10,000 clients need `ulimit -n` to be higher than that.
+-- in flight. 10,000 clients need `ulimit -n` to be higher than that.
 
 local Cluster = require("cluster")
 local core = require("raft.core")
@@ -20,7 +20,7 @@ local function start(name, count, limits)
     flags = { "--limits", limits } }
 end
 
--- 'run' makes puts and returns how many.
+-- Prints the cost per put. 'run' sends the puts and returns their number.
 local function print_cost(cluster, title, run)
   local before = load.processor_time(cluster)
   local count = run()
@@ -77,9 +77,9 @@ local function connect(address)
   return socket
 end
 
--- Puts on one connection share the leader's reads and writes, and puts on
--- different connections cannot. So only rows with equal bursts are comparable.
--- Each row has a new cluster, so that all begin with an empty log.
+-- Puts on one connection share the leader's socket reads and writes, and puts
+-- on different connections cannot. So only rows with equal bursts are
+-- comparable. Each row has a new cluster, so that all begin with an empty log.
 local function measure_clients(count, burst)
   local cluster = start(("clients%d-%d"):format(count, burst), 3,
     '{"connections":11000}')

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- http.lua [ROUNDS [CONNECTIONS]] - puts over HTTP, beside etcd's JSON gateway.
+-- http.lua [ROUNDS [CONNECTIONS]] - puts over HTTP, compared with etcd's JSON
+-- gateway.
 --
 -- Each system has three members. wrk sends the same keys and values to their
 -- leaders, one request at a time on each connection. The systems take turns.
@@ -11,7 +12,7 @@ local shell = require("raft.support.shell")
 
 local base64 = require("mime").b64
 
-local SECONDS = 2 -- of one turn
+local SECONDS = 2 -- duration of one measurement
 local CONNECTIONS = not arg[3] and { 1, 64, 256 }
   or { (assert(tonumber(arg[3]), "expected a number of connections")) }
 
@@ -82,7 +83,8 @@ for _, connections in ipairs(CONNECTIONS) do
     etcd[round] = run_wrk(cluster:wait("etcd", etcd_leader) .. "/v3/kv/put",
       connections, { theirs })
     plain[round] = run_luaraft(connections)
-    -- More would fill the table of keys (the limit key_bytes).
+    -- Idempotency keys are measured only once, because more runs would fill the
+    -- key table (the limit key_bytes).
     keyed[round] = connections == 64 and round == 1
       and run_luaraft(connections, tostring(round)) or nil
   end

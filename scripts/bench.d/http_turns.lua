@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- http_turns.lua - the longest loop turn that costly HTTP requests cause.
+-- http_turns.lua - the longest loop iteration that costly HTTP requests cause.
 --
--- Each row has a new member, because the status keeps only the longest turn
--- since the start.
+-- Each row has a new member, because the status keeps only the longest
+-- iteration since the start.
 
 local load = require("lib.load")
 local shell = require("raft.support.shell")

@@ -1,16 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- peers.lua [ROUNDS] - luaraft beside etcd, Redis and libraft, as ratios.
+-- peers.lua [ROUNDS] - luaraft compared with etcd, Redis and libraft, as
+-- ratios.
 --
--- The systems take turns within each round, so that a computer that becomes
--- slower for a while changes the ratios little. docs/performance.md says what
--- each system does for a request.
+-- The systems take turns within each round, so that a temporary slowdown of the
+-- computer hardly affects the ratios. docs/performance.md says what each system
+-- does for a request.
 
 local load = require("lib.load")
 local peers = require("lib.peers")
 local shell = require("raft.support.shell")
 
-local SECONDS = 2 -- of one turn
+local SECONDS = 2 -- duration of one measurement
 local SYSTEMS = { "luaraft", "etcd", "redis", "redis_pipelined", "libraft" }
 local CASES = {
   { title = "puts", method = "propose", outstanding = 1 },

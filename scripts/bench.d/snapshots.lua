@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- snapshots.lua [KEYS] - the longest wait of a client beside large snapshots.
+-- snapshots.lua [KEYS] - the longest wait of a client during large snapshots.
 --
--- Three members of raft.kv get a million keys. One of them is killed at first,
--- so that it needs a snapshot later. After the keys are written, the client
--- keeps one put under way all the time.
+-- Three members of raft.kv get a million keys. One member is killed at the
+-- start, so that it needs a snapshot later. After the keys are written, the
+-- client keeps one put in flight all the time.
 
 local Cluster = require("cluster")
 local load = require("lib.load")
@@ -15,13 +15,13 @@ local now = Cluster.now
 local KEYS = assert(tonumber(arg[2] or 1000000), "expected a number of keys")
 local WRITERS = 64
 local IDLE_SECONDS = 3
-local LIMIT_SECONDS = 600 -- of one phase
+local LIMIT_SECONDS = 600 -- time limit of one phase
 
 local cluster = load.cluster { dir = arg[1] }
 local client = cluster:client("60s")
 local sent = 0
 
--- Keeps puts under way until is_done returns true, and prints their waits.
+-- Keeps puts in flight until is_done returns true, and prints their latencies.
 local function phase(name, outstanding, is_done)
   local started, waits = now(), {}
   for _ = 1, outstanding do
@@ -43,7 +43,7 @@ local function phase(name, outstanding, is_done)
   io.flush()
 end
 
--- A number of the last status of a member.
+-- Returns a numeric field from a member's latest status.
 local function status(id, key)
   cluster:poll()
   return (cluster.rows[id] or {})[key] or 0

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- tls.lua [ROUNDS] - throughput of 64 puts under way, plain and with TLS.
+-- tls.lua [ROUNDS] - throughput of 64 concurrent puts, plain and with TLS.
 --
--- Two clusters take turns, so that other programs slow both alike. It fails if
--- the median ratio is below the goal.
+-- Two clusters take turns, so that other programs slow both alike. The
+-- benchmark fails if the median ratio is below the goal.
 
 local cert = require("raft.cert")
 local load = require("lib.load")

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- First only one member is connected to both halves of the cluster, then each
--- member is connected only to its neighbours in a ring. So some members
--- receive messages of a leader that others cannot reach. Clients append to
--- lists, which show a wrong order of writes.
+-- member is connected only to its neighbours in a ring. So some members receive
+-- messages of a leader that others cannot reach. Clients append to lists, so
+-- that reordered writes are detected.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A register in etcd that is written, read and compared stays linearizable
+-- An etcd register with read, write and compare-and-set stays linearizable
 -- while members are killed, suspended and cut off from each other. Needs etcd,
 -- and runs only with luaraft chaos.
 

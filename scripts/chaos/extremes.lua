@@ -1,18 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Values at the ends of their ranges, as in the profile "extremes": one entry
--- is kept before a snapshot, the state has several snapshot blocks, links are
--- slower than the 16 heartbeats that leases remember, senders are forged, and
--- all members restart with clocks that are behind.
+-- Tests extreme settings, like the profile "extremes": one entry is kept before
+-- a snapshot, the state has several snapshot blocks, links are slower than the
+-- 16 heartbeats that leases remember, senders are forged, and all members
+-- restart with clocks that are behind.
 --
--- Real processes get through few faults in a minute. So the faults come in
--- phases that lead to these situations, instead of meeting by chance.
+-- Real processes can only run a few faults per minute, too few to reach these
+-- situations by chance. So each phase sets up one of them.
 
 local raft = require "raft"
 
 local KEYS, VALUE_BYTES = 24, 12000
 
--- A follower misses a large state, and its blocks arrive out of order.
+-- A lagging follower needs a large snapshot, whose blocks arrive out of order.
 local function send_large_snapshot(cluster, client)
   local follower = cluster:random(cluster:others(cluster:await_leader()))
   local function value_of(key)
@@ -47,7 +47,7 @@ local function read_after_successor(cluster, old)
   cluster:mend(old, others)
 end
 
--- Answers to heartbeats of long ago still arrive after the leader is replaced.
+-- Delays heartbeat answers so that they arrive after the leader is replaced.
 local function delay_answers(cluster)
   local old = cluster:await_leader()
   cluster:slow_link(cluster:others(old), old, "3s")

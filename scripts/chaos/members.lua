@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members with different priorities lose their votes and are replaced by
--- spares, amid crashes and partitions. Each change is first requested for an
--- outdated configuration, which the leader must refuse.
+-- Members with different priorities become learners or are replaced by spares,
+-- amid crashes and partitions. Each change is first requested for an outdated
+-- configuration, which the leader must refuse.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

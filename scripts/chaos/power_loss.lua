@@ -2,8 +2,8 @@
 --
 -- One member or all members lose power, and any part of the unsynced data may
 -- survive. At the end a set must have all elements whose addition was
--- acknowledged. It has not if a member acknowledges a write before it is
--- synced.
+-- acknowledged. Elements go missing if a member acknowledges a write before it
+-- is synced.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

@@ -1,24 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
--- Slow is not dead: round trips of up to 400 ms, syncs of up to 5 s, clocks
+-- Tests slow members: round trips of up to 400 ms, syncs of up to 5 s, clocks
 -- that jump by days, restored directories, and leaders that fail meanwhile.
 --
--- Nothing may be lost. While a majority is well, a client waits at most 3 s for
--- a write; with round trips above 50 ms, 10 round trips more. While all disks
--- are slow there is no such bound, but every write gets its answer.
+-- Nothing may be lost. While a majority is healthy, a client waits at most 3 s
+-- for a write; with round trips above 50 ms, 10 round trips more. While all
+-- disks are slow there is no such bound, but every write gets its answer.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload
 
 local ROUND_TRIPS_MS = { 0, 50, 50, 200, 400 }
 local SYNCS = { "400ms", "1s", "2s", "5s" }
-local LASTS = "8s" -- longer than the bound, so the end of a fault is no help
+local LASTS = "8s" -- exceeds the bound, so writes must resume during a fault
 
 local function slow_disk(by, target)
   return nemesis.disk { kind = "slow", by = by, target = target, lasts = LASTS }
 end
 
--- Each of these leaves a majority well.
+-- Each of these faults leaves a majority of the members healthy.
 local FAULTS = {
   nemesis.kill { target = "leader", lasts = LASTS },
   nemesis.crash { lasts = LASTS },
@@ -33,7 +33,7 @@ end
 
 local CLOCKS = nemesis.clock { kind = "skew", by = "72h", lasts = "5s" }
 
--- Writes all the time. A write is held to the widest bound of its lifetime.
+-- Keeps writing. Each write must meet the largest bound in force while it ran.
 local function write(cluster, bound)
   local client = cluster:client { timeout = "2min" }
   while cluster:is_running() do
@@ -43,7 +43,7 @@ local function write(cluster, bound)
     local ok, message = client:try("propose", { "set", "latest", began })
     local waited = (cluster:now() - began) / 1000
     assert(ok, message)
-    -- After the end this function continues only when the cluster has settled.
+    -- A write that outlasts the run also waits for settling, so it is exempt.
     assert(waited <= bound.widest or not cluster:is_running(),
       ("%.0f ms without a write, expected at most %.0f"):format(waited,
         bound.widest))
@@ -64,7 +64,7 @@ local function slow_all_disks(cluster, bound)
   cluster:sleep(by) -- the last slow sync ends
 end
 
--- One fault, with random round trips and ordinary syncs.
+-- Runs one fault, with a random round-trip time and normal sync times.
 local function phase(cluster, bound)
   local trip = cluster:random(ROUND_TRIPS_MS)
   local sync = cluster:random(2) == 1 and "100ms"
@@ -98,7 +98,7 @@ function phases.run(_, cluster)
   cluster:spawn(write, cluster, bound)
   while true do
     phase(cluster, bound)
-    -- In the simulator a member that was set back stays down.
+    -- In the simulator a member restored from an older copy stays down.
     for _, id in ipairs(cluster:members()) do
       if cluster:status(id).code == "rolled_back" then
         return

@@ -10,8 +10,8 @@
 -- Look for: raft.snapshot in one lane only, while the others keep their logs.
 -- After the last note wal.recovered finds few entries, and x is there.
 -- To break it: --bug compact_before_snapshot deletes the entries first: after
--- note 2 there is neither log nor snapshot. Or retained_entries = 100: so many
--- entries are kept for followers that lag, here all of them.
+-- note 2 there is neither log nor snapshot. Or retained_entries = 100: that
+-- many entries are kept for followers that lag, here all of them.
 
 return require "raft".scenario {
   name = "Figure 12: a snapshot instead of committed entries",

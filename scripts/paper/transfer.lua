@@ -7,10 +7,10 @@
 -- date and tells it to start an election at once. Voters normally refuse a
 -- candidate while they have a leader, but this request says that the leader
 -- wants it.
--- Look for: raft.transfer, then vote arrows without a dashed phase before
--- them, and the operations of the client, none of which takes long.
+-- Look for: raft.transfer, then vote arrows without a dashed phase before them,
+-- and the operations of the client, none of which takes long.
 -- To break it: --bug transfer_refused: the voters refuse because they have a
--- leader. Or kill the next leader before: the old one gives up and stays.
+-- leader. Or kill the successor first: the old leader gives up and stays.
 
 return require "raft".scenario {
   name = "Transfer: the leader chooses its successor",

@@ -1,22 +1,23 @@
 -- SPDX-License-Identifier: MIT
 --
--- diff.lua - unified diffs: read, placed in a file that has changed, written.
+-- diff.lua - parses unified diffs, locates their hunks in a file that has
+-- changed, and writes diffs.
 --
--- Holds:  a patch as a table:
---           { path = "spec/bugs/votes/stale_vote.patch", head = "Bug: …",
---             files = { { path = "core/raft/vote.c", hunks = { … } } } }
---         and an edit, which is a hunk's change at its place in a file:
---           { at = 303, removed = 1, added = { "  return …;" } }
---         Lines 303 to 303 are replaced; with removed = 0, the lines are added
---         before line 303.
--- Rule:   a hunk belongs to the function that its header names. It is found
---         again there, wherever in the file the function stands.
+-- A patch is represented as a table:
+--   { path = "spec/bugs/votes/stale_vote.patch", head = "Bug: …",
+--     files = { { path = "core/raft/vote.c", hunks = { … } } } }
+-- An edit is one change of a hunk, located in a file:
+--   { at = 303, removed = 1, added = { "  return …;" } }
+-- This edit replaces line 303. With removed = 0 it would insert before it.
+--
+-- A hunk is searched for in the function that its header names, so it still
+-- applies after that function has moved within the file.
 
 local diff = {}
 
 local CONTEXT = 3
 
---- The lines of a text, without their ends.
+--- Splits a text into lines, without their line ends.
 function diff.lines(text)
   local lines = {}
   for line in text:gmatch("([^\n]*)\n") do
@@ -27,7 +28,7 @@ end
 
 -- ---- functions and structs --------------------------------------------------
 
--- Whether a line begins a definition: it starts at the left margin and is no
+-- Whether a line begins a definition: it starts at the left margin and is not a
 -- label.
 local function is_heading(line)
   return line:find("^[%a_]") and not line:find(":$")
@@ -43,7 +44,8 @@ function diff.heading(lines, at)
   end
 end
 
---- What a heading defines: "vote_is_mine" or "struct wal".
+--- Returns the name that a definition's first line declares, such as
+--- "vote_is_mine" or "struct wal".
 function diff.name(heading)
   return heading:match("([%w_]+)%s*%(") or heading:match("^[%w_]+ [%w_]+")
     or heading
@@ -152,8 +154,8 @@ local function name_at(lines, at)
   return heading and diff.name(lines[heading]) or ""
 end
 
---- Where a hunk's edits are in the file: its lines stand there as they are.
--- @param anywhere true: also in another function than the header names
+--- Locates a hunk in a file that contains its lines unchanged.
+-- @param anywhere true: also search outside the function in the hunk header
 -- @return a list of edits; or nil
 function diff.place(lines, hunk, anywhere)
   local old, edits = sides(hunk)
@@ -176,7 +178,7 @@ function diff.place(lines, hunk, anywhere)
   return edits
 end
 
--- How many lines of context are the same right before and after an edit.
+-- Counts the context lines that match directly before and after an edit.
 local function likeness(lines, at, old, edit)
   local count = 0
   for i = 1, CONTEXT do
@@ -203,9 +205,9 @@ local function removed_of(old, edit)
   return list
 end
 
---- The same where lines around have changed: each edit is placed by itself, in
--- the function that the hunk names, where most of its context still stands.
--- @return a list of edits; or nil: it is nowhere, or in several places alike
+--- Locates a hunk whose context has changed. Each edit is placed separately
+-- within the hunk's function, where the most context lines still match.
+-- @return a list of edits, or nil if there is no single best match
 function diff.search(lines, hunk)
   local old, edits = sides(hunk)
   for _, edit in ipairs(edits) do
@@ -231,7 +233,7 @@ end
 
 -- ---- using and writing ------------------------------------------------------
 
---- The lines after all edits, which are in the order of their places.
+--- Returns the lines with all edits applied. The edits must be sorted by line.
 function diff.apply(lines, edits)
   local result, at = {}, 1
   for _, edit in ipairs(edits) do

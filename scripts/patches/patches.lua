@@ -14,7 +14,7 @@ local switched = require "scripts.patches.switched"
 local patches = {}
 
 local SWITCH = "spec/bugs/switch/hooks.patch"
--- What the switch adds, and where it is in the copy.
+-- Maps the files that implement the bug switch to their paths in the copy.
 local ADDED = { ["spec/bugs/switch/bug.h"] = "core/base/bug.h",
                 ["spec/bugs/switch/bug_switch.h"] = "bindings/bug_switch.h" }
 
@@ -64,8 +64,8 @@ end
 
 -- ---- placing --------------------------------------------------------------
 
--- Calls use(lines, edits, file) for each file of a patch, complains of the
--- others.
+-- Calls use(lines, edits, file) for each file of a patch, and adds a complaint
+-- to 'found' if a hunk does not apply.
 local function place(patch, sources, found, use)
   for _, file in ipairs(patch.files) do
     local lines, all = sources(file.path), {}
@@ -85,7 +85,7 @@ local function place(patch, sources, found, use)
   end
 end
 
--- Sources as lines, read once.
+-- Gives access to source files as lists of lines, reading each file only once.
 local function reader(root)
   local known = {}
   return function (path)
@@ -97,7 +97,7 @@ local function reader(root)
   end
 end
 
--- The files that patches change, with all their mistakes; and complaints.
+-- Returns the patched files with all bugs added, and a list of complaints.
 local function make_all(root, list)
   local found, plain, changes, made = {}, reader(root), {}, {}
   local hooks = read(root .. "/" .. SWITCH)
@@ -133,7 +133,7 @@ local function make_all(root, list)
   return made, found
 end
 
---- Complaints about patches that do not apply, alone or with the others.
+--- Reports patches that do not apply, alone or with the others.
 function patches.check(root, list)
   local _, found = make_all(root, list)
   return found
@@ -196,8 +196,8 @@ end
 
 -- ---- refreshing -------------------------------------------------------------
 
--- Where a hunk's edits are now: in its file, or in the one file that has a
--- function of this name with such lines.
+-- Locates a hunk in its original file or, if the code has moved, in the only
+-- file that has a function with the same name and matching lines.
 local function find(root, sources, path, hunk)
   local lines = sources(path)
   local edits = lines and (diff.place(lines, hunk) or diff.search(lines, hunk)
@@ -247,8 +247,8 @@ local function refreshed(root, sources, patch, found)
   return table.concat(out)
 end
 
---- Writes the patches anew that do not stand exactly as they are.
--- @return how many, and complaints about those that cannot be placed
+--- Rewrites the patches that no longer match the sources exactly.
+-- @return the number rewritten, and complaints about patches that do not apply
 function patches.refresh(root)
   local sources, found, count = reader(root), {}, 0
   local list = patches.list(root)

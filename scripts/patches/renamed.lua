@@ -15,7 +15,8 @@ for word in ("return if else for while do switch case break continue true false"
   FIXED[word] = true
 end
 
--- Whether the lines differ in names only; notes in 'names' what became what.
+-- Returns whether two lines differ only in identifiers, and records each
+-- renaming in 'names'.
 local function is_alike(old, new, names)
   if old:gsub(WORD, "_") ~= new:gsub(WORD, "_") then
     return false
@@ -43,8 +44,8 @@ local function names_at(lines, old, at)
   return names, equal
 end
 
---- The hunk with the names that its lines have now.
----@return table|nil hunk nil: no such lines, or several places alike
+--- Returns the hunk with its identifiers renamed to match the current source.
+---@return table|nil hunk nil if there is no single best match
 return function (lines, hunk)
   local old = {}
   for _, line in ipairs(hunk.lines) do
@@ -56,7 +57,7 @@ return function (lines, hunk)
     if names then
       local heading = diff.heading(lines, at + #old - 1)
       if heading and diff.name(lines[heading]) == diff.name(hunk.name) then
-        equal = equal + #old -- rather there than elsewhere
+        equal = equal + #old -- prefers the function in the hunk header
       end
       if equal > most then
         best, most, place = names, equal, at

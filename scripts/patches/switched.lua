@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- switched.lua - one source file with all its mistakes, each behind a switch.
+-- switched.lua - adds all bugs to one source file, each behind a runtime
+-- switch.
 --
--- Holds:  a function that patches change gets one more body per patch:
+-- A patched function gets one additional body per patch:
 --
 --           static bool vote_is_mine (…) {
 --             if (raft_bug (STALE_VOTE)) {
@@ -11,15 +12,17 @@
 --             … the body as it is
 --           }
 --
---         So patches of the same lines do not conflict, and none contains
---         the switch.
--- Rule:   outside of functions a patch may only add: a field, a function.
+-- So patches of the same lines do not conflict, and no patch has to contain the
+-- switch itself.
+-- Outside of functions a patch may only add lines, such as a field or a new
+-- function.
 
 local diff = require "scripts.patches.diff"
 
 local switched = {}
 
--- Takes an edit to the function it is in, or to what is added outside.
+-- Assigns an edit to the function that contains it, or to the list of additions
+-- outside of functions.
 local function sort_edit(found, lines, bug, edit)
   local first, open, close = diff.function_at(lines, edit.at)
   if not first or edit.at <= first and edit.removed == 0 then
@@ -58,7 +61,7 @@ local function add_bodies(out, lines, first, body)
   end
 end
 
---- A file with all mistakes in it.
+--- Returns a source file with all its bugs added.
 -- @param changes { { bug = "stale_vote", edits = { … } } }, as diff.place
 -- found them
 -- @return its lines; or nil, a message and the bug that it is about

@@ -9,11 +9,11 @@
 --   | `core/wal` | the log on disk | base port raft wal/recovery wire |
 --
 -- A row covers the directory and the file of that name (lua/raft/chaos and
--- lua/raft/chaos.lua). A file belongs to the longest row that covers it.
--- Names without a row of their own are relative to core/, bindings/ or
+-- lua/raft/chaos.lua). A file belongs to the longest row that covers it. The
+-- dependencies in the last column may be relative to core/, bindings/ or
 -- lua/raft/. A row names only rows above it, or rows of its own module
 -- (core/sim and core/sim/net), so there is no cycle between modules.
--- `scripts/tidy --sync` writes the names.
+-- `scripts/tidy --sync` writes that column.
 
 local source = require "scripts.rules.source"
 
@@ -26,8 +26,9 @@ include.DOCUMENT = "docs/architecture.md"
 local PLAIN = "stdbool.h stddef.h stdint.h string.h"
 local TEXT = PLAIN .. " stdarg.h stdio.h stdlib.h inttypes.h limits.h"
 
--- directory of core/ -> the system headers that it may include. core/uv may
--- include all but those of Lua: sockets, threads, files and clocks are there.
+-- Maps each directory of core/ to the system headers that it may include.
+-- core/uv implements sockets, threads, files and clocks, so it may include any
+-- header except Lua's.
 include.OUTSIDE = {
   base = TEXT .. " setjmp.h xxhash.h",
   raft = PLAIN,
@@ -48,7 +49,7 @@ local function has_word(list, word)
   return (" " .. list .. " "):find(" " .. word .. " ", 1, true) ~= nil
 end
 
---- Complaints about the system headers that one file of core/ includes.
+--- Reports the forbidden system headers that a file of core/ includes.
 function include.outside(file)
   local found = {}
   local directory = file.path:match("^core/([%w_]+)/[%w_/]+%.[ch]$")
@@ -82,7 +83,7 @@ local function root_of(path)
   return nil
 end
 
--- "core/sim/net" and "core/sim" are of the module "core/sim".
+-- "core/sim/net" and "core/sim" both belong to the module "core/sim".
 local function module_of(path)
   local root = root_of(path)
   return root == "bindings/" and "bindings"
@@ -90,7 +91,7 @@ local function module_of(path)
 end
 
 --- The rows of a document: { { path = "core/wal", line = 7,
--- names = { "core/base", … } } }, and by path.
+-- names = { "core/base", … } } }. The result is also indexed by path.
 function include.rows(document)
   local rows = {}
   for number, line in ipairs(source.lines(document)) do
@@ -124,7 +125,7 @@ function include.row_of(rows, path)
   return nil
 end
 
--- Complaints about the tables themselves.
+-- Reports mistakes in the dependency tables themselves.
 local function check_rows(rows)
   local found = {}
   for _, row in ipairs(rows) do
@@ -151,7 +152,7 @@ end
 
 -- ---- the files -------------------------------------------------------------
 
--- The file that a line of C includes, from the top of the checkout.
+-- Returns the file that a line of C includes, relative to the checkout's root.
 local function included(line)
   local name = line:match('^%s*#%s*include%s*"([^"]+)"')
   if not name then
@@ -160,7 +161,7 @@ local function included(line)
   return name:find("^bindings/") and name or "core/" .. name
 end
 
--- The file that a line of Lua requires; raft.core is made of bindings/.
+-- Returns the file that a line of Lua requires. raft.core counts as bindings/.
 local function required(line, exists)
   local before, name
     = line:match('^(.-)require%s*%(?%s*"(raft[%w_%.]*)"')
@@ -176,7 +177,8 @@ local function required(line, exists)
   return exists[path] and path or nil -- an old name: compat/moved.lua
 end
 
--- C has a row for each directory, Lua for each module.
+-- Returns the table row of a file. C code needs a row for each directory, Lua
+-- code only for each module.
 local function own_row(rows, path)
   local row = include.row_of(rows, path)
   if row and (path:find("%.lua$") or row.path == path:match("^(.*)/")) then
@@ -244,8 +246,8 @@ local function check_used(rows, files, used)
   return found
 end
 
---- Complaints about includes that the document does not have, and about rows
--- and names of the document that no file has.
+--- Reports includes that the document does not list, and listed directories and
+-- dependencies that do not exist in the sources.
 -- @param files { { path = …, text = … }, … }, all of the project
 function include.dependencies(document, files)
   local rows, used = include.rows(document), {}
@@ -271,8 +273,8 @@ end
 
 -- ---- writing the tables ----------------------------------------------------
 
--- Adds rows for directories of C that have none, behind the last row of their
--- module, or of core/ or bindings/.
+-- Adds a row for each C directory that has none. It goes after the last row of
+-- the same module, or else after the last row of core/ or bindings/.
 local function add_rows(document, files)
   local rows = include.rows(document)
   local lines = source.lines(document)
@@ -296,9 +298,9 @@ local function add_rows(document, files)
   return lines
 end
 
---- The document with the directories and includes that the files have. What a
--- new directory is for is "?", which the check refuses; so it does with a row
--- that includes one below it.
+--- Returns the document with its tables updated from the sources. A new
+-- directory gets the subject "?", which the check rejects until it is filled
+-- in. The check also still rejects a row that depends on a later row.
 function include.sync(document, files)
   local lines = add_rows(document, files)
   local rows, names, has_files = include.rows(table.concat(lines, "\n")), {}, {}
@@ -331,7 +333,7 @@ function include.sync(document, files)
   return table.concat(lines, "\n") .. "\n"
 end
 
---- No product code is wrong on purpose.
+--- Checks that product code contains no switches for deliberate bugs.
 function include.bug_build(file)
   local found = {}
   if not file.path:find("^core/") and not file.path:find("^bindings/") then

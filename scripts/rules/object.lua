@@ -69,8 +69,8 @@ function object.purity(ring, base)
   return found
 end
 
--- One guard per thread (base/panic.h), and the table of malloc's functions,
--- which nothing writes to.
+-- The only global variables allowed are the thread-local panic guard
+-- (base/panic.h) and the table of malloc functions, which is never written.
 local ALLOWED_STATE = set "current raft_memory_plain"
 
 --- Checks that no directory has global or static variables.

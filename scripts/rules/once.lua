@@ -1,14 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- once.lua - checks that only one module performs each risky operation, since
--- a mistake there destroys files or members of users.
+-- once.lua - checks that only one module performs each risky operation, since a
+-- mistake there could destroy a user's files or cluster members.
 --
--- Holds:  rules for the toolkit's Lua, each a function of a file as in
---         text.lua:
---           commands  raft.support.shell runs shell commands, and their text
---                     is written in the source
---           writing   raft.support.output opens files for writing
---           lists     raft.support.list parses lists that users write
+-- Each rule is a function that takes a Lua file, as in text.lua:
+--   commands  only raft.support.shell runs shell commands, and their format
+--             strings are fixed in the source
+--   writing   only raft.support.output opens files for writing
+--   lists     only raft.support.list parses lists that users write
 
 local source = require "scripts.rules.source"
 
@@ -18,7 +17,7 @@ local SHELL = "lua/raft/support/shell.lua"
 local OUTPUT = "lua/raft/support/output.lua"
 local LIST = "lua/raft/support/list.lua"
 
--- Files that write otherwise, and why.
+-- Files that may open files for writing without raft.support.output.
 local WRITERS = {
   [OUTPUT] = true,
   ["lua/raft/chaos/disk.lua"] = true, -- damages the log of a member
@@ -35,8 +34,9 @@ end
 
 -- ---- commands --------------------------------------------------------------
 
--- Whether the first argument is text that stands in the source: literals, a
--- constant, or the format that a function passes on. Strings are "" here.
+-- Returns whether the first argument is fixed text: a literal, a constant, or a
+-- format that a wrapper function passes on. String literals have already been
+-- reduced to "".
 local function is_literal(arguments)
   local first = arguments:match '^%s*""' and '""'
     or arguments:match "^%s*%(([^,()]*)[,)]" or ""
@@ -44,7 +44,8 @@ local function is_literal(arguments)
     or first:find "^%s*[A-Z][A-Z_]*%s*$" or first:find "^%s*format%s*$"
 end
 
--- Names of functions here that pass their format on to the shell.
+-- Returns the names of a file's functions that pass their format argument on to
+-- the shell module.
 local function wrappers_of(bare)
   local names = {}
   if bare:find "shell%.%a+%(format" then
@@ -55,7 +56,7 @@ local function wrappers_of(bare)
   return names
 end
 
---- Complaints about commands that are not built by the shell module.
+--- Reports commands that are not built by the shell module.
 function once.commands(file)
   local found = {}
   if file.path == SHELL
@@ -87,7 +88,7 @@ end
 
 -- ---- writing ---------------------------------------------------------------
 
---- Complaints about files that are opened for writing elsewhere.
+--- Reports code that opens a file for writing without raft.support.output.
 function once.writing(file)
   local found = {}
   if WRITERS[file.path] or not is_ours(file, "lua/") then
@@ -105,7 +106,7 @@ end
 
 -- ---- lists -----------------------------------------------------------------
 
---- Complaints about texts that are split at commas by hand.
+--- Reports code that splits text at commas without raft.support.list.
 function once.lists(file)
   local found = {}
   if file.path == LIST or file.path:find "^scripts/rules/"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- owner.lua - state that only one directory changes.
+-- owner.lua - checks that only the directory that owns a struct changes it.
 --
 -- The structs that a header named inside.h defines belong to its directory:
 --
@@ -10,14 +10,14 @@
 -- Only that directory and those below it may include the header. So a struct is
 -- an incomplete type everywhere else, and the compiler refuses to look into it.
 -- Directories below may read the struct, and must call functions to change it.
--- That is checked here, by the text: no assignment through a variable that
--- points to the struct, and no address of a field unless it is const.
+-- This file checks their source text: it may not assign through a pointer to
+-- the struct, or take a non-const address of a field.
 
 local source = require "scripts.rules.source"
 
 local owner = {}
 
---- Structs that directories below change, too: they are still to be divided.
+--- These structs are exempt, because subdirectories also change them.
 owner.SHARED = { wal = true, real_server = true }
 
 local function directory_of(path)
@@ -29,7 +29,7 @@ local function is_within(path, directory)
   return path:sub(1, #directory + 1) == directory .. "/"
 end
 
--- name of a struct -> the directory that it belongs to
+-- Returns a map from each struct's name to the directory that owns it.
 local function owners(files)
   local found = {}
   for _, file in ipairs(files) do
@@ -53,14 +53,15 @@ local function check_includes(file, found)
   end
 end
 
--- Whether what stands after "variable->field" changes the field.
+-- Whether the text after "variable->field" changes the field.
 local function is_written(after)
   return after:find("^=[^=]") or after:find("^[%+%-%*/%%&|%^]=")
     or after:find("^<<=") or after:find("^>>=")
     or after:find("^%+%+") or after:find("^%-%-")
 end
 
--- Whether what stands before it does: ++x, or an address that is not const.
+-- Whether the text before "variable->field" can change the field, as ++ or
+-- taking a non-const address does.
 local function is_exposed(before)
   local statement = before:match("[^;{}]*$")
   return before:find("%+%+%s*$") or before:find("%-%-%s*$")
@@ -77,7 +78,7 @@ local function check_writes(file, variable, name, directory, found)
       return
     end
     local after = bare:sub(last + 1, last + 200):gsub("^[%w_%.%[%]%s]*", "")
-    if not after:find("^%->") -- a pointer: the struct belongs to another one
+    if not after:find("^%->") -- the field points to a different struct
       and (is_written(after)
         or is_exposed(bare:sub(math.max(1, first - 400), first - 1))) then
       local _, line = bare:sub(1, first):gsub("\n", "")
@@ -89,7 +90,7 @@ local function check_writes(file, variable, name, directory, found)
   end
 end
 
---- Complaints about state that another directory changes.
+--- Reports code that changes a struct owned by another directory.
 -- @param files { { path = …, text = … }, … }, all of the project
 function owner.check(files)
   local found, structs = {}, owners(files)

@@ -96,7 +96,8 @@ local function function_of(head)
   return { name = name, parameters = count_parameters(parameters) }
 end
 
--- Text -> its functions, because several rules need them.
+-- Caches the functions found in each source text, because several rules need
+-- them.
 local functions = {}
 
 local function find_functions(text)

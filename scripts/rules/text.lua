@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- text.lua - checks the text of each file: sizes, licence lines, words of
+-- text.lua - checks the text of each file: sizes, licence lines, markers of
 -- unfinished work, white space, and clocks in specs.
 --
 -- Each rule is a function of a file, { path = "core/base/error.c", text = … },
@@ -18,8 +18,9 @@ local function extension(path)
   return path:match("%.(%w+)$") or ""
 end
 
--- Scripts have no extension; a line says what they are written in. One that
--- begins with lines for a shell has them in a string (scripts/luaraft).
+-- Scripts have no file extension, so their language is read from their first
+-- lines. scripts/luaraft counts as Lua, because its shell code is inside a Lua
+-- string.
 local function language(file)
   local ext = extension(file.path)
   if ext == "c" or ext == "h" or ext == "lua" then
@@ -73,7 +74,7 @@ function text.file_size(file)
   return {}
 end
 
--- Counts characters: the later bytes of a UTF-8 character are left out.
+-- Counts characters, skipping UTF-8 continuation bytes.
 local function columns(line)
   local _, count = line:gsub("[^\128-\191]", "")
   return count
@@ -158,12 +159,12 @@ function text.licence(file)
   return { { line = 1, text = "no SPDX-License-Identifier line" } }
 end
 
--- Written in two pieces, so that this file obeys its own rule. The first are
--- whole words in capitals; the others count in any case.
+-- Each banned word is split in two, so that this file obeys its own rule.
+-- CAPITALS match as whole upper-case words; the other words match in any case.
 local CAPITALS = { "TO" .. "DO", "FIX" .. "ME", "XX" .. "X", "HA" .. "CK" }
 local PHRASES = { "place" .. "holder", "not " .. "implemented",
   "for " .. "now" }
--- Directories of one developer's machine.
+-- Path prefixes that are specific to one developer's computer.
 local FOLDERS = { "/ho" .. "me/", "/wo" .. "rk/", "/Us" .. "ers/",
   "/ro" .. "ot/" }
 

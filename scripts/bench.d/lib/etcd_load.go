@@ -2,7 +2,7 @@
 //
 // etcd_load ADDRESSES propose|query OUTSTANDING SECONDS KEYS BYTES
 //
-// Keeps requests under way to the leader of an etcd cluster, with etcd's own
+// Keeps requests in flight to the leader of an etcd cluster, with etcd's own
 // gRPC client on one connection. Prints answers per second, and the median and
 // 99th percentile of latency in milliseconds.
 package main

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- load.lua - starts a cluster of raft.kv and keeps requests under way to it.
+-- load.lua - starts a cluster of raft.kv and puts load on it.
 
 local Cluster = require("cluster")
 local core = require("raft.core")
@@ -11,7 +11,7 @@ local now_us = core.now
 local load = {}
 
 load.KEYS = 10000
-load.BYTES = 256 -- of key and value
+load.BYTES = 256 -- size of key and value together
 
 ---@class bench.Figures
 ---@field rate number answers per second
@@ -20,7 +20,8 @@ load.BYTES = 256 -- of key and value
 ---@field count integer? answers
 ---@field processor number? seconds that the client used
 
---- The value below which this share of a list lies. Sorts the list.
+--- Returns a percentile of the list; 'share' is between 0 and 1. Sorts the
+--- list.
 ---@param list number[]
 ---@param share number 0.5 is the median
 ---@return number
@@ -45,7 +46,8 @@ function load.cluster(given)
   return cluster
 end
 
--- The requests are made beforehand, as the load generators of the peers do.
+-- The requests are built in advance, as in the load generators of the other
+-- systems.
 local requests = { propose = {}, query = {} }
 for number = 1, load.KEYS do
   local key = ("key-%08d"):format(number)

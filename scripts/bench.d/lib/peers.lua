@@ -58,7 +58,7 @@ function peers.start_etcd(place)
   return clients
 end
 
---- Three members of etcd and its own client.
+--- Starts three etcd members, and puts load on them with etcd's own client.
 ---@param place bench.Place
 ---@return bench.Load
 function peers.etcd(place)
@@ -82,28 +82,31 @@ local function redis(place, port, shape)
     return shell.run("redis-cli %s ping > /dev/null 2>&1", at)
   end)
   local function run(outstanding, count)
-    -- Its keys have 16 bytes. The columns are rate, median and 99th percentile.
+    -- The keys of redis-benchmark have 16 bytes. The columns are rate, median
+    -- and 99th percentile.
     return figures_of(shell.finish("redis-benchmark %s %s -t set -n %d -r %d"
       .. " -d %d --csv | awk -F '\"' 'NR == 2 { print $4, $10, $14 }'", at,
       shape(tostring(outstanding)), count, load.KEYS, load.BYTES - 16))
   end
   return function(method, outstanding, seconds)
     if method == "propose" then
-      -- redis-benchmark takes a count, and no duration.
+      -- redis-benchmark takes a request count rather than a duration, so a
+      -- short run estimates the rate first.
       local rate = run(outstanding, 100 * outstanding).rate
       return run(outstanding, math.ceil(rate * seconds))
     end
   end
 end
 
---- One Redis that syncs before it answers; one connection per request.
+--- Starts one Redis server that syncs before it answers. Each concurrent
+--- request has its own connection.
 ---@param place bench.Place
 ---@return bench.Load
 function peers.redis(place)
   return redis(place, "7301", function(count) return { "-c", count } end)
 end
 
---- The same, with all requests on one connection.
+--- Like peers.redis, but pipelines all requests on one connection.
 ---@param place bench.Place
 ---@return bench.Load
 function peers.redis_pipelined(place)
