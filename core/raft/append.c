@@ -48,9 +48,9 @@ static void append_answer (struct raft *raft, uint64_t round) {
   raft_outbox_send (raft, &m, RAFT_NEED_TERM);
 }
 
-/* The hint saves the leader from probing one index at a time. Entries after
-** the last one here whose term is at most the leader's cannot match (end of
-** Paper 5.3). */
+/* The hint saves the leader from probing one index at a time. It names the last
+** local entry with a term of at most previous_term, because later entries
+** cannot match (end of Paper 5.3). */
 static void append_reject (struct raft *raft,
                            const struct raft_message_append *append) {
   struct raft_message m
@@ -121,8 +121,8 @@ static uint32_t append_count_known (const struct raft *raft,
 }
 
 /* Returns how many of the entries this log can accept. With a full disk it
-** accepts only no-ops after those it already has. A no-op needs as little
-** space as a vote, and without one a new leader cannot serve reads. */
+** accepts only no-ops beyond the entries that it already has. A no-op needs as
+** little space as a vote, and without one a new leader cannot serve reads. */
 static uint32_t append_acceptable (const struct raft *raft,
                                    const struct raft_message_append *append,
                                    uint32_t known) {

@@ -12,9 +12,9 @@
 ** configuration, in which a majority of both sets must agree (Diss. 4.1, 4.3).
 **
 ** No change may start before an entry of the current term is committed.
-** Otherwise two successive leaders could each have a change that the other one
-** does not know, with majorities that do not overlap (Ongaro on raft-dev,
-** 2015).
+** Otherwise two successive leaders could each make a change without knowing of
+** the other's, and the resulting majorities might not overlap (Ongaro on
+** raft-dev, 2015).
 **
 ** A leader that is not a voter of the new configuration continues to lead,
 ** without counting itself, until that configuration is committed (Diss.
@@ -93,8 +93,8 @@ int raft_on_configure (struct raft *raft, const struct raft_event *event) {
 
 /* ---- completing a change ------------------------------------------------ */
 
-/* Informs all members of the commit, also the removed ones, before their
-** progress is dropped. */
+/* Sends the commit index to all members, including removed members, before the
+** leader stops tracking their progress. */
 static void change_finish (struct raft *raft) {
   raft_broadcast_heartbeat (raft);
   raft_update_followers (raft);

@@ -167,8 +167,8 @@ static bool loaded_is_right (const struct raft *raft,
   return true;
 }
 
-/* Entries from before the start were never counted, so the counter must not
-** become negative. */
+/* Entries written before this process started were never added to the byte
+** counter, so the subtraction has to stop at zero. */
 static void apply_is_loaded (struct raft *raft,
                              const struct raft_event *event) {
   for (uint32_t i = 0; i < event->as.loaded.count; i++) {

@@ -5,10 +5,11 @@
 ** Times increase along the log, so a step into the future cannot be undone,
 ** and it expires sessions. Two rules limit the harm of wrong clocks:
 **
-** - An entry moves the time by at most clock_step_us more than has passed on
-**   the monotonic clock, unless the clocks of a majority confirm the step.
-** - If the log is ahead of the clocks by more than that, its time does not
-**   stand still. It runs at 15/16 of the speed until the clocks catch up. */
+** - An entry advances the time by at most the elapsed monotonic time plus
+**   clock_step_us, unless the clocks of a majority confirm a larger step.
+** - If the log is ahead of the clocks by more than clock_step_us, its time does
+**   not stand still. It runs at 15/16 of the speed until the clocks catch
+**   up. */
 
 #include "raft/state.h"
 
@@ -18,8 +19,8 @@ static bool differ (const struct raft *raft, raft_time a, raft_time b) {
   return (a > b ? a - b : b - a) > raft->options.limits.clock_step_us;
 }
 
-/* Returns the time that most of the known clocks of voters have reached. A
-** report that was delayed makes it earlier, never later. */
+/* Returns the latest time that a majority of the voters' known clocks have
+** reached. A delayed report can only make the result earlier. */
 static raft_time majority_clock (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint64_t clocks[RAFT_MEMBERS_MAX];

@@ -11,7 +11,8 @@
 #include "raft/message.h"
 
 enum raft_event_kind {
-  RAFT_EVENT_TIME = 1,  /* raft_deadline has been reached; early is harmless */
+  /* raft_deadline has been reached. An early event is harmless. */
+  RAFT_EVENT_TIME = 1,
   RAFT_EVENT_MESSAGE,   /* a decoded and validated message from a member */
   RAFT_EVENT_PROPOSE,   /* a batch of commands */
   RAFT_EVENT_PERSISTED, /* a PERSIST effect and all before it are durable */
@@ -33,14 +34,18 @@ enum raft_event_kind {
   RAFT_EVENT_INSTALL,   /* a snapshot from the leader was received completely */
   RAFT_EVENT_INSTALLED, /* the result of an INSTALL effect */
   RAFT_EVENT_SENT,      /* the result of a SNAPSHOT effect */
-  RAFT_EVENT_MEASURED,  /* a round trip or a report; has no effects */
+  /* A new timing measurement is available. The event produces no effects. */
+  RAFT_EVENT_MEASURED,
   RAFT_EVENT_WAKE       /* a client looks for the leader at this follower */
 };
 
 enum raft_read_kind {
   RAFT_READ_LINEAR = 1, /* linearizable, confirmed by a majority */
-  RAFT_READ_LEASE,    /* linearizable, without a majority if there is a lease */
-  RAFT_READ_FOLLOWER, /* linearizable, on any member, which asks the leader */
+  /* Linearizable. A leader with a lease need not contact a majority. */
+  RAFT_READ_LEASE,
+  /* Linearizable on any member. A follower gets the read index from the
+  ** leader. */
+  RAFT_READ_FOLLOWER,
   RAFT_READ_STALE     /* on any member, not older than max_age_us */
 };
 
@@ -49,11 +54,12 @@ struct raft_snapshot {
   raft_index index; /* index of the last entry in the snapshot */
   raft_term term;   /* term of that entry */
   raft_time time;   /* time of that entry */
-  struct raft_configuration configuration; /* the latest one in the snapshot */
+  struct raft_configuration configuration; /* as of that entry */
   raft_index configuration_index;
 };
 
-/* The engine expects a round trip to each voter this often. */
+/* The engine expects the round trip to each voter to be measured at this
+** interval. */
 #define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
 #define RAFT_IDLE_PROBE_US (5 * RAFT_SECOND) /* while raft_is_idle */
 
@@ -73,7 +79,7 @@ struct raft_event {
   union {
     struct raft_message message;
     struct {
-      /* Kind, size, checksum; valid during raft_step. */
+      /* Only kind, size and checksum are set. Valid during raft_step. */
       const struct raft_entry *entries;
       uint32_t count;                   /* 1 … append_entries */
     } propose;
@@ -125,7 +131,8 @@ struct raft_event {
       int status;         /* 0: the member has durably installed the snapshot */
     } sent;
     struct {
-      raft_id member; /* if it is this member, only 'report' counts */
+      /* If this is the engine's own id, only 'report' is used. */
+      raft_id member;
       bool has_round_trip;
       bool has_report;
       raft_time round_trip_us; /* from this member to 'member' and back */

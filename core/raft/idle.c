@@ -10,13 +10,13 @@
 **   heartbeat   │ ▲                 ✗ lost      │ ▲ repeated        │
 **   follower    ▼─┘ confirmed                   ▼─┘                 ▼
 **
-** So a lost heartbeat starts no election, and a follower that does not know
-** pauses keeps the usual rate for all.
+** So a lost heartbeat starts no election, and if any follower does not support
+** pauses, the leader keeps the usual heartbeat rate.
 **
-** A follower that has a reason to doubt the leader, such as a waiting client,
-** returns to the usual timeout. It sends a result without the confirmation to
-** all voters, which wakes them: the leader sends heartbeats if it is alive, and
-** the others are ready to vote if it is not. */
+** A follower that suspects that the leader is down, for example because a
+** client is waiting, returns to the usual timeout. It sends a result without
+** the confirmation to all voters, which wakes them: the leader sends heartbeats
+** if it is alive, and the others are ready to vote if it is not. */
 
 #include "raft/idle.h"
 
@@ -39,8 +39,9 @@ void raft_idle_reset (struct raft *raft) {
   raft->idle = (struct raft_idle){ .ended = ended };
 }
 
-/* Returns when a leader repeats the first heartbeat after a pause. The time
-** exceeds a round trip, and leaves time for more tries before it steps down. */
+/* Returns how long a leader waits before it repeats the first heartbeat after a
+** pause. The delay is longer than a round trip, but allows several attempts
+** before the leader would have to step down. */
 static raft_time repeat_us (const struct raft *raft) {
   raft_time repeat = raft_election_us (raft);
   limit_to (&repeat, raft_check_quorum_us (raft) / 2);
@@ -117,8 +118,9 @@ void raft_idle_send_heartbeat (struct raft *raft) {
   maybe_pause (raft); /* there may be no follower to wait for */
 }
 
-/* Results of rounds before the announcement say nothing about it. During a
-** pause they come from a follower that has returned. */
+/* A response to a heartbeat round from before the pause was announced neither
+** confirms nor refuses the pause. If such a response arrives during a pause,
+** its sender has just become reachable again. */
 static void on_result (struct raft *raft,
                        const struct raft_message_append_result *result) {
   if (result->idle && result->match_index == raft->log.last) {
@@ -147,7 +149,8 @@ static bool loses_follower (struct raft *raft, const struct raft_event *event) {
   return progress != NULL && progress->paused_until > raft->now;
 }
 
-/* A read counts even if the lease has served it: heartbeats renew the lease. */
+/* A read counts as work even if it was served under the lease, because only
+** heartbeats keep the lease valid. */
 static void after_leader_event (struct raft *raft,
                                 const struct raft_event *event) {
   if (has_work (raft) || event->kind == RAFT_EVENT_READ
@@ -175,7 +178,8 @@ void raft_idle_on_announcement (struct raft *raft) {
   }
 }
 
-/* The result acknowledges no entry. */
+/* Wakes the voters with an AppendEntries result that acknowledges no
+** entries. */
 static void wake_voters (struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   for (uint32_t i = 0; i < voters->count; i++) {

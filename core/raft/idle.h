@@ -3,7 +3,8 @@
 ** idle.h - one heartbeat per second while a cluster has no work.
 **
 ** Idleness only moves deadlines. Votes, reads and leases follow the same rules
-** as before, so a wrong belief about it costs time, but not safety. */
+** as before, so a member that is wrong about being idle can cause a delay, but
+** cannot violate safety. */
 
 #ifndef RAFT_RAFT_IDLE_H
 #define RAFT_RAFT_IDLE_H
@@ -11,7 +12,8 @@
 #include "raft/progress.h"
 
 struct raft_idle {
-  /* A leader has made a pause since its last work. A follower expects one. */
+  /* On a leader, true if it has paused its heartbeats since it last had work.
+  ** On a follower, true if it expects such a pause. */
   bool is_idle;
   raft_time ended; /* when 'is_idle' last became false; 0: never */
   /* On a leader: */
@@ -36,8 +38,9 @@ void raft_idle_on_announcement (struct raft *raft);
 /* Returns how much longer than usual a follower waits for its leader. */
 raft_time raft_idle_grace_us (const struct raft *raft);
 
-/* Returns since when a follower counts as silent: its last result, or the end
-** of a pause that it has confirmed. The time may be in the future. */
+/* Returns the time from which a follower counts as silent. That is the time of
+** its last response, or the end of a heartbeat pause that it has confirmed,
+** which may be in the future. */
 uint64_t raft_silent_since (const struct raft_progress *progress);
 raft_time raft_silence_us (const struct raft *raft,
                            const struct raft_progress *progress);

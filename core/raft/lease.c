@@ -9,7 +9,7 @@
 **
 ** The leader's lease starts with the heartbeat round that was acknowledged,
 ** because no voter can have acknowledged it earlier. Clocks need not be
-** correct, but must not be faster or slower than declared. The leader
+** correct, but their speed must stay within the configured drift. The leader
 ** therefore uses a shorter time than the voters:
 **
 **   leader    │◄── lease * (1 - drift) / (1 + drift) ──►│ serves reads

@@ -121,8 +121,8 @@ void raft_log_evict (struct raft_log *log, raft_index limit, uint64_t bytes);
 /* Removes all entries up to 'index', which must be durable, because a snapshot
 ** covers them. */
 void raft_log_compact (struct raft_log *log, raft_index index);
-/* The same, with the term of the entry at 'index', which may have been
-** unknown. */
+/* Like raft_log_compact, but the caller supplies the term of the entry at
+** 'index', because the log may not know it. */
 void raft_log_compact_with_term (struct raft_log *log, raft_index index,
                                  raft_term term);
 /* Empties the log. It continues after 'index', an entry of term 'term'. */

@@ -19,12 +19,14 @@ enum raft_entry_kind {
   RAFT_ENTRY_COMMAND = 3,      /* for the state machine */
   RAFT_ENTRY_SESSION_OPEN = 4, /* opens a client session, its id is the index */
   RAFT_ENTRY_SESSION_CLOSE = 5,
-  RAFT_ENTRY_AGREED = 6,       /* features enabled from here on */
+  RAFT_ENTRY_AGREED = 6,       /* enables protocol features */
   RAFT_ENTRY_VERSION = 7,      /* proposes code for the state machine */
-  RAFT_ENTRY_SWITCH = 8,       /* whether that code applies from here on */
-  RAFT_ENTRY_SNAPSHOT = 128    /* members take a snapshot here, and compare */
+  RAFT_ENTRY_SWITCH = 8,       /* accepts or rejects the proposed code */
+  /* Makes all members take a snapshot and compare their states. */
+  RAFT_ENTRY_SNAPSHOT = 128
 };
-/* Members may skip unknown kinds from here on. */
+/* A member may skip an entry of unknown kind if the kind is at least this
+** value. */
 #define RAFT_ENTRY_MUST_UNDERSTAND 128
 
 /* The metadata of a log entry. The engine never sees its payload. */
@@ -46,7 +48,7 @@ struct raft_id_set {
 /* The default limit for clock drift, well above that of working clocks. */
 #define RAFT_DRIFT_PPM 50000
 
-/* Priorities of voters as leaders. 0: leads only if no other voter can. */
+/* Leadership priorities. A voter with priority 0 leads only if no other can. */
 #define RAFT_PRIORITY_DEFAULT 100
 #define RAFT_PRIORITY_MAX 1000
 

@@ -12,9 +12,9 @@ static size_t sets_count (const struct raft_configuration *value) {
   return value->voters.count + value->outgoing.count + value->learners.count;
 }
 
-/* Computes an upper limit for the effects of one step: for each member a full
-** window, a heartbeat, a load and the withheld messages, each with a trace
-** record, plus some of other kinds. */
+/* Computes an upper limit for the effects of one step. Each member may need a
+** full window of messages, a heartbeat, a load and its withheld messages, each
+** with a trace record. A few slots are added for other effects. */
 int raft_outbox_reserve (struct raft *raft, size_t reads) {
   struct raft_outbox *outbox = &raft->outbox;
   size_t members = sets_count (&raft->membership.latest)

@@ -80,9 +80,8 @@ void raft_progress_sent (struct raft_progress *progress, raft_index last,
   window_add (progress, last, bytes);
 }
 
-/* Marks the pending load as outdated. No new one starts before it has
-** finished: otherwise many late acknowledgements in a row could start as many
-** loads. */
+/* Marks the pending load as outdated. The next load waits until this one has
+** finished, or else each late acknowledgement could start another load. */
 static void load_mark_outdated (struct raft_progress *progress) {
   progress->load_is_outdated = progress->load_ticket != 0;
 }
@@ -105,7 +104,7 @@ bool raft_progress_on_ack (struct raft_progress *progress,
     return news; /* the answer to a heartbeat */
   }
   /* The follower has responded, so the next probe may be sent. If it has
-  ** confirmed the guess, normal replication starts. */
+  ** confirmed the guessed nextIndex, normal replication starts. */
   progress->waits = false;
   if (match + 1 >= progress->next) {
     progress->mode = RAFT_REPLICATE;
@@ -119,7 +118,7 @@ bool raft_progress_on_reject (struct raft_progress *progress,
                               raft_index rejected, raft_index hint) {
   raft_index next = hint + 1 < rejected ? hint + 1 : rejected;
   if (rejected <= progress->match || progress->mode == RAFT_SNAPSHOT) {
-    return false; /* outdated: acknowledged since then */
+    return false; /* a later acknowledgement supersedes this rejection */
   }
   if (progress->mode == RAFT_PROBE && rejected != progress->next - 1) {
     return false;

@@ -16,7 +16,8 @@
 **              follower has installed a snapshot (Paper 7).
 **
 ** Invariant: match < next. A late result never decreases match. The window
-** contains the messages sent in the current mode REPLICATE, oldest first. */
+** contains the messages sent since the mode last became REPLICATE, oldest
+** first. */
 
 #ifndef RAFT_RAFT_PROGRESS_H
 #define RAFT_RAFT_PROGRESS_H
@@ -44,7 +45,8 @@ struct raft_progress {
   raft_time paused_until; /* end of the last pause that it has confirmed */
   /* Since when the follower has been able to lead; 0: it is not able. */
   raft_time healthy_since;
-  raft_time rejects_since; /* all results since then were rejections; 0: no */
+  /* Start of the current series of rejections; 0 if there is none. */
+  raft_time rejects_since;
   uint64_t round;     /* last heartbeat round that the follower has answered */
   raft_time lease_us; /* lease granted in the current round; 0: none */
   uint64_t lease_round; /* first round that granted this lease */

@@ -33,8 +33,8 @@ uint64_t raft_next_random (struct raft *raft) {
 
 /* ---- memory ------------------------------------------------------------- */
 
-/* Reserves progress for the members of this configuration and of those that
-** may be in use at the same time. */
+/* Reserves progress records for the members of this configuration and of any
+** other configuration that may be in use at the same time. */
 static int step_reserve_progress (struct raft *raft,
                                   const struct raft_configuration *value) {
   raft_id ids[RAFT_MEMBERS_MAX * 3];

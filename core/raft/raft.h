@@ -169,15 +169,17 @@ struct raft_options {
   uint64_t group;
   raft_time heartbeat_us; /* default: 50 ms */
   raft_time election_us;  /* minimum election timeout, default: 250 ms */
-  /* Random addition below this value, default: 250 ms. */
+  /* Upper bound of the random part of the election timeout, default: 250 ms. */
   raft_time election_spread_us;
-  /* A leader without a majority steps down, default: 500 ms. */
+  /* A leader steps down if no majority responds for this long, default: 500
+  ** ms. */
   raft_time check_quorum_us;
   /* False: the three timeouts above grow with measured round trips and syncs
   ** (timing.c). */
   bool has_fixed_timeouts;
-  /* A leader without work for so long sends fewer heartbeats (idle.c). The
-  ** default is 0: never, and as a follower this member allows no pauses. */
+  /* A leader that has had no work for this long sends fewer heartbeats
+  ** (idle.c). With the default, 0, this member neither pauses heartbeats as a
+  ** leader nor agrees to pauses as a follower. */
   raft_time idle_after_us;
   struct raft_limits limits;
   unsigned trace_levels; /* a bit set of enum raft_trace_level */
@@ -193,10 +195,10 @@ struct raft_term_run {
 struct raft_recovered {
   raft_term term;
   raft_id vote;
-  /* In ascending order; none: the log is empty. */
+  /* Sorted in ascending order. An empty log has no runs. */
   const struct raft_term_run *runs;
-  /* The log starts after this entry. The state machine has it and all entries
-  ** before it. 0: the log starts at 1. */
+  /* The log starts after this entry. The state machine has applied this entry
+  ** and all entries before it. 0: the log starts at 1. */
   raft_index base_index;
   /* 0: unknown, which is only allowed if the log has entries and
   ** 'awaits_snapshot' is set. */
@@ -321,7 +323,8 @@ struct raft_timing_status {
 void raft_get_timing (const struct raft *raft,
                       struct raft_timing_status *status);
 
-/* Differences from the clocks of a majority; 0: at most clock_step_us. */
+/* How far times differ from the wall clocks of a majority. A difference of up
+** to clock_step_us is reported as 0. */
 struct raft_clock_status {
   raft_time ahead_us;     /* how far this member's wall clock is ahead */
   raft_time behind_us;

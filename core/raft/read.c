@@ -106,8 +106,8 @@ void raft_maybe_start_round (struct raft *raft) {
   raft_maybe_confirm_reads (raft); /* a single member is its own majority */
 }
 
-/* A follower has at most one request. A new one replaces the old one, which
-** the follower has given up. */
+/* The leader keeps one read request per follower. A new request replaces the
+** previous one, for which the follower no longer waits. */
 void raft_on_read_request (struct raft *raft, const struct raft_message *m) {
   if (raft->role != RAFT_LEADER
       || raft_find_progress (raft, m->from) == NULL) {

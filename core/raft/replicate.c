@@ -108,8 +108,8 @@ static int propose_is_allowed (const struct raft *raft,
     }
     bytes += size;
   }
-  /* The limit does not apply to the first command, so that one is always
-  ** possible. */
+  /* The limit is ignored when nothing is waiting, so that even a very large
+  ** command can be accepted. */
   if (waiting > 0 && waiting + bytes > limits->unapplied_bytes) {
     return RAFT_EOVERLOADED;
   }
@@ -141,9 +141,10 @@ static void replicate_send (struct raft *raft,
     = { .kind = RAFT_MESSAGE_APPEND, .to = progress->id };
   raft_index previous = progress->next - 1;
   if (previous < raft->log.base || progress->mode == RAFT_SNAPSHOT) {
-    /* Heartbeats to a follower that needs compacted entries. Index 0 matches
-    ** any log. A follower in the mode REPLICATE gets the start of the log
-    ** instead, so that it can report that earlier messages were lost. */
+    /* This is a heartbeat to a follower that needs compacted entries. It
+    ** normally uses previous index 0, which matches any log. In REPLICATE mode
+    ** it uses the log's base index, so that the follower can report lost
+    ** messages. */
     previous = progress->mode == RAFT_REPLICATE ? raft->log.base : 0;
   }
   m.as.append.previous_index = previous;

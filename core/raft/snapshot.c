@@ -80,7 +80,7 @@ void raft_on_sent (struct raft *raft, const struct raft_event *event) {
 /* ---- installing a snapshot ---------------------------------------------- */
 
 /* Returns whether the log contains the last entry of the snapshot. The term of
-** the entry before the first one may be unknown, but that entry is
+** the entry at the log's base index may be unknown, but that entry is
 ** committed. */
 static bool install_is_in_log (const struct raft *raft,
                                const struct raft_snapshot *value) {

@@ -29,8 +29,8 @@ struct raft_read {
   /* The follower that requested it, with 'id' as its context. RAFT_ID_NONE: a
   ** read of this member. */
   raft_id origin;
-  /* The round that must be confirmed; 0: not assigned yet. On a follower 1:
-  ** sent to the leader. */
+  /* The heartbeat round that must be confirmed; 0: not assigned yet. On a
+  ** follower, 1 means that the request was sent to the leader. */
   uint64_t round;
   raft_index index; /* the commit index when its round started */
   raft_time since;  /* when its round started */
@@ -72,8 +72,8 @@ struct raft {
   /* When the current term began; 0: before this process started, or the term
   ** has had a leader. */
   raft_time term_began;
-  /* This member has let a better candidate start first since it last knew a
-  ** leader. */
+  /* True if this member has already delayed its election for a better candidate
+  ** since it last had a leader. */
   bool has_stood_back;
   /* The last term in which this member gave up its pre-vote for a rival. */
   raft_term gave_way_in;
@@ -250,7 +250,7 @@ bool raft_knows_better_candidate (const struct raft *raft);
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m);
 
 /* ---- entry_time.c ----------------------------------------------------- */
-/* Records the time of an entry or snapshot; later entries get later times. */
+/* Records an entry's or snapshot's time, which later entries must exceed. */
 void raft_note_entry_time (struct raft *raft, raft_time time);
 raft_time raft_next_entry_time (const struct raft *raft);
 

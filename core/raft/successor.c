@@ -8,8 +8,9 @@
 **   3. the time until they could answer a command, if it clearly differs.
 **
 ** A leader transfers leadership to the best one. In an election a member lets
-** better ones start first, but only once: it may have the only copy of a
-** committed entry, and then no other member can win (Paper 5.4.1). */
+** better candidates start first. It waits only once, because it may have the
+** only copy of a committed entry, and then no other member can win (Paper
+** 5.4.1). */
 
 #include "raft/state.h"
 
@@ -61,8 +62,8 @@ bool raft_is_preferred (const struct raft *raft,
              && one->match > other->match);
 }
 
-/* If all disks are slow, each member is stalled for a part of each sync.
-** Leadership would then move in circles. */
+/* If all disks are slow, every member appears stalled during part of each sync.
+** Without this comparison, members would pass leadership around endlessly. */
 bool raft_is_as_slow (const struct raft *raft, raft_id member) {
   const struct raft_report *own = &raft->timing.own;
   const struct raft_report *report = raft_report_of (raft, member);
@@ -85,8 +86,8 @@ bool raft_knows_better_candidate (const struct raft *raft) {
   return false;
 }
 
-/* Whether split votes are expensive, or frequent because a round trip is more
-** than a tenth of the random part of the timeout. */
+/* Returns whether split votes are expensive, or frequent because a round trip
+** is more than a tenth of the random part of the timeout. */
 static bool are_elections_slow (const struct raft *raft) {
   return raft_vote_us (raft) > raft->options.election_us
          || (!raft->options.has_fixed_timeouts
@@ -94,10 +95,11 @@ static bool are_elections_slow (const struct raft *raft) {
                   > raft_election_spread_us (raft));
 }
 
-/* On slow links pre-votes often cross. Both members would win theirs and split
-** the vote, which costs another long timeout. The one with the older log, or
-** else with the higher id, gives way. It does so once per term, because the
-** other member may be unable to reach a majority. */
+/* On slow links, two members often request pre-votes at the same time. Both
+** would succeed and then split the real vote, which costs another long timeout.
+** So the member with the older log, or with the higher id if the logs are
+** equal, withdraws. It does so only once per term, because its rival may be
+** unable to reach a majority. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m) {
   return raft->role == RAFT_PRE_CANDIDATE && raft->gave_way_in != raft->term
          && are_elections_slow (raft)

@@ -18,11 +18,12 @@
 
 #define ROUND_TRIPS 3
 #define SYNCS 4
-/* Two round trips between continents. One very slow link must not delay the
-** replacement of a dead leader for longer. */
+/* The election timeout grows to at most two intercontinental round trips, so
+** that one very slow link cannot delay the replacement of a dead leader
+** further. */
 #define ELECTION_MAX_US (800 * RAFT_MILLISECOND)
 #define VOTE_MAX_US (60 * RAFT_SECOND)
-/* A member responds if it has answered one of the last four probes. */
+/* A member counts as responsive if it answered one of the last four probes. */
 #define RESPONDS_US (4 * RAFT_PROBE_US)
 
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
@@ -61,8 +62,8 @@ const struct raft_measured *raft_measured_of (const struct raft *raft,
   return slot < RAFT_MEASURED_MAX ? &raft->timing.others[slot] : NULL;
 }
 
-/* An idle member sends fewer probes. Their answers stay valid after it wakes,
-** until new ones can have arrived. */
+/* An idle member sends fewer probes. After it wakes, the old answers therefore
+** stay valid until new answers have had time to arrive. */
 static raft_time responds_us (const struct raft *raft) {
   bool was_idle
     = raft->idle.is_idle
@@ -116,8 +117,8 @@ static raft_time ranking_get (const struct ranking *ranking, uint32_t count) {
   return ranking->values[shorter (count, ranking->count) - 1];
 }
 
-/* The election timeout counts one voter more than a majority, because the
-** next election has to succeed without the leader. */
+/* The election timeout is based on the round trips to a majority plus one
+** voter, because the next election has to succeed without the leader. */
 static void update (struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   struct raft_timing *timing = &raft->timing;
@@ -144,7 +145,8 @@ static void update (struct raft *raft) {
         ? election : 0;
 }
 
-/* A single late answer, as after a pause of a process, changes nothing. */
+/* A single late answer, for example from a briefly suspended process, does not
+** raise the estimated round trip. */
 static void add_sample (struct raft_measured *other, raft_time sample_us,
                         raft_time now) {
   other->round_trip_us
@@ -193,8 +195,9 @@ raft_time raft_check_quorum_us (const struct raft *raft) {
   return longer (raft->options.check_quorum_us, 2 * raft->timing.stretched_us);
 }
 
-/* The successor of a leader does not need that leader's disk. Syncs that fit
-** into half of the election timeout add nothing. */
+/* A leader ignores its own sync time here, because its successor can be elected
+** without it. Syncs that fit into half of the election timeout do not lengthen
+** the result. */
 raft_time raft_vote_us (const struct raft *raft) {
   raft_time own = raft->role == RAFT_LEADER ? 0 : raft->timing.own.sync_us;
   raft_time syncs = SYNCS * longer (own, raft->timing.sync_us);

@@ -4,7 +4,7 @@
 **
 ** Measurements decide when a member starts an election and which member is
 ** asked to lead. They never decide who may win or how long a lease lasts, so a
-** wrong measurement costs time, but not safety. */
+** wrong measurement can cause a delay, but cannot violate safety. */
 
 #ifndef RAFT_RAFT_TIMING_H
 #define RAFT_RAFT_TIMING_H
@@ -35,10 +35,11 @@ struct raft_timing {
 RAFT_HIDDEN_BEGIN
 
 void raft_on_measured (struct raft *raft, const struct raft_event *event);
-/* The link to a member is down: its round trip and syncs count no more. */
+/* Stops using a member's measurements, because the link to it is down. */
 void raft_timing_forget (struct raft *raft, raft_id member);
 
-/* Returns what is known about another voter, however old; or NULL. */
+/* Returns the measurements of another voter regardless of their age, or
+** NULL. */
 const struct raft_measured *raft_measured_of (const struct raft *raft,
                                               raft_id member);
 /* Returns the report of this member, or of a voter that responds; or NULL. */

@@ -62,9 +62,10 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
   raft->has_reported_staying = true;
 }
 
-/* Returns how long an impaired leader waits for reports of the same problem.
-** Slow links add nothing if a majority has already stored an entry that this
-** member has not: their disks are faster. */
+/* Returns how long an impaired leader waits to see whether followers report the
+** same problem. The wait is not extended for slow links if a majority has
+** stored an entry before the leader, since that proves that their disks are
+** faster. */
 static raft_time transfer_patience_us (const struct raft *raft) {
   return raft->commit > raft->log.stable ? raft->options.election_us
                                          : raft_election_us (raft);

@@ -123,7 +123,8 @@ static bool vote_is_under_way (const struct raft *raft) {
          && raft->now - raft->term_began < raft_vote_us (raft);
 }
 
-/* Lets a member that can serve sooner start first. */
+/* Delays this member's election, so that a member that could serve clients
+** sooner can start first. */
 static void vote_stand_back (struct raft *raft) {
   raft->has_stood_back = true;
   raft->election_deadline = raft_time_after (

@@ -2,9 +2,9 @@
 **
 ** batch.h - several events that a member handles as one.
 **
-** A runtime may enclose events that have already happened, such as the requests
-** of one read, in these two calls. The member then reads the clock and looks
-** for pending work once for all of them. */
+** A runtime may call these two functions before and after it delivers several
+** events, such as all requests from one socket read. The member then reads the
+** clock and looks for pending work once for all of them. */
 
 #ifndef RAFT_REPLICA_BATCH_H
 #define RAFT_REPLICA_BATCH_H

@@ -85,8 +85,9 @@ static void perform_role (struct replica *replica,
   }
 }
 
-/* A configuration that was received or truncated was handled by its PERSIST
-** effect. One that was appended here is in the cache. */
+/* If the configuration changed because entries were received or truncated, the
+** PERSIST effect has already handled it. A configuration that this leader
+** appended is taken from the cache. */
 static void perform_configuration (struct replica *replica,
                                    const struct raft_effect *effect) {
   raft_index index = effect->as.configuration.index;

@@ -1,17 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - struct replica, and what the directories below call of the
-** member's loop.
+** inside.h - struct replica, and the functions shared with subdirectories.
 **
-** Each directory below owns a part of the state; the part is private to it.
-** The directories may read the fields of struct replica, and change them
-** through functions only.
+** Each subdirectory owns a private part of the state. The directories may read
+** the fields of struct replica, and change them through functions only.
 **
 ** Rule: a completion (a durable write, entries read from the log, an answer of
 **       the machine) is only recorded when it arrives. replica_process_pending
 **       turns it into an event for the engine. If there is no memory for the
-**       event, it is stepped again later, and nothing is lost.
-** Rule: the engine is never stepped while its effects are being performed.
+**       event, it is passed to the engine later, and nothing is lost.
+** Rule: raft_step is never called while the engine's effects are being
+**       performed.
 ** Invariant: between two calls of the runtime, every effect of the last step
 **            is performed or recorded. */
 
@@ -38,7 +37,8 @@
 #define REPLICA_RETRY_US (10 * RAFT_MILLISECOND)
 #define REPLICA_LEAVE_US (500 * RAFT_MILLISECOND) /* from removal until the
                                                      member stops */
-#define REPLICA_REASON_SHOWN 120 /* bytes of a reason within another message */
+/* Maximum number of bytes of a reason that is quoted in another message. */
+#define REPLICA_REASON_SHOWN 120
 #define REPLICA_RETRY_HINT_MS 50 /* sent to clients with the error
                                     'overloaded' */
 
@@ -57,7 +57,8 @@ struct replica {
   enum replica_state state;
   unsigned depth;        /* nested calls of the runtime */
   raft_time now;         /* time of the current call */
-  raft_time retry_at;    /* when to retry after out of memory; MAX: never */
+  /* When to retry after running out of memory; RAFT_TIME_MAX: never. */
+  raft_time retry_at;
 
   /* Reported to the runtime at the end of the outermost call. */
   bool report_opened;
@@ -102,7 +103,8 @@ RAFT_HIDDEN_BEGIN
 static inline bool replica_is_running (const struct replica *replica) {
   return replica->state == REPLICA_OPEN;
 }
-/* Every call of the runtime begins with _enter and ends with _leave. */
+/* Every call from the runtime begins with replica_enter and ends with
+** replica_leave. */
 void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);
 /* Stops the member: answers all waiting requests, then reports 'stopped'. If
@@ -112,38 +114,41 @@ void replica_trace (struct replica *replica, enum raft_trace_kind kind,
                     uint64_t a, uint64_t b, uint64_t c);
 void replica_trace_text (struct replica *replica, enum raft_trace_kind kind,
                          uint64_t a, uint64_t b, const char *text);
-/* The protocol and features of this build. */
+/* Returns the protocol and features of this build. */
 const struct wire_version *replica_version (const struct replica *replica);
-/* Out of memory: processes pending work again after REPLICA_RETRY_US. */
+/* Schedules pending work for another attempt after REPLICA_RETRY_US. Called
+** when memory has run out. */
 void replica_retry (struct replica *replica);
 
 /* ---- open.c: recovery ------------------------------------------------- */
-/* The log has been opened, or status says why not. 'recovered' is valid during
-** the call only. */
+/* Called when opening the log has finished, with the error in 'status' if it
+** failed. 'recovered' is valid during the call only. */
 void replica_on_log_opened (struct replica *replica, int status,
                             const struct wal_recovered *recovered,
                             const struct raft_detail *detail);
-/* The member starts from a snapshot that ends at 'index'. */
+/* Called when the member starts from a snapshot that ends at 'index'. */
 void replica_commit_from (struct replica *replica, raft_index index);
-/* Log, machine and snapshot are ready: creates the engine and reports
-** 'opened'. */
+/* Creates the engine and reports 'opened'. Called once the log, the state
+** machine and the snapshot are ready. */
 void replica_open_engine (struct replica *replica);
 
 /* ---- step.c: events in, effects out ----------------------------------- */
-/* Steps an event, and performs the effects. Sets its time and random number.
-** Errors: those of raft_step; then nothing has changed. */
+/* Sets the time and random number of an event, passes it to the engine and
+** performs the effects. If raft_step fails, returns its error and changes
+** nothing. */
 int replica_step (struct replica *replica, struct raft_event *event);
-/* Like replica_step, for an event that must not be lost. False: the caller has
-** to step it again later, or the member has stopped. */
+/* Like replica_step, for an event that must not be lost. Returns false if the
+** caller has to submit the event again later, or if the member has stopped. */
 bool replica_step_or_retry (struct replica *replica, struct raft_event *event);
-/* Steps all recorded completions, until there is nothing left to do. */
+/* Passes the results of completed operations to the engine until no work is
+** left. */
 void replica_process_pending (struct replica *replica);
 /* ---- message.c: outgoing bytes ---------------------------------------- */
-/* Returns the buffer, empty, in which the next message is encoded. */
+/* Clears and returns the buffer in which the next message is encoded. */
 struct raft_buffer *replica_message_begin (struct replica *replica);
 /* Sends the contents of the buffer to a member. 'status' is the result of
-** encoding it. Out of memory: the message is dropped, as if the network had
-** lost it. */
+** encoding it. If memory runs out, the message is dropped, as if the network
+** had lost it. */
 void replica_message_send (struct replica *replica, raft_id to,
                            enum net_class class_, int status);
 /* Copies bytes, or the contents of the buffer, into a block that small
@@ -154,11 +159,11 @@ int replica_message_copy (struct replica *replica, struct raft_slice *copy);
 
 /* ---- effect.c: what a step wants done --------------------------------- */
 void replica_perform (struct replica *replica);
-/* Returns an array of 'count' entries, valid until the next call. NULL: out of
-** memory. */
+/* Returns an array of 'count' entries, valid until the next call. Returns NULL
+** if memory runs out. */
 struct raft_entry *replica_entries (struct replica *replica, size_t count);
-/* Sets the fields that all entries of an APPEND effect share. 'i' counts them
-** from 0. */
+/* Sets the fields that all entries of an APPEND effect share. 'i' is the
+** entry's position within the effect, starting at 0. */
 void replica_fill_entry (const struct replica *replica,
                          const struct raft_effect *effect, uint32_t i,
                          struct wire_entry *entry);
@@ -170,7 +175,8 @@ bool replica_process_stall (struct replica *replica);
 raft_time replica_stall_deadline (const struct replica *replica);
 
 /* ---- status.c --------------------------------------------------------- */
-/* Appends the status page, a map. state NULL: without the state hash. */
+/* Appends the status page as a map. If 'state' is NULL, the state hash is left
+** out. */
 struct replica_state_hash { raft_index index; uint64_t hash; };
 int replica_status_encode (struct replica *replica, struct raft_buffer *out,
                            const struct replica_state_hash *state);

@@ -11,8 +11,8 @@
 
 #include "replica/inside.h"
 
-/* If the log lacks its beginning, the reason is the snapshot that could not be
-** used, so that is reported first. */
+/* If the start of the log is missing, the real cause is an unusable snapshot,
+** so the snapshot's error is reported first. */
 static void stop_opening (struct replica *replica, int status,
                           const struct raft_detail *detail) {
   const char *refused = replica_opening_error (replica);

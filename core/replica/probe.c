@@ -2,22 +2,24 @@
 **
 ** probe.c - measures links, disk, machine and clock for the engine.
 **
-** Each member sends a probe to each voter every RAFT_PROBE_US, which answers at
-** once. Both messages carry the report of their sender. Heartbeats would not
-** do: an election depends on the links between followers, and measurements are
-** needed most while there is no leader. An idle member sends them only every
-** RAFT_IDLE_PROBE_US.
+** Each member sends a probe to each voter every RAFT_PROBE_US, and the voter
+** answers at once. Both messages carry their sender's measurements. Heartbeats
+** cannot replace probes, because an election depends on the links between
+** followers, and measurements are needed most while there is no leader. An idle
+** member sends probes only every RAFT_IDLE_PROBE_US.
 **
-** A probe promises nothing, so it waits for no disk and changes no term. */
+** Probes are not part of consensus, so they neither wait for a sync nor change
+** the term. */
 
 #include "replica/probe.h"
 
 #include "replica/inside.h"
 #include "replica/status_map.h"
 
-/* The assumed time to apply one entry: that of a small machine in Lua. */
+/* The assumed time to apply one entry, typical of a small Lua state machine. */
 #define APPLY_ENTRY_US 10
-/* After a pause of the process, the first reports are outdated. */
+/* A clock warning needs several probes in a row, because the first reports
+** after the process was suspended are outdated. */
 #define WARN_AFTER_PROBES 2
 
 /* ---- measuring ---------------------------------------------------------- */
@@ -32,8 +34,8 @@ static void step_measured (struct replica *replica, struct raft_event *event) {
   (void)raft_step (replica->raft, event);
 }
 
-/* A pending sync counts as soon as it has taken longer than the finished
-** ones. */
+/* Estimates the duration of a sync. Uses the age of the pending sync once it
+** exceeds the duration of the completed syncs. */
 static raft_time measure_sync (struct replica *replica) {
   struct replica_probes *probes = &replica->probes;
   struct wal_status log;
@@ -51,8 +53,8 @@ static raft_time measure_sync (struct replica *replica) {
   return probes->sync_us;
 }
 
-/* After a start nothing is known to be committed, so the number of entries
-** counts, too. */
+/* Estimates the time needed to apply the log. The number of unapplied entries
+** is considered too, because the commit index is unknown after a start. */
 static raft_time measure_backlog (const struct replica *replica) {
   struct raft_status raft;
   raft_time assumed, waited;
@@ -109,7 +111,8 @@ void replica_on_round_trip (struct replica *replica, raft_id member,
   replica_leave (replica);
 }
 
-/* An answer to an earlier process may carry any time. */
+/* An answer may belong to a probe sent before this process started, so its
+** timestamp cannot be trusted. */
 void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe) {
   struct raft_event event = { .as.measured.member = from };

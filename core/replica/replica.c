@@ -41,7 +41,8 @@ static void process_close (struct replica *replica) {
   }
 }
 
-/* Calls one pending callback. False: there was none, or it freed the member. */
+/* Calls one pending callback. Returns false if there was none, or it freed the
+** member. */
 static bool report_one (struct replica *replica) {
   bool gone = false;
   bool *outer = replica->gone;
@@ -88,8 +89,9 @@ void replica_leave (struct replica *replica) {
   }
 }
 
-/* Followers truncate their logs regularly: that is no trouble. The status names
-** unreachable members while they are unreachable. */
+/* Returns whether a trace record is shown as the last error. Log truncation is
+** excluded because it is routine on followers. Unreachable members are excluded
+** because the status lists them separately. */
 static bool is_trouble (enum raft_trace_kind kind) {
   unsigned level = raft_trace_level_of (kind);
   return (level == RAFT_TRACE_ERROR || level == RAFT_TRACE_WARN)

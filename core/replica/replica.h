@@ -8,7 +8,8 @@
 **
 ** Rule: all calls for one member come from one thread, within one guard
 **       (base/panic.h). At the end of each loop iteration the runtime calls
-**       replica_flush: requests that came in one iteration are one batch.
+**       replica_flush, so that the requests received in one iteration form one
+**       batch.
 ** Invariant: each accepted request is answered once, unless its connection has
 **            ended.
 **
@@ -65,17 +66,19 @@ struct replica_options {
   uint64_t group;
   uint64_t hash_interval;       /* entries between two comparisons of the
                                    result hash; 0: 256 */
-  struct wire_version version;  /* protocol 0: that of this build */
+  /* If 'protocol' is 0, the version of this build is used. */
+  struct wire_version version;
   bool replaces_state;          /* start from a leader's snapshot */
-  /* No member can run an older build: all must use TLS, or the operator says
-  ** so. A new cluster then does not wait for absent members to greet. */
+  /* Set if no member can be running an older build, either because TLS is
+  ** required or because the operator says so. A new cluster then does not wait
+  ** for the greetings of absent members. */
   bool assumes_format_2;
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
   uint32_t extra_count;
   void *owner;
-  /* The member is open; or it cannot be opened, and 'detail' says why, with
-  ** file and offset. */
+  /* Called when opening has finished. After a failure, 'detail' gives the
+  ** reason, with file and offset. */
   void (*opened) (void *owner, int status, const struct raft_detail *detail);
   /* The member has stopped after an error (disk, damaged log, machine,
   ** divergence, removal). It answers no requests any more. */
@@ -113,7 +116,7 @@ RAFT_HIDDEN_BEGIN
 /* Errors: RAFT_ENOMEM, RAFT_EINVALID. */
 int replica_new (struct replica **replica,
                  const struct replica_options *options);
-/* Starts opening; ends with the callback 'opened'. */
+/* Starts opening the member, and calls 'opened' when done. */
 void replica_open (struct replica *replica);
 
 /* ---- what happens in the world ---------------------------------------- */
@@ -140,27 +143,29 @@ int replica_check_greeting (struct replica *replica,
                             const struct replica_origin *origin,
                             struct wire_refusal *refusal);
 
-/* The member that we connected to refuses our greeting. This member stops if
-** it cannot take part any more: its directory was replaced (RAFT_EWIPED), it
-** was removed (RAFT_EREMOVED), or so many members refuse it that the rest is
-** no majority (RAFT_EWRONG_CLUSTER, RAFT_EUNSUPPORTED). */
+/* Called when a member that we connected to refuses our greeting. This member
+** stops if it cannot take part any more: its directory was replaced
+** (RAFT_EWIPED), it was removed (RAFT_EREMOVED), or so many members refuse it
+** that the rest cannot form a majority (RAFT_EWRONG_CLUSTER,
+** RAFT_EUNSUPPORTED). */
 void replica_on_refused (struct replica *replica,
                          const struct replica_origin *origin,
                          const struct wire_refusal *refusal);
 
-/* The link to 'member' is up after both greetings, or down. */
+/* Called when the link to 'member' comes up (after both greetings) or goes
+** down. */
 void replica_on_link_up (struct replica *replica, raft_id member,
                          uint64_t incarnation);
 void replica_on_link_down (struct replica *replica, raft_id member,
                            enum net_down why);
 
-/* Follows replica_on_link_up: the time from our greeting to its answer. The
-** member measures further round trips itself. */
+/* Called after replica_on_link_up with the time from our greeting to its
+** answer. The member measures further round trips itself. */
 void replica_on_round_trip (struct replica *replica, raft_id member,
                             raft_time round_trip_us);
 
-/* An attempt to connect to 'member' at 'address' has failed. 'reason' is for
-** people: it is shown in the status and traced, once while it stays the same
+/* Reports a failed attempt to connect to 'member' at 'address'. 'reason' is
+** shown in the status, and a repeated reason is traced only once
 ** (members/unreachable.h). */
 void replica_on_unreachable (struct replica *replica, raft_id member,
                              const char *address, enum raft_reason reason);
@@ -169,22 +174,23 @@ void replica_on_unreachable (struct replica *replica, raft_id member,
 ** error. */
 void replica_warn (struct replica *replica, const char *why);
 /* Counts and traces a connection or request that the runtime has refused
-** because of its identity, or of a limit before authentication. */
+** because of the sender's identity, or because of a limit on unauthenticated
+** connections. */
 void replica_deny (struct replica *replica, const char *why);
 
-/* A complete MessagePack object from another member. Errors, after which the
-** runtime closes the connection: RAFT_EMALFORMED, RAFT_ECORRUPT,
+/* Handles a complete MessagePack object from another member. Errors, after
+** which the runtime closes the connection: RAFT_EMALFORMED, RAFT_ECORRUPT,
 ** RAFT_EREMOVED. */
 int replica_on_message (struct replica *replica, raft_id from,
                         const uint8_t *data, size_t size);
 
-/* Another member sent bytes that are not MessagePack. */
+/* Called when another member sent bytes that are not MessagePack. */
 void replica_on_malformed (struct replica *replica, raft_id from);
 
-/* A complete MessagePack object from a client. 'connection' is a number that
-** the runtime gives each connection: never 0, never reused. The answer goes to
-** port_net.reply. Errors, after which the runtime closes the connection:
-** RAFT_EMALFORMED and others. */
+/* Handles a complete MessagePack object from a client. 'connection' is a number
+** that the runtime gives each connection: never 0, never reused. The answer
+** goes to port_net.reply. Errors, after which the runtime closes the
+** connection: RAFT_EMALFORMED and others. */
 int replica_on_client (struct replica *replica, uint64_t connection,
                        const struct raft_client *client, const uint8_t *data,
                        size_t size);
@@ -196,15 +202,15 @@ int replica_on_request (struct replica *replica, uint64_t connection,
 ** connection numbers. */
 int replica_on_admin (struct replica *replica, uint64_t connection,
                       const uint8_t *data, size_t size);
-/* The connection has ended: its requests need no answer. */
+/* Called when a connection has closed. Its requests are no longer answered. */
 void replica_on_disconnect (struct replica *replica, uint64_t connection);
 
-/* replica_deadline has passed. Calling it earlier is harmless. */
+/* Call this when replica_deadline has passed. An earlier call is harmless. */
 void replica_on_time (struct replica *replica);
 raft_time replica_deadline (const struct replica *replica);
 
-/* The end of a loop iteration: steps the proposals and reads that came in
-** it. */
+/* Call this at the end of each loop iteration. It passes the proposals and
+** reads received in that iteration to the engine. */
 void replica_flush (struct replica *replica);
 
 /* Takes a snapshot of the applied state, whatever the size of the log, so that
@@ -227,18 +233,19 @@ void replica_free (struct replica *replica);
 
 void replica_get_status (const struct replica *replica,
                          struct replica_status *status);
-/* The engine, for checks in the simulator. NULL before 'opened'. */
+/* Returns the engine, for checks in the simulator. NULL before 'opened'. */
 const struct raft *replica_raft (const struct replica *replica);
-/* The position of the log (wal/wal.h), for checks in the simulator. */
+/* Returns the position of the log (wal/wal.h), for checks in the simulator. */
 struct wal_position replica_position (const struct replica *replica);
-/* Whether the disk is full, as far as the log knows. */
+/* Returns whether the disk is full, as far as the log knows. */
 bool replica_is_full (const struct replica *replica);
 
-/* The address of a member in the configuration. NULL: there is no such member.
-** After 'opened'; valid until the next call. */
+/* Returns the configured address of a member, or NULL if there is no such
+** member. Call it only after 'opened'. The result is valid until the next
+** call. */
 const char *replica_address_of (const struct replica *replica, raft_id id);
 
-/* The bytes of an entry; empty if it is not in the cache. */
+/* Returns the bytes of an entry; empty if it is not in the cache. */
 struct raft_slice replica_entry (const struct replica *replica,
                                  raft_index index);
 

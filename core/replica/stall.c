@@ -3,9 +3,9 @@
 ** stall.c - detects that the disk or the machine is too slow for a leader.
 **
 ** It watches the age of the oldest entry that is committed but not applied,
-** and the age of the pending sync. If one exceeds its limit, it is traced,
-** shown in the status page and reported to the engine, which then transfers
-** leadership.
+** and the age of the pending sync. If either age exceeds its limit, the stall
+** is traced, shown in the status page and reported to the engine, which then
+** transfers leadership.
 **
 ** Each commit is recorded with its time. Commits within a short time share a
 ** record, so that REPLICA_MARKS records cover the whole limit. */

@@ -59,7 +59,7 @@ static void map_health (const struct replica *replica,
   map_number (map, "apply_age_us", replica->stall.apply_age);
 }
 
-/* The last trace of level error or warn. */
+/* Adds the most recent error or warning to the status page. */
 static void map_trouble (const struct replica *replica,
                          struct status_map *map) {
   const struct replica_trouble *last = &replica->trouble;

@@ -29,15 +29,15 @@ struct status_map {
 RAFT_HIDDEN_BEGIN
 
 void map_init (struct status_map *map, struct raft_memory *memory);
-/* The value that was just written to map->values belongs to 'key', a constant
-** text. 'status' is the result of writing it. */
+/* Adds the value just written to map->values under 'key', which must be a
+** constant string. 'status' is the result of writing it. */
 void map_add (struct status_map *map, const char *key, int status);
 void map_number (struct status_map *map, const char *key, uint64_t number);
 void map_boolean (struct status_map *map, const char *key, bool yes);
 void map_numbers (struct status_map *map, const char *key,
                   const uint64_t *numbers, uint32_t count);
 void map_text (struct status_map *map, const char *key, const char *text);
-/* Adds a hash as 16 hex digits: a double cannot hold 64 bits. */
+/* Adds a hash as 16 hex digits, because a double cannot hold 64 bits. */
 void map_hash (struct status_map *map, const char *key, uint64_t hash);
 /* Appends the map to 'out' and frees its memory. Errors: RAFT_ENOMEM, and
 ** 'out' is unchanged. */

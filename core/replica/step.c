@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** step.c - events in: what happened becomes an event of the engine.
+** step.c - turns messages, timers and completed I/O into engine events.
 **
 ** Rule: memory that an event's effects will need is reserved before the step,
-**       so that an effect never fails halfway: a leader's no-op, room in the
-**       cache, the block of a batch. What still cannot be done then (a write
-**       that the log has no memory for) stops the member: otherwise it would
-**       acknowledge data that it has not stored. */
+**       so that an effect never fails halfway. This covers a leader's no-op,
+**       cache slots and the block of a batch. If an effect still fails, for
+**       example because the log has no memory for a write, the member stops.
+**       Otherwise it would acknowledge data that it has not stored. */
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** append.c - entries of the log: proposed here, received, written, sent. */
+** append.c - appends, receives, writes and sends log entries. */
 
 #include <string.h>
 
@@ -133,7 +133,8 @@ void replica_log_received (struct replica *replica) {
 
 /* ---- written ----------------------------------------------------------- */
 
-/* A message may contain several configurations; each one precedes the next. */
+/* A message may contain several configurations, which take effect in log
+** order. */
 void replica_log_take_configuration (struct replica *replica,
                                      raft_index index) {
   struct raft_slice entry = replica_cache_get (&replica->log->cache, index);
@@ -144,8 +145,8 @@ void replica_log_take_configuration (struct replica *replica,
   }
 }
 
-/* Received entries that the engine has accepted replace those at their
-** indexes. */
+/* Stores the received entries that the engine has accepted, replacing any
+** entries at the same indexes. */
 static void accept_incoming (struct replica *replica, raft_index first,
                              uint32_t count) {
   raft_index i;

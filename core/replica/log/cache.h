@@ -2,8 +2,8 @@
 **
 ** cache.h - the latest entries as bytes, by index.
 **
-** Invariant: the cache holds at least the entries that the engine calls
-**            cached. The engine decides when entries are truncated and when
+** Invariant: the cache holds at least the entries that the engine regards as
+** cached. The engine decides when entries are truncated and when
 **            the oldest may be dropped.
 **
 **   index   …  41  42  43  44  45
@@ -36,7 +36,8 @@ void replica_cache_free (struct replica_cache *cache);
 /* Reserves memory for 'count' more entries. Errors: RAFT_ENOMEM, and nothing
 ** has changed. */
 int replica_cache_reserve (struct replica_cache *cache, size_t count);
-/* Adds the next entry, with a reference of its own. Its slot is reserved. */
+/* Appends an entry and takes a new reference to it. The caller must have
+** reserved a slot. */
 void replica_cache_push (struct replica_cache *cache,
                          struct raft_slice entry);
 /* Removes the entries from 'from' on. The next entry is 'from'. */
@@ -47,7 +48,8 @@ void replica_cache_restart (struct replica_cache *cache, raft_index first);
 void replica_cache_evict (struct replica_cache *cache, raft_index below);
 
 bool replica_cache_has (const struct replica_cache *cache, raft_index index);
-/* The bytes of an entry, without a new reference; empty if it is not cached. */
+/* Returns the bytes of an entry, without a new reference; empty if it is not
+** cached. */
 struct raft_slice replica_cache_get (const struct replica_cache *cache,
                                      raft_index index);
 

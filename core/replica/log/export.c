@@ -10,7 +10,8 @@
 #include "replica/inside.h"
 #include "replica/log/inside.h"
 
-/* Limits of one answer. A write of the log may wait for one read. */
+/* Limits of one answer. They are small because a log write may have to wait for
+** the read to finish. */
 #define EXPORT_BYTES (256 * 1024)
 #define EXPORT_ENTRIES 4096
 

@@ -39,22 +39,27 @@ struct replica_log {
   uint64_t ticket;         /* ticket of the newest write */
   uint64_t durable;        /* writes up to this ticket are durable */
   uint64_t stepped;        /* the last durable ticket given to the engine */
-  uint64_t voted;          /* term and vote of this write are durable,
-                              before its entries; 0: nothing to report */
+  /* Ticket of a write whose term and vote are durable while its entries are
+  ** still pending; 0 if there is nothing to report. */
+  uint64_t voted;
   raft_time write_since;   /* start of the oldest pending write */
   bool is_full;
   bool is_full_reported;       /* the engine knows that the disk is full */
 
   struct replica_cache cache;
-  struct raft_block *noop; /* reserved for the next leadership */
-  struct raft_block *incoming;    /* entries of the message being stepped */
+  /* Memory reserved for the no-op that this member appends on becoming
+  ** leader. */
+  struct raft_block *noop;
+  /* The entries of the message that the engine is handling. */
+  struct raft_block *incoming;
   raft_index incoming_first;
   uint32_t incoming_count;
   struct raft_slice *slices;      /* for writes and messages; reused */
   size_t slice_capacity;
   struct replica_load loads[REPLICA_LOADS];
   uint32_t load_count;     /* number of loads in use */
-  uint32_t load_end;       /* the loads from this one on were never used */
+  /* Load slots at or above this index were never used. */
+  uint32_t load_end;
   struct replica_export export;
 };
 

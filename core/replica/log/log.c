@@ -39,7 +39,7 @@ void replica_log_free (struct replica *replica) {
 
 /* ---- opening ----------------------------------------------------------- */
 
-/* Copies what is valid only during the callback. */
+/* Copies the recovered state, which is valid only during the callback. */
 static int keep_recovered (struct replica *replica,
                            const struct wal_recovered *recovered) {
   struct replica_log *log = replica->log;
@@ -158,8 +158,9 @@ void replica_log_begin_after (struct replica *replica,
     replica_first_version_cut (replica, 0);
   }
   if (log->term < head->term) {
-    /* The power failed when the snapshot was durable and its term was not yet.
-    ** This member did not vote in that term: a vote is synced with its term. */
+    /* The power failed after the snapshot became durable but before its term
+    ** did. This member cannot have voted in that term, because a vote is synced
+    ** together with its term. */
     log->term = head->term;
     log->vote = 0;
   }
@@ -200,8 +201,8 @@ static void on_closed (void *owner) {
   replica_leave (replica);
 }
 
-/* A log that failed to open has nothing to close. One that is still being
-** opened is closed after that. */
+/* A log that failed to open needs no closing. If opening is still in progress,
+** the log is closed once it has opened. */
 bool replica_log_close (struct replica *replica) {
   struct replica_log *log = replica->log;
   if (log->wal == NULL || (log->is_opened && !log->is_usable)) {

@@ -21,19 +21,19 @@ struct status_map;
 RAFT_HIDDEN_BEGIN
 
 /* ---- log.c ------------------------------------------------------------ */
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct replica_log *replica_log_new (const struct replica *replica);
 void replica_log_free (struct replica *replica);
-/* Starts opening the log; ends with replica_on_log_opened.
+/* Starts opening the log, and calls replica_on_log_opened when done.
 ** Errors: RAFT_ENOMEM. */
 int replica_log_open (struct replica *replica);
-/* Whether replica_log_open was called. */
+/* Returns whether replica_log_open was called. */
 bool replica_log_exists (const struct replica *replica);
 /* Called while the member closes. Returns true once the log is closed. */
 bool replica_log_close (struct replica *replica);
 void replica_log_on_time (struct replica *replica);
 raft_time replica_log_deadline (const struct replica *replica);
-/* Index of the last entry, durable or not. */
+/* Returns the index of the last entry, durable or not. */
 raft_index replica_last (const struct replica *replica);
 /* The status is all zero before replica_log_open. */
 void replica_log_get_status (const struct replica *replica,
@@ -41,14 +41,14 @@ void replica_log_get_status (const struct replica *replica,
 void replica_log_map (const struct replica *replica, struct status_map *map);
 
 /* ---- log.c: starting -------------------------------------------------- */
-/* What the log contained when it was opened. */
+/* Returns the state that was recovered when the log was opened. */
 const struct wal_recovered *replica_recovered (const struct replica *replica);
-/* Whether the log continues after a snapshot that ends at this entry. If not,
-** it is left from an installation that was interrupted. */
+/* Returns whether the log continues after a snapshot that ends at this entry.
+** If not, the log is left over from an interrupted snapshot installation. */
 bool replica_log_goes_on (const struct replica *replica, raft_index index,
                           raft_term term);
-/* The member starts from a snapshot: only entries after it count. If 'is_kept'
-** is false, no entry of the log counts. */
+/* Ignores the recovered entries that the starting snapshot covers. If 'is_kept'
+** is false, ignores all recovered entries. */
 void replica_log_begin_after (struct replica *replica,
                               const struct wal_snapshot_head *head,
                               bool is_kept);
@@ -56,7 +56,7 @@ void replica_log_begin_after (struct replica *replica,
 void replica_log_restart (struct replica *replica, raft_index last);
 
 /* ---- write.c: writes -------------------------------------------------- */
-/* Writes, and sets write->ticket. Errors: RAFT_ENOMEM. */
+/* Starts a log write and sets write->ticket. Errors: RAFT_ENOMEM. */
 int replica_log_write (struct replica *replica, struct wal_write *write);
 /* Writes the incarnation of a peer. Errors: RAFT_ENOMEM. */
 int replica_log_write_peer (struct replica *replica,
@@ -64,15 +64,16 @@ int replica_log_write_peer (struct replica *replica,
 /* Reports to the engine which writes are durable, and whether the disk is full.
 */
 bool replica_process_log (struct replica *replica);
-/* Whether the write with this ticket is durable, and the engine knows it. */
+/* Returns whether the write with this ticket is durable, and the engine knows
+** it. */
 bool replica_log_has_stepped (const struct replica *replica,
                               uint64_t ticket);
-/* Whether a write is pending, and since when. */
+/* Returns whether a write is pending, and since when. */
 bool replica_log_is_writing (const struct replica *replica);
 raft_time replica_log_write_since (const struct replica *replica);
-/* Whether the disk is full, and the engine knows it. */
+/* Returns whether the disk is full, and the engine knows it. */
 bool replica_log_is_full (const struct replica *replica);
-/* Positions: see wal/wal.h. */
+/* wal/wal.h explains log positions. */
 struct wal_position replica_log_position (const struct replica *replica);
 struct wal_position replica_log_noted (const struct replica *replica,
                                        raft_id member);
@@ -85,17 +86,18 @@ int replica_log_retire (struct replica *replica, raft_id member,
 void replica_log_compact (struct replica *replica, raft_index index);
 
 /* ---- append.c: entries ------------------------------------------------ */
-/* Reserves memory for the no-op of a new leader: any step may need it.
+/* Reserves memory for the no-op of a new leader, because any event may make
+** this member the leader.
 ** Errors: RAFT_ENOMEM. */
 int replica_log_reserve_noop (struct replica *replica);
-/* Reserves memory for so many entries in the cache. Errors: RAFT_ENOMEM. */
+/* Reserves memory for additional entries in the cache. Errors: RAFT_ENOMEM. */
 int replica_log_reserve (struct replica *replica, size_t count);
-/* Adds the next entry to the cache, with a reference of its own. */
+/* Appends an entry to the cache, which takes its own reference to it. */
 void replica_log_push (struct replica *replica, struct raft_slice entry);
 /* Performs the APPEND effect: encodes entries that this member proposes. */
 void replica_log_append (struct replica *replica,
                          const struct raft_effect *effect);
-/* Copies the entries of an AppendEntries that is to be stepped.
+/* Copies the entries of an AppendEntries before the engine handles it.
 ** Errors: RAFT_ENOMEM. */
 int replica_log_receive (struct replica *replica,
                          const struct wire_message *message);
@@ -107,11 +109,13 @@ void replica_log_persist (struct replica *replica,
 /* If a cached entry is a configuration, makes it the latest one. */
 void replica_log_take_configuration (struct replica *replica,
                                      raft_index index);
-/* The bytes of a cached entry; data NULL: it is not in the cache. */
+/* Returns the bytes of an entry. The slice's data is NULL if it is not
+** cached. */
 struct raft_slice replica_log_cached (const struct replica *replica,
                                       raft_index index);
 /* Sets *entries to the entries of an AppendEntries message, valid until the
-** next call. 'ticket' names the LOAD that read them; 0: they are in the cache.
+** next call. 'ticket' names the LOAD that read them, or is 0 if they are in the
+** cache.
 ** Errors: RAFT_ENOMEM. */
 int replica_log_entries (struct replica *replica,
                          const struct raft_message_append *append,

@@ -133,8 +133,8 @@ bool replica_process_loads (struct replica *replica) {
       load_start (replica, load);
       moved = load->state != LOAD_WANTED || moved;
     } else if (load->state == LOAD_READ) {
-      /* The entries may have been truncated since. The engine ignores the
-      ** event then, or reports an error. */
+      /* The entries may have been truncated since the read began. In that case
+      ** the engine ignores the event or reports an error. */
       if (load->wal.status != RAFT_OK && load->wal.status != RAFT_EINVALID) {
         load_damaged (replica, load);
       } else {

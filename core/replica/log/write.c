@@ -9,7 +9,7 @@
 
 /* ---- writing ----------------------------------------------------------- */
 
-/* The write with the next ticket was accepted. */
+/* Records that the log has accepted a write, and returns the write's ticket. */
 static uint64_t begin_write (struct replica *replica) {
   struct replica_log *log = replica->log;
   if (log->ticket == log->durable) {

@@ -4,18 +4,18 @@
 **
 ** A batch has two passes. Before the machine gets it, each entry is checked
 ** against the session table, in log order: that decides whether the machine
-** applies it. When the machine has answered, the results enter the result hash
-** and the session table in the same order, and are sent to the clients that
-** wait.
+** applies it. When the machine has answered, the results are added to the
+** result hash and the session table in the same order, and are sent to the
+** clients that wait.
 **
 **   entries   c1   open  c2   c1'  noop  c3      c1' repeats c1
 **   plan      M0   id    M1   dup  skip  M2
 **   machine   ─────────► M0 M1 M2 ─────────►
 **   results   r0   id    r1   r0   nil   r2
 **
-** Rule: the session table decides alone whether a command is applied, and
-**       depends on the log alone. A batch ends at each index at which sessions
-**       are trimmed (session/session.h). */
+** Rule: only the session table decides whether a command is applied, and the
+**       table depends only on the log. A batch ends at each index at which
+**       sessions are trimmed (session/session.h). */
 
 #include <string.h>
 
@@ -25,20 +25,21 @@
 
 /* Size up to which a result buffer is kept for the next request. */
 #define RESULTS_KEPT_BYTES (256 * RAFT_KIB)
-/* Bytes that one loop iteration plans, or whose results it handles. */
+/* Limits the bytes of entries that one loop iteration prepares for the state
+** machine or processes the results of. */
 #define APPLY_PART_BYTES RAFT_MIB
 
 static const uint8_t apply_nil[1] = { 0xc0 };
 
-/* Whether an entry is applied as a batch of its own, because it may change the
-** code and the limits. */
+/* Returns whether an entry is applied as a batch of its own, because it may
+** change the code and the limits. */
 static bool is_own_batch (struct raft_slice entry) {
   uint8_t kind = wire_entry_kind (entry.data);
   return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH
          || kind == RAFT_ENTRY_SNAPSHOT;
 }
 
-/* The end (exclusive) of the batch that begins at 'first'. */
+/* Returns the end (exclusive) of the batch that begins at 'first'. */
 static raft_index batch_end (const struct replica *replica,
                              raft_index first) {
   raft_index end = (first + SESSION_TRIM_ENTRIES - 1) / SESSION_TRIM_ENTRIES
@@ -103,7 +104,7 @@ static void plan_time (struct replica *replica, raft_time time) {
   }
 }
 
-/* False: the member has stopped. */
+/* Returns false if the member has stopped. */
 static bool plan_one (struct replica *replica, raft_index index,
                       struct replica_plan *plan) {
   struct wire_entry entry;
@@ -225,8 +226,9 @@ static void keep_result (struct replica *replica,
                          struct apply_outcome *outcome) {
   struct session_table *sessions = &replica->machine->sessions;
   if (plan->session == 0) {
-    /* The command has an idempotency key. Commands that were accepted below the
-    ** limit key_bytes may exceed it, so twice the limit is allowed here. */
+    /* The command has an idempotency key. Commands that the leader accepted
+    ** while below the key_bytes limit may exceed that limit once they are
+    ** applied, so twice the limit is allowed here. */
     if (sessions->keys.bytes / 2 < replica->options.limits.key_bytes) {
       replica_keys_keep (sessions, plan->record, outcome->status,
                          (struct wire_view){ outcome->data, outcome->size });
@@ -278,9 +280,9 @@ void replica_apply_free (struct replica *replica) {
   raft_buffer_free (&apply->request.bytes);
 }
 
-/* The result of one entry. Results of the machine and refusals are equal on
-** all members, and enter the hash. The stored result of a duplicate may be
-** lost on some members only, so it does not. */
+/* Determines the result of one entry. State machine results and refusals are
+** the same on all members, so they are added to the result hash. The stored
+** result of a duplicate is not, because only some members may still have it. */
 static void result_of (struct replica *replica, raft_index index,
                        const struct replica_plan *plan,
                        struct apply_outcome *outcome) {
@@ -392,7 +394,8 @@ void replica_request_done (struct machine_request *request) {
   }
 }
 
-/* Whether the next result is handled in this iteration, after 'bytes' bytes. */
+/* Returns whether the next result is handled in this iteration, after 'bytes'
+** bytes. */
 static bool is_in_part (const struct replica_apply *apply, size_t bytes) {
   const struct replica_plan *plan = &apply->plans[apply->done - apply->next];
   size_t size = plan->kind == PLAN_MACHINE ? apply->results[plan->slot].size
@@ -400,7 +403,8 @@ static bool is_in_part (const struct replica_apply *apply, size_t bytes) {
   return bytes == 0 || bytes + size <= APPLY_PART_BYTES;
 }
 
-/* Handles the results that fit one iteration. True: the batch is complete. */
+/* Handles the results that fit one iteration. Returns true if the batch is
+** complete. */
 static bool apply_results (struct replica *replica) {
   struct replica_apply *apply = &replica->machine->apply;
   size_t bytes = 0;

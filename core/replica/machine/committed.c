@@ -2,9 +2,11 @@
 **
 ** committed.c - the committed entries that wait to be applied.
 **
-** They are in a load, or in the cache, which then keeps all later entries too.
-** A new member may wait for its code until it has received a long log. So
-** entries that wait for code are pinned: they get references of their own. */
+** These entries were either read from disk or are in the cache. While the cache
+** keeps an entry, it has to keep all later entries too. A new member may not
+** get the code of its state machine until it has received a long log. So
+** entries that wait for code are pinned by separate references, which lets the
+** cache drop them. */
 
 #include <string.h>
 

@@ -4,8 +4,8 @@
 **
 ** At regular indexes each follower sends its result hash to the leader. If a
 ** majority, the leader included, has the same hash, the leader sends that hash
-** back. A member with another hash stops; a leader with another hash steps
-** down first. If no hash can reach a majority, it is unknown which results are
+** back. A member with a different hash stops, after stepping down if it is the
+** leader. If no hash can reach a majority, it is unknown which results are
 ** right: then all keep serving, and the leader reports it in its status.
 **
 **   follower ── hash at index 256 ──► leader ── hash of the majority ──► all */
@@ -17,7 +17,8 @@
 
 _Static_assert (DIGEST_SENT == WIRE_TRAIL_MAX, "a trail is sent as it is");
 
-/* trail: the hashes before this one; NULL: not sent. */
+/* Sends a result hash. Unless 'trail' is NULL, the hashes at the preceding
+** indexes are sent too. */
 static void send_point (struct replica *replica, raft_id to,
                         const struct digest_point *source,
                         const struct digest_trail *trail) {
@@ -86,8 +87,8 @@ static void accept_verdict (struct replica *replica,
 }
 
 /* Sends the decision to all members that have reported, and later to those
-** that report late. A member with another hash also gets the trail of the
-** majority, to find the first entry that differs. */
+** that report late. A member with a different hash also gets the majority's
+** preceding hashes, so that it can find the first entry that differs. */
 static void report_verdict (struct replica *replica, struct digest_poll *poll,
                             raft_id newest) {
   struct digest_point verdict = { poll->index, poll->hash };
@@ -103,7 +104,8 @@ static void report_verdict (struct replica *replica, struct digest_poll *poll,
   poll->is_reported = true;
 }
 
-/* No majority agrees. Any two members show where results begin to differ. */
+/* Called when no hash can reach a majority. Compares the hashes of two members
+** to find where the results begin to differ. */
 static void note_undecidable (struct replica *replica,
                               const struct digest_poll *poll,
                               const struct digest_trail *newest) {
@@ -162,7 +164,8 @@ void replica_report_hash (struct replica *replica) {
                                                   replica->machine->applied));
 }
 
-/* A new leader has no reports: all members repeat their latest hashes. */
+/* Sends this member's latest hashes again, because a new leader has none of the
+** earlier reports. */
 void replica_report_hashes (struct replica *replica) {
   size_t i;
   replica_digest_polls_clear (&replica->machine->digest);
@@ -179,7 +182,7 @@ void replica_on_result_hash (struct replica *replica, raft_id from,
   struct digest_point point = { hash->index, hash->hash };
   struct digest_trail trail;
   if (hash->term != replica->term) {
-    return; /* sent in another term; it is repeated in this one */
+    return; /* the sender repeats its report in the current term */
   }
   raft_assert (hash->trail.size <= sizeof trail.bytes);
   trail.last = hash->index;

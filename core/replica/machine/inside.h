@@ -9,8 +9,8 @@
 #include "replica/machine/machine.h"
 #include "replica/machine/result_hash.h"
 
-/* Entries of one request to the machine. A request does not pass an index at
-** which sessions are trimmed. */
+/* Maximum number of entries in one request to the state machine. A request
+** never extends past an index at which sessions are trimmed. */
 #define REPLICA_APPLY_ENTRIES SESSION_TRIM_ENTRIES
 
 /* What happens with one entry of the batch. */
@@ -38,14 +38,16 @@ struct replica_apply {
   raft_index next;      /* the next entry to apply */
   raft_index end;       /* end (exclusive) of the committed entries; next ==
                            end: there are none */
-  struct replica_load *load; /* has the entries; NULL: they are in the cache */
+  /* The load that holds the entries, or NULL if they are in the cache. */
+  struct replica_load *load;
   /* References to the last entries before 'end'; NULL: none is pinned. */
   struct raft_slice *pinned;
   size_t pinned_count;
   raft_index batch_end; /* end (exclusive) of the batch; 0: no batch is
                            pending */
   bool is_answered;     /* the machine has answered the batch */
-  bool must_report;     /* the engine has to be told what was applied */
+  /* The applied index has yet to be reported to the engine. */
+  bool must_report;
   raft_index done;      /* results up to here (exclusive) are handled */
   bool has_part;        /* this loop iteration may handle results */
   bool may_continue;    /* this loop iteration may free sessions */
@@ -65,8 +67,8 @@ struct replica_machine {
   bool is_closed;
   uint64_t hash;             /* hash of the machine's sources */
   char vm[16];               /* the Lua that runs the machine */
-  /* Last index in the state that the machine stores itself; 0: it stores
-  ** none. */
+  /* The last index that the machine's own persistent state includes; 0 if the
+  ** machine keeps no state on disk. */
   raft_index held_index;
   uint64_t held_version;     /* code version of that state */
   uint64_t version;          /* version of the code that runs, from 1 */
@@ -98,14 +100,15 @@ void replica_plan_close (struct replica *replica,
 /* Returns a committed entry with an index in [apply.next, apply.end). */
 struct raft_slice replica_committed (const struct replica *replica,
                                      raft_index index);
-/* Whether the machine runs the code for the next committed entry. */
+/* Returns whether the machine runs the code for the next committed entry. */
 bool replica_committed_have_code (struct replica *replica);
 /* Releases the committed entries once all of them are applied. */
 void replica_committed_release (struct replica *replica);
 void replica_committed_unpin (struct replica *replica);
 
 /* ---- divergence.c ----------------------------------------------------- */
-/* The result hash has reached an index at which members compare it. */
+/* Called when the result hash has reached an index at which members compare
+** it. */
 void replica_report_hash (struct replica *replica);
 
 RAFT_HIDDEN_END

@@ -44,8 +44,8 @@ static raft_index last_known (const struct replica *replica) {
   return chosen > last ? chosen : last;
 }
 
-/* Whether the machine's own database is newer than the restored backup. A
-** restored log is a snapshot and one configuration entry. A database that has
+/* Returns whether the machine's own database is newer than the restored backup.
+** A restored log is a snapshot and one configuration entry. A database that has
 ** reached the index of that entry has applied a command of the old cluster
 ** there. */
 static bool is_past_backup (const struct replica *replica, raft_index held) {
@@ -55,7 +55,8 @@ static bool is_past_backup (const struct replica *replica, raft_index held) {
          && held == replica_last (replica);
 }
 
-/* The log must reach as far as the state that the machine has stored. */
+/* Checks that the log reaches the index up to which the state machine has
+** stored its own state. */
 static int take_machine (struct replica *replica,
                          const struct machine_request *request,
                          struct raft_detail *detail) {

@@ -21,12 +21,13 @@ struct status_map;
 RAFT_HIDDEN_BEGIN
 
 /* ---- machine.c -------------------------------------------------------- */
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct replica_machine *replica_machine_new (const struct replica *replica);
 void replica_machine_free (struct replica *replica);
-/* Opens the machine, or opens it anew. 'done' gets the code of the member's own
-** file (port/machine.h). After a failure the member has stopped by then; a
-** member without a file goes on with a machine that is not open. */
+/* Opens or reopens the state machine. 'done' receives the code from this
+** member's machine file (port/machine.h). If opening fails, the member stops
+** before 'done' is called. A member without a machine file keeps running, with
+** the machine unopened. */
 void replica_machine_open (struct replica *replica,
                            const struct machine_version *version,
                            void (*done) (struct replica *replica,
@@ -35,12 +36,12 @@ bool replica_machine_is_open (const struct replica *replica);
 /* Called while the member closes. Closes the machine once it has answered all
 ** requests, and returns true when it is closed. */
 bool replica_machine_close (struct replica *replica);
-/* The index of the last entry whose result is known, and the time of that
-** entry. */
+/* Returns the index of the last entry whose result is known, and the time of
+** that entry. */
 raft_index replica_applied (const struct replica *replica);
 raft_time replica_applied_time (const struct replica *replica);
-/* The index of the state that a query would see now: the machine has finished
-** the batch it was given before it answers. */
+/* Returns the index of the state that a query would see now. This includes the
+** pending batch, which the machine finishes before it answers a query. */
 raft_index replica_machine_index (const struct replica *replica);
 const struct session_table *replica_sessions (const struct replica *replica);
 uint64_t replica_machine_hash (const struct replica *replica);
@@ -54,22 +55,26 @@ void replica_machine_map (const struct replica *replica,
 /* Returns an index after which no command was applied; 0: the log has had no
 ** command so far. */
 raft_index replica_last_command (const struct replica *replica);
-/* Whether the machine's own files belong to a later version than its code. */
+/* Returns whether the machine's own files belong to a later version than its
+** code. */
 bool replica_machine_is_ahead (const struct replica *replica);
 void replica_machine_switched (struct replica *replica, uint64_t version,
                                uint64_t hash);
 void replica_machine_set_limits (struct replica *replica,
                                  struct wire_session_limits limits);
-/* Expires the least recently used sessions above a limit that was lowered. */
+/* Expires the least recently used sessions until a newly lowered limit is
+** met. */
 void replica_machine_expire_excess (struct replica *replica);
 
 /* ---- machine.c: starting from a snapshot ------------------------------ */
-/* Whether the machine lacks the state of a snapshot. A machine that stores its
-** state itself may have a later one. */
+/* Returns whether the machine has to be restored from a snapshot. A machine
+** that persists its own state may already be ahead of the snapshot. */
 bool replica_machine_needs (const struct replica *replica, raft_index index);
-/* The machine was restored, or reset: it has no state of its own any more. */
+/* Records that a restore or reset has discarded the machine's own stored
+** state. */
 void replica_machine_was_reset (struct replica *replica);
-/* The state of the machine is that of 'index': applying continues there. */
+/* Records that the machine's state includes 'index', so that applying continues
+** with the next entry. */
 void replica_machine_continue (struct replica *replica, raft_index index,
                                raft_time time);
 /* Takes over sessions, result hash and versions of a snapshot. *old receives
@@ -85,45 +90,48 @@ void replica_machine_describe (const struct replica *replica,
                                struct replica_meta *meta);
 
 /* ---- apply.c, committed.c --------------------------------------------- */
-/* The engine has committed entries. 'ticket' names the LOAD that read them; 0:
-** they are in the cache. */
+/* Queues committed entries for applying. 'ticket' identifies the LOAD that read
+** them, or is 0 if they are in the cache. */
 void replica_apply (struct replica *replica, raft_index first, uint32_t count,
                     uint64_t ticket);
-/* Drops committed entries that the snapshot being installed covers. False: call
-** again later. */
+/* Drops committed entries that the snapshot being installed covers. Returns
+** false if it has to be called again later. */
 bool replica_apply_skip (struct replica *replica);
 bool replica_process_apply (struct replica *replica);
 /* Frees expired sessions, some in each loop iteration. */
 bool replica_process_sessions (struct replica *replica);
-/* A new iteration of the runtime's loop: long work may take its next step. */
+/* Lets long-running work do its next part, in a new iteration of the event
+** loop. */
 void replica_apply_on_time (struct replica *replica);
 raft_time replica_apply_deadline (const struct replica *replica);
-/* Whether the machine is applying a batch of entries. */
+/* Returns whether the machine is applying a batch of entries. */
 bool replica_is_applying (const struct replica *replica);
-/* Whether all committed entries are applied, and the engine has been told. */
+/* Returns whether all committed entries are applied and reported to the
+** engine. */
 bool replica_has_applied (const struct replica *replica);
-/* Whether the engine has not been told yet what was applied. */
+/* Returns whether applied entries have yet to be reported to the engine. */
 bool replica_has_unreported (const struct replica *replica);
 /* Returns the first index that the cache must keep for applying; 0: none. */
 raft_index replica_apply_next (const struct replica *replica);
 /* Answers a request whose command was applied before, in the same session.
-** False: it was not, or its result is gone. */
+** Returns false if the command was not applied, or its result is no longer
+** stored. */
 bool replica_answer_applied (struct replica *replica,
                              const struct replica_caller *caller,
                              uint64_t session, uint64_t sequence);
-/* A request was answered: frees its buffer if it is large. */
+/* Frees the buffer of a completed machine request if the buffer is large. */
 void replica_request_done (struct machine_request *request);
 
 /* ---- divergence.c ----------------------------------------------------- */
-/* There is a new leader: reports the latest result hashes to it. */
+/* Sends the latest result hashes to a new leader. */
 void replica_report_hashes (struct replica *replica);
 void replica_on_result_hash (struct replica *replica, raft_id from,
                              const struct wire_result_hash *hash);
-/* Stops this member, which differs from a majority since one of the entries
-** from 'first' to 'last'. A leader steps down first. */
+/* Stops this member because it has diverged from the majority at an entry
+** between 'first' and 'last'. A leader steps down first. */
 void replica_stop_diverged (struct replica *replica, raft_index first,
                             raft_index last, const char *why);
-/* Whether results differ between members, and no majority agrees. */
+/* Returns whether results differ between members, and no majority agrees. */
 bool replica_is_diverged (const struct replica *replica);
 
 RAFT_HIDDEN_END

@@ -28,7 +28,8 @@ static size_t digest_slot (const struct replica_digest *digest,
   return (size_t)(index / digest->interval % DIGEST_POINTS);
 }
 
-/* After a gap the trail starts again. */
+/* Adds the hash to the history of recent hashes, which starts over if an index
+** was skipped. */
 static void digest_keep (struct replica_digest *digest, raft_index index) {
   if (index != digest->kept_end) {
     digest->kept_from = index;
@@ -135,8 +136,8 @@ static bool digest_votes (const struct raft_id_set *voters, raft_id member) {
   return false;
 }
 
-/* A member that restarted may report another hash than before: the last one
-** counts. */
+/* Only a member's latest report is kept, because the member may report a
+** different hash after a restart. */
 static void digest_poll_note (struct digest_poll *poll, raft_id member,
                               uint64_t hash) {
   uint32_t i;

@@ -17,11 +17,12 @@
 #include "base/types.h"
 #include "raft/raft.h"
 
-#define DIGEST_POINTS 8 /* points kept; older ones are not compared */
+/* Number of comparison points kept. Older points are no longer compared. */
+#define DIGEST_POINTS 8
 
-#define DIGEST_KEPT 2048 /* indexes of a trail that are kept: 8 points of
-                            256 */
-#define DIGEST_SENT 256  /* indexes of a trail that are sent */
+/* Number of per-index hashes kept: enough for 8 intervals of 256 entries. */
+#define DIGEST_KEPT 2048
+#define DIGEST_SENT 256  /* Number of per-index hashes sent in one message. */
 
 /* The hashes at the indexes (last - count, last], 8 bytes each,
 ** little-endian. */
@@ -36,7 +37,9 @@ struct digest_trail {
 struct digest_difference {
   raft_index lo;
   raft_index hi;
-  uint64_t own;   /* hash at hi; both 0: the trail does not reach it */
+  /* This member's hash at 'hi'. Both hashes are 0 if the trail lacks that
+  ** index. */
+  uint64_t own;
   uint64_t other;
 };
 
@@ -70,11 +73,12 @@ struct replica_digest {
   bool is_partial;     /* some results are missing, because the machine
                           started with a later state: the hash is not
                           compared */
-  raft_index compared; /* the last point with the hash of a majority */
-  raft_index diverged; /* undecidable since this index or an earlier one */
+  /* The last index at which this member's hash matched the majority's. */
+  raft_index compared;
+  /* No hash has had a majority since this index, or possibly earlier. */
+  raft_index diverged;
   struct digest_point points[DIGEST_POINTS]; /* own points, by slot */
-  struct digest_poll polls[DIGEST_POINTS];   /* reports that a leader has
-                                                got */
+  struct digest_poll polls[DIGEST_POINTS];   /* reports received as leader */
   raft_index kept_from;  /* hashes of [kept_from, kept_end) are kept */
   raft_index kept_end;
   uint64_t kept[DIGEST_KEPT];                /* by slot */
@@ -88,10 +92,11 @@ void replica_digest_init (struct replica_digest *digest, uint64_t interval);
 ** 0. */
 void replica_digest_result (struct replica_digest *digest, raft_index index,
                             int status, const uint8_t *data, size_t size);
-/* All results up to 'index' were added. Returns whether members compare their
-** hashes at this index. */
+/* Records that all results up to 'index' were added. Returns whether members
+** compare their hashes at this index. */
 bool replica_digest_reached (struct replica_digest *digest, raft_index index);
-/* This member's point at an index. NULL: there is none, or it is too old. */
+/* Returns this member's point at an index. Returns NULL if there is none, or it
+** is too old. */
 const struct digest_point *replica_digest_point_at (
   const struct replica_digest *digest, raft_index index);
 /* Copies this member's latest result hashes up to index 'last' into *trail. The
@@ -109,8 +114,8 @@ void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
 
 /* Removes the reports of all members, when this member becomes leader. */
 void replica_digest_polls_clear (struct replica_digest *digest);
-/* A member reports its hash. NULL: the point is too old, or the member is no
-** voter. */
+/* Records the hash that a member has reported. Returns NULL if the index is too
+** old or the member is not a voter. */
 struct digest_poll *replica_digest_report (struct replica_digest *digest,
                                            const struct raft_id_set *voters,
                                            raft_id member, raft_index index,

@@ -9,9 +9,9 @@
 **   transfer     [] or [id]             -> { leader = id }
 **   step_down    []                     -> true
 **
-** A member m is [id, "host:port"], or the id of a present member. 'expected'
-** is the index of the configuration to be changed. A request without voters
-** and learners leaves the members as they are. lease_us 0 turns leases off;
+** A member m is [id, "host:port"], or the id of an existing member. 'expected'
+** is the index of the configuration to be changed. A request without voters and
+** learners leaves the members as they are. lease_us 0 turns leases off;
 ** drift_ppm 0 is the default. Members without a new priority p keep theirs.
 **
 ** Rule: a request is checked completely before anything changes. */
@@ -82,7 +82,7 @@ static int read_address (struct set_reader *reader,
   return RAFT_OK;
 }
 
-/* A present member keeps its address. */
+/* An existing member keeps its address. */
 static int keep_address (struct set_reader *reader,
                          struct wire_member *member) {
   const char *address = replica_address_of (reader->replica, member->id);
@@ -200,7 +200,8 @@ static bool key_is (struct wire_view key, const char *name) {
   return key.size == strlen (name) && memcmp (key.data, name, key.size) == 0;
 }
 
-/* The lease is also how long the cluster may be without a leader. */
+/* Reads the lease duration. It is limited, because the cluster may have no
+** leader for that long after a failure. */
 static int read_lease (struct set_reader *reader) {
   reader->has_lease = true;
   if (wire_cursor_unsigned (&reader->cursor, ADMIN_LEASE_MAX,

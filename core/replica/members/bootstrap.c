@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** bootstrap.c - creates the directory of a member: one of the first, or one
-** that joins later.
+** bootstrap.c - creates the directory of an initial member, or of a member that
+** joins later.
 **
 ** Rule: entry 1 has the same bytes on every member, and the cluster's id is
 **       its hash. A member that joins gets entry 1 from the cluster, and all
-**       else from the leader. Every member and every snapshot stores it,
+**       else from the leader. Every member and every snapshot stores entry 1,
 **       because the log may have been compacted. */
 
 #include <string.h>

@@ -131,8 +131,8 @@ static struct wire_member *put_member (struct wire_configuration *value,
   return &value->members[at];
 }
 
-/* Step 1: adds all new members as learners. All at once, because a later one
-** might have a lower id than those already used. */
+/* Step 1: adds all new members as learners. They are added together, because a
+** member added later would need a higher id than all ids used so far. */
 static bool add_learners (const struct wire_configuration *wanted,
                           struct wire_configuration *next) {
   bool is_new = false;
@@ -153,8 +153,8 @@ static uint32_t voters_changed (const struct wire_configuration *from,
   return raft_id_set_difference (&a.voters, &b.voters);
 }
 
-/* Step 3: the requested configuration. If it is joint, the old voters stay
-** beside the new ones. */
+/* Step 3: builds the requested configuration. A joint configuration contains
+** the old voters as well as the new voters. */
 static void enter (const struct wire_configuration *now,
                    const struct wire_configuration *wanted, bool joint,
                    struct wire_configuration *next) {
@@ -236,7 +236,7 @@ static struct admin_round *round_of (struct replica *replica, raft_id id,
   return round;
 }
 
-/* True: the member will not catch up. */
+/* Checks a learner's progress. Returns true if it is not going to catch up. */
 static bool round_step (struct replica *replica, struct admin_round *round,
                         const struct raft_status *raft) {
   raft_index match = match_of (raft, round->member);
@@ -286,8 +286,8 @@ static void change_give_up (struct replica *replica,
   change_end (replica, RAFT_ETIMEOUT, why.text);
 }
 
-/* Step 2. True: all new voters are ready. If one does not catch up, the change
-** ends. */
+/* Step 2: returns true once all new voters have caught up. If any of them fails
+** to catch up, the change is abandoned. */
 static bool await_voters (struct replica *replica) {
   struct replica_admin *admin = &replica->members->admin;
   struct raft_status raft;

@@ -181,9 +181,10 @@ static void know (struct replica *replica, raft_id id, const char *address) {
   net->set_address (net, id, address);
 }
 
-/* Members may have this member's old address, or none, from its greeting. A
-** follower that lacks the configuration with the new address could not connect
-** to it. So the connections are opened again, with a new greeting. */
+/* Reconnects after this member's address has changed, so that a new greeting
+** announces the address. Otherwise a follower that lacks the latest
+** configuration would know only the old address, or none, and could not
+** connect. */
 static void reconnect_if_moved (struct replica *replica) {
   struct port_net *net = replica->options.net;
   struct replica_dialled *dialled = &replica->members->dialled;

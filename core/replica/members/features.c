@@ -14,13 +14,13 @@
 **   log                     … 41 42 43 agreed {b} 44 …
 **                              b is unused        b is in use
 **
-** Rule: a member that has not greeted since this process started has announced
-**       nothing. So no feature is proposed that a member may lack. The one
-**       exception is a new cluster without older builds: see
-**       assumed_features.
-** Rule: the feature AGREE itself, which is needed to decode such entries, is
-**       not agreed on: all members must have announced it before. Neither are
-**       features that concern two members only, such as a kind of message.
+** Rule: a member is assumed to have no features until this process has received
+**       its greeting. So no feature is proposed that a member may lack. The one
+**       exception is a new cluster without older builds: see assumed_features.
+** Rule: the feature AGREE itself, which is needed to decode such entries, needs
+**       no entry, but all members must have announced it first. Features that
+**       concern only two members, such as a kind of message, need no entry
+**       either.
 ** Source: the cluster versions of etcd and CockroachDB. */
 
 #include <string.h>
@@ -92,7 +92,8 @@ raft_id replica_format_lacking (struct replica *replica) {
   return RAFT_ID_NONE;
 }
 
-/* False: this build lacks a feature in use, and the member has stopped. */
+/* Returns false if this build lacks a feature in use, and the member has
+** stopped. */
 static bool has_all_features (struct replica *replica) {
   struct raft_detail why;
   uint64_t unknown = replica->members->features.agreed
@@ -119,7 +120,8 @@ static int propose (struct replica *replica, uint64_t features) {
   if (status != RAFT_OK) {
     return status;
   }
-  /* Commands may be held for version 1, which needs format 2. */
+  /* Commands may be held back until version 1 of the machine's code is in the
+  ** log, which requires format 2. */
   return (features & ~replica_features (replica) & WIRE_FEATURE_FORMAT_2) != 0
            ? replica_propose_now (replica, RAFT_ENTRY_AGREED, payload->data,
                                   payload->size)
@@ -127,8 +129,8 @@ static int propose (struct replica *replica, uint64_t features) {
                               payload->size);
 }
 
-/* Proposes a feature once per term: entries of a leader are not truncated
-** while it leads. */
+/* Proposes a feature once per term. That is enough because a leader's entries
+** are not truncated while it leads. */
 bool replica_process_features (struct replica *replica) {
   struct replica_features *features = &replica->members->features;
   uint64_t base = WIRE_FEATURES_PAIRWISE;

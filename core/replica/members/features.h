@@ -15,7 +15,7 @@ struct replica_features {
   uint64_t agreed;    /* bit set of the features that all members use */
   uint64_t proposed;  /* features that this leader proposed in 'term' */
   raft_term term;
-  raft_time again_at; /* a refused proposal is repeated then */
+  raft_time again_at; /* when to retry a refused proposal */
 };
 
 #endif

@@ -2,10 +2,11 @@
 **
 ** greeting.c - other members: greetings, links, incarnations.
 **
-** Rule: the incarnation of a peer is durable in the own log before the engine
-**       gets the first message of that peer. So if a member returns with a new
-**       directory and its old id, all members that relied on its votes and
-**       entries recognise it, even after they restarted. */
+** Rule: a peer's incarnation, which identifies its data directory, is durable
+**       in the local log before the engine gets the first message of that peer.
+**       So if a member returns with a new directory and its old id, all members
+**       that relied on its votes and entries recognise it, even after they
+**       restarted. */
 
 #include <string.h>
 
@@ -59,9 +60,9 @@ static int check_cluster (const struct replica *replica,
 }
 
 /* A member with an unknown, higher id may have been added recently. An
-** uncommitted configuration is no reason to refuse a member: a member that it
-** removes may be the leader that truncates it, and a member that it lacks may
-** be added by the entry that replaces it. */
+** uncommitted configuration is no reason to refuse a member, because that
+** configuration may still be replaced. A member that it removes may become
+** leader and truncate it, and the replacing entry may add other members. */
 static bool may_be_member (const struct replica *replica, raft_id id) {
   bool is_sure = replica->members->previous_index == 0
                  || replica->commit >= replica->members->configuration_index;
@@ -144,8 +145,8 @@ static int check_incarnation (struct replica *replica,
                     (unsigned long long)greeting->incarnation);
 }
 
-/* A peer is recorded with its greeting: its messages may arrive before the
-** link to it is up. */
+/* Records a peer as soon as its greeting arrives, because its messages may
+** arrive before our own link to it is up. */
 static struct replica_peer *meet (struct replica *replica, raft_id member,
                                   uint64_t incarnation) {
   struct replica_peer *peer = replica_peer_find (&replica->members->peers,
@@ -155,9 +156,9 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
                                           incarnation, PEER_MET);
 }
 
-/* Members may run different machines while one is replaced. If results differ,
-** the result hashes show it. Once the log has a version, that version
-** determines the code. */
+/* Members may run different state machine code while that code is being
+** replaced. If results differ, the result hashes show it. Once the log has a
+** version, that version determines the code. */
 static void compare_machine (struct replica *replica,
                              struct replica_peer *peer, uint64_t theirs) {
   if (peer != NULL && theirs != 0 && replica_machine_hash (replica) != 0
@@ -248,9 +249,10 @@ static bool has_accepted (struct replica *replica, raft_id member) {
   return peer != NULL && peer->has_accepted;
 }
 
-/* Whether so many voters refuse this member that the rest is no majority. A
-** single one may be misconfigured itself. A member that has just joined only
-** has the addresses of the first entry: another cluster may be there now. */
+/* Returns whether so many voters refuse this member that the rest cannot form a
+** majority. One refusal is not enough, since the refusing voter may be
+** misconfigured. Also, a member that has just joined knows only the addresses
+** in entry 1, which may belong to another cluster by now. */
 static bool is_shut_out (struct replica *replica) {
   const struct raft_id_set *voters = &replica->members->voters;
   bool has_joined = !replica_is_member (replica, replica->identity.member);
@@ -464,7 +466,8 @@ bool replica_process_peers (struct replica *replica) {
         && (peer->has_position || peer->link != LINK_UP)) {
       continue;
     }
-    replica->members->peers.has_work = true; /* until a pass finds none */
+    /* Stays set until a pass over the peers finds no work. */
+    replica->members->peers.has_work = true;
     if (replica->state == REPLICA_OPEN && peer->state == PEER_MET) {
       moved = write_peer (replica, peer) || moved;
     }

@@ -35,12 +35,13 @@ struct admin_round {
 
 struct replica_admin {
   bool is_changing;
-  struct replica_caller caller;      /* connection 0: there is none */
+  /* Its connection is 0 if no operator is waiting. */
+  struct replica_caller caller;
   raft_term term;                    /* the term in which the request arrived */
   struct wire_configuration wanted;
   struct admin_round rounds[RAFT_MEMBERS_MAX];
   uint32_t round_count;
-  /* The encoded configuration being stepped. */
+  /* The encoded configuration that is being proposed to the engine. */
   struct raft_buffer *payload;
   struct raft_block *entry;          /* reserved for its entry */
   bool is_transferring;
@@ -59,7 +60,8 @@ struct replica_dialled {
   raft_time removed_at;  /* when this member was removed; 0: it was not */
 };
 
-/* After a start: the members whose positions are awaited (position.c). */
+/* Tracks which members have yet to report, after a start, the last log position
+** that they saw from this member (position.c). */
 struct replica_positions {
   bool is_awaiting;
   raft_time await_until;
@@ -89,7 +91,7 @@ struct replica_members {
 RAFT_HIDDEN_BEGIN
 
 /* ---- configuration.c -------------------------------------------------- */
-/* Whether the network layer was told to connect to a member. */
+/* Returns whether the network layer was told to connect to a member. */
 bool replica_is_connecting (const struct replica *replica, raft_id id);
 /* Connects to a member that the latest configuration here does not name yet,
 ** so that it can be answered. */
@@ -97,7 +99,8 @@ void replica_connect_newer (struct replica *replica,
                             const struct wire_greeting *greeting);
 
 /* ---- position.c ------------------------------------------------------- */
-/* A member has answered the greeting of this one, or refused the connection. */
+/* Called when a member has answered the greeting of this one, or refused the
+** connection. */
 void replica_positions_heard (struct replica *replica, raft_id member);
 /* Fills in the positions of a greeting that replies to member 'answered'. */
 void replica_positions_greet (const struct replica *replica, raft_id answered,
@@ -106,8 +109,8 @@ void replica_positions_greet (const struct replica *replica, raft_id answered,
 ** message may carry it for a long time, for example between two followers. */
 void replica_positions_tell (struct replica *replica,
                              struct replica_peer *peer);
-/* Checks the answer to our greeting. RAFT_ECLOSED: the log lacks a batch that
-** the other member knows, and this member has stopped. */
+/* Checks the answer to our greeting. If the peer has seen a write that the
+** local log lacks, stops this member and returns RAFT_ECLOSED. */
 int replica_positions_check (struct replica *replica,
                              const struct wire_greeting *greeting);
 

@@ -37,8 +37,8 @@ static int keep_configurations (struct replica *replica,
   return status;
 }
 
-/* Members of the configuration come first: if the table is full, removed
-** members are dropped. The log keeps them. */
+/* Members of the configuration are added first, so that only removed members
+** are left out if the table is full. Their records stay in the log. */
 static int keep_peers (struct replica *replica,
                        const struct wal_recovered *recovered,
                        struct raft_detail *detail) {

@@ -22,7 +22,7 @@ struct status_map;
 RAFT_HIDDEN_BEGIN
 
 /* ---- members.c -------------------------------------------------------- */
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct replica_members *replica_members_new (const struct replica *replica);
 void replica_members_free (struct replica *replica);
 /* Takes configurations and peers from the log when it has been opened. */
@@ -32,8 +32,8 @@ int replica_members_recover (struct replica *replica,
 /* Fills in the configurations for the engine. */
 void replica_members_describe (const struct replica *replica,
                                struct raft_recovered *recovered);
-/* Takes over what a snapshot contains: entry 1 and the agreed features. Takes
-** over the reference to 'first'. */
+/* Restores entry 1 and the agreed features from a snapshot. Takes ownership of
+** the reference to 'first'. */
 void replica_members_restore (struct replica *replica,
                               struct raft_slice first, uint64_t features);
 void replica_members_get_status (const struct replica *replica,
@@ -48,38 +48,40 @@ int replica_members_encode (struct replica *replica, struct raft_buffer *out);
 const char *replica_role_name (enum raft_role role);
 
 /* ---- configuration.c -------------------------------------------------- */
-/* The latest configuration in the log, committed or not, and its index. */
+/* Returns the latest configuration in the log, committed or not, and its
+** index. */
 const struct wire_configuration *replica_configuration (
   const struct replica *replica);
 raft_index replica_configuration_index (const struct replica *replica);
 raft_time replica_election_us (const struct replica *replica);
-/* The configuration that applies at 'index', and its own index. NULL: only
-** later ones are stored. */
+/* Returns the configuration in force at 'index', and the index of its entry.
+** Returns NULL if only later configurations are stored. */
 const struct wire_configuration *replica_configuration_at (
   const struct replica *replica, raft_index index, raft_index *own);
-/* Whether it is certain which configuration applies at 'index', even if the
-** log is truncated there. */
+/* Returns whether it is certain which configuration applies at 'index', even if
+** the log is truncated there. */
 bool replica_configuration_is_known (const struct replica *replica,
                                      raft_index index);
-/* The voters of the latest configuration. If it is joint, the new voters. */
+/* Returns the voters of the latest configuration. If it is joint, the new
+** voters. */
 const struct raft_id_set *replica_voters (const struct replica *replica);
 /* Decodes a configuration entry, and makes it the latest configuration. */
 int replica_configure (struct replica *replica, struct raft_slice entry,
                        raft_index index, struct raft_detail *detail);
-/* The log was truncated from 'first' on: the configuration before that applies
-** again. */
+/* Reverts to the earlier configuration after the log was truncated from 'first'
+** on. */
 void replica_configuration_cut (struct replica *replica, raft_index first);
 /* Makes the configuration of a snapshot the only one. */
 void replica_configuration_replace (struct replica *replica,
                                     const struct wire_configuration *value,
                                     raft_index index);
-/* The member starts from a snapshot with this configuration, and from the
-** log that follows it. */
+/* Adds the configuration of the snapshot that the member starts from, ahead of
+** the configurations in the log. */
 void replica_configuration_prepend (struct replica *replica,
                                     const struct wire_configuration *value,
                                     raft_index index);
-/* Whether a committed configuration has removed a member. Ids are never used
-** again. */
+/* Returns whether a committed configuration has removed a member. Ids are never
+** used again. */
 bool replica_is_removed (const struct replica *replica, raft_id id);
 bool replica_is_member (const struct replica *replica, raft_id id);
 bool replica_has_other_voters (const struct replica *replica);
@@ -91,13 +93,15 @@ void replica_connect_members (struct replica *replica);
 bool replica_process_members (struct replica *replica);
 
 /* ---- peer.c, greeting.c ----------------------------------------------- */
-/* NULL: the member has never greeted (peer.h). */
+/* Returns the record of a peer (peer.h), or NULL if it never sent a
+** greeting. */
 const struct replica_peer *replica_peer_of (const struct replica *replica,
                                             raft_id member);
-/* Whether messages of a member count: its incarnation is durable here. */
+/* Returns whether a member's messages are accepted, which requires its
+** incarnation to be durable in the local log. */
 bool replica_peer_is_accepted (const struct replica *replica, raft_id member);
-/* Whether the build of a member, by its greeting, can decode messages of a
-** kind. */
+/* Returns whether a member can decode this kind of message, according to its
+** greeting. */
 bool replica_peer_can_read (const struct replica *replica, raft_id member,
                             uint64_t kind);
 bool replica_peer_has_feature (const struct replica *replica, raft_id member,
@@ -114,48 +118,54 @@ bool replica_process_peers (struct replica *replica);
 ** Returns the engine's newest ticket at or before a ticket of the log. */
 uint64_t replica_engine_ticket (const struct replica *replica,
                                 uint64_t wal_ticket);
-/* Everything up to a ticket of the log is durable. */
+/* Called when all log writes up to the given ticket are durable. */
 void replica_peers_on_durable (struct replica *replica, uint64_t wal_ticket);
-/* The write with this ticket restarts the log, and is not the engine's. */
+/* Records the ticket of a write that restarts the log. The engine did not
+** request this write and does not count it. */
 void replica_peers_on_reset (struct replica *replica, uint64_t wal_ticket);
 bool replica_peers_await_reset (const struct replica *replica);
 
 /* ---- position.c ------------------------------------------------------- */
-/* The member has opened: it ignores messages until the others have answered. */
+/* Called when the member has opened. Messages are then ignored until the other
+** members have answered its greeting. */
 void replica_positions_start (struct replica *replica);
-/* Whether messages of others may be handled. */
+/* Returns whether this member may handle messages from other members. */
 bool replica_takes_part (struct replica *replica);
-/* Adds the position of the log to a message, if the receiver knows positions.
+/* Adds the position of the log to a message, if the receiver supports log
+** positions.
 ** Errors: RAFT_ENOMEM. */
 int replica_positions_send (struct replica *replica, raft_id to,
                             struct raft_buffer *message);
-/* Notes the position in a message. RAFT_ECLOSED: the sender has restarted since
-** it sent the message. */
+/* Records the log position that a message carries. Returns RAFT_ECLOSED if the
+** sender has restarted since it sent the message. */
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message);
 
 /* ---- features.c ------------------------------------------------------- */
-/* Features that are in use: all members have agreed on them. */
+/* Returns the features that all members have agreed to use. */
 uint64_t replica_features (const struct replica *replica);
-/* The stored format that is in use: 1 or 2. */
+/* Returns the stored format that is in use: 1 or 2. */
 uint32_t replica_format (const struct replica *replica);
-/* Whether an entry of the current term is applied. Until then, unapplied
-** entries of earlier leaders may contain an AGREED entry or a command. */
+/* Returns whether an entry of the current term is applied. Until then,
+** unapplied entries of earlier leaders may contain an AGREED entry or a
+** command. */
 bool replica_has_applied_own_term (const struct replica *replica);
-/* A member that has not announced format 2 to this one; 0: there is none. */
+/* Returns a member that has not announced support for format 2, or 0. */
 raft_id replica_format_lacking (struct replica *replica);
 /* As the leader, proposes features that all members have announced. */
 bool replica_process_features (struct replica *replica);
-/* An entry that agrees on features was appended to this member's log. */
+/* Called when an entry that agrees on features was appended to this member's
+** log. */
 void replica_features_appended (struct replica *replica,
                                 const struct wire_entry *entry);
-/* Applies an AGREED entry. False: this build lacks one of the features, and the
-** member has stopped. */
+/* Applies an AGREED entry. Returns false if this build lacks one of the
+** features, and the member has stopped. */
 bool replica_apply_features (struct replica *replica,
                              const struct wire_entry *entry);
 
 /* ---- bootstrap.c ------------------------------------------------------ */
-/* Entry 1, for members that join later; data NULL: not applied yet. */
+/* Returns entry 1, which joining members need. The slice's data is NULL until
+** that entry is applied. */
 struct raft_slice replica_first_entry (const struct replica *replica);
 /* Keeps a copy of entry 1, which is being applied. Errors: RAFT_ENOMEM. */
 int replica_store_first_entry (struct replica *replica,
@@ -176,15 +186,15 @@ void replica_admin_transfer (struct replica *replica,
 void replica_admin_step_down (struct replica *replica,
                               const struct replica_caller *caller,
                               struct wire_view params);
-/* The member stops: answers the operators that wait. */
+/* Answers all waiting operators, because the member is stopping. */
 void replica_admin_fail (struct replica *replica, int status);
-/* The engine has ended a transfer of leadership. */
+/* Called when the engine has ended a transfer of leadership. */
 void replica_admin_transferred (struct replica *replica, raft_id member,
                                 int status);
 bool replica_process_transfer (struct replica *replica);
 /* Takes the next step of a configuration change. */
 bool replica_process_change (struct replica *replica);
-/* Whether a configuration change may need another step. */
+/* Returns whether a configuration change may need another step. */
 bool replica_is_changing (const struct replica *replica);
 /* Appends the configuration that the engine has accepted. */
 void replica_append_configuration (struct replica *replica,

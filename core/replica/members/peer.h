@@ -17,8 +17,9 @@ enum replica_peer_state {
   PEER_KNOWN    /* the incarnation is durable */
 };
 
-/* ENDED: the connection closed. GONE: then a new connection was refused, so
-** the process has ended. SILENT: it may be running. */
+/* LINK_ENDED means that the connection closed. LINK_GONE means that
+** reconnecting was then refused, so the peer's process has ended. With
+** LINK_SILENT the process may still be running. */
 enum replica_link { LINK_NONE, LINK_UP, LINK_ENDED, LINK_GONE, LINK_SILENT };
 
 struct replica_peer {
@@ -32,7 +33,8 @@ struct replica_peer {
   /* From the peer's greeting; 0: it has not greeted this process. */
   struct wire_version version;
   uint64_t semantics;    /* from the peer's greeting */
-  /* Start number of the peer's process that last connected; 0: unknown. */
+  /* The random number that identifies the peer's most recently connected
+  ** process; 0: unknown. */
   uint64_t start;
   bool has_position;     /* our position was sent since the link came up */
   /* The peer's machine hash, once it was traced as differing from ours; else
@@ -43,8 +45,8 @@ struct replica_peer {
 struct replica_peers {
   struct replica_peer list[REPLICA_PEERS_MAX];
   uint32_t count;
-  /* False: replica_process_peers has nothing to do. Adding a peer or changing
-  ** its link sets it. */
+  /* Set when a peer is added or its link changes. While it is false,
+  ** replica_process_peers has nothing to do. */
   bool has_work;
   uint64_t written;      /* durable writes of incarnations so far */
   /* Ticket of the pending write that restarts the log; 0: none. */
@@ -56,22 +58,23 @@ RAFT_HIDDEN_BEGIN
 /* Returns NULL if the member has never greeted. */
 struct replica_peer *replica_peer_find (struct replica_peers *peers,
                                         raft_id member);
-/* NULL: the table is full. */
+/* Returns NULL if the table is full. */
 struct replica_peer *replica_peer_add (struct replica_peers *peers,
                                        raft_id member, uint64_t incarnation,
                                        enum replica_peer_state state);
 
-/* Whether the build of a member can decode messages of a kind. */
+/* Returns whether a member's build can decode this kind of message. */
 bool replica_peer_reads (struct replica_peers *peers, raft_id member,
                          uint64_t kind);
 
 /* Removes a member, unless its incarnation is being written. */
 void replica_peer_remove (struct replica_peers *peers, raft_id member);
 
-/* The engine's newest ticket at or before a ticket of the log (members.h). */
+/* Returns the engine's newest ticket at or before a ticket of the log
+** (members.h). */
 uint64_t replica_peer_engine_ticket (const struct replica_peers *peers,
                                      uint64_t wal_ticket);
-/* Everything up to a ticket of the log is durable. */
+/* Called when all log writes up to the given ticket are durable. */
 void replica_peer_durable (struct replica_peers *peers, uint64_t wal_ticket);
 
 RAFT_HIDDEN_END

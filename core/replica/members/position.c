@@ -4,15 +4,15 @@
 **
 ** Such a member has lost votes and entries that others have counted. Members
 ** therefore send the position of their log (wal/record.h) with each message,
-** and note the newest position of each other member. A greeting is answered
-** with the position that was noted of its sender. If the sender's log lacks it,
-** the sender stops for good.
+** and record the newest position of each other member. The answer to a greeting
+** contains the position recorded for the greeting member. If that member's log
+** lacks this position, it stops permanently.
 **
-** Rule: the answers come first. After a start, messages are ignored until each
-**       other member has answered, has refused the connection, or has been
-**       silent for AWAIT_US, or for the election timeout if that is fixed.
-** Rule: a log only gains batches. A member that has lost nothing has every
-**       batch that it ever sent a position of, whatever was truncated since. */
+** Rule: after a start, messages are ignored until each other member has
+**       answered, has refused the connection, or has been silent for AWAIT_US,
+**       or for the election timeout if that is fixed.
+** Rule: truncating entries never removes a write batch from the log. An intact
+**       log therefore includes every position that its member has ever sent. */
 
 #include <stdio.h>
 #include <string.h>
@@ -20,8 +20,8 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* No round trip is known yet. TCP, TLS and the greeting need one each, of up
-** to 400 ms. */
+/* The wait is fixed because no round trip has been measured yet. It allows 400
+** ms each for the TCP handshake, the TLS handshake and the greeting. */
 #define AWAIT_US (1300 * RAFT_MILLISECOND)
 
 static bool has_feature (const struct wire_version *version) {
@@ -92,8 +92,7 @@ void replica_positions_greet (const struct replica *replica, raft_id answered,
   }
 }
 
-/* Appends the voters of the configuration without this member, and a new
-** one. */
+/* Appends the list of voters, with this member replaced by a new member. */
 static void list_voters (const struct replica *replica, raft_id added,
                          struct raft_detail *out) {
   const struct wire_configuration *value = &replica->members->configuration;

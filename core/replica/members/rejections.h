@@ -10,8 +10,9 @@
 
 #include "replica/members/peer.h"
 
-/* Minimum times between two traces about one member: first if the error code
-** differs, second if it is the same but a link was up in between. */
+/* Minimum intervals between two trace records about one member. The first
+** applies if the error code has changed. The second applies if the code is the
+** same but a link was up in between. */
 #define REJECTION_OTHER_US (5 * RAFT_SECOND)
 #define REJECTION_AGAIN_US (60 * RAFT_SECOND)
 
@@ -36,14 +37,14 @@ struct replica_rejections {
 
 RAFT_HIDDEN_BEGIN
 
-/* Records a refusal. True: it should be traced. */
+/* Records a refusal. Returns true if it should be traced. */
 bool replica_rejection_record (struct replica_rejections *rejections,
                                raft_id member, bool is_theirs, int code,
                                raft_time now);
-/* A link to the member is up: it does not refuse any more. */
+/* Clears a member's refusal, because a link to that member is up. */
 void replica_rejection_clear (struct replica_rejections *rejections,
                               raft_id member);
-/* The code with which a member refuses this one; 0: it does not. */
+/* Returns the error code with which a peer refuses this member, or 0. */
 int replica_rejection_code (const struct replica_rejections *rejections,
                             raft_id member);
 

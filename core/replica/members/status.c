@@ -23,7 +23,7 @@ const char *replica_role_name (enum raft_role role) {
   return "leader";
 }
 
-/* What the leader knows about a follower. */
+/* Adds the leader's view of a follower to the map. */
 static void map_progress (const struct replica *replica,
                           struct status_map *map,
                           const struct raft_member_status *member) {
@@ -45,7 +45,7 @@ static void map_progress (const struct replica *replica,
   }
 }
 
-/* Why this member cannot connect to another one; no key if it can. */
+/* Adds the reason why this member cannot connect to a peer, if there is one. */
 static void map_obstacle (const struct replica *replica,
                           struct status_map *map, raft_id id) {
   enum raft_reason reason
@@ -55,7 +55,8 @@ static void map_obstacle (const struct replica *replica,
   }
 }
 
-/* If the member has greeted: the common protocol, and its features. */
+/* Adds the common protocol version and the peer's features, if the peer has
+** sent a greeting. */
 static void map_version (const struct replica *replica,
                          struct status_map *map, raft_id id) {
   for (uint32_t i = 0; i < replica->members->peers.count; i++) {
@@ -120,7 +121,7 @@ void replica_members_map (const struct replica *replica,
   map_members (replica, raft, map);
 }
 
-/* The new voters that a configuration change waits for. */
+/* Adds the new voters that a configuration change is waiting for. */
 static void map_rounds (const struct replica *replica,
                         struct status_map *map) {
   const struct replica_admin *admin = &replica->members->admin;

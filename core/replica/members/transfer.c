@@ -37,7 +37,8 @@ static int transfer_is_voter (const struct replica *replica, raft_id member,
                     "which is %s", (unsigned long long)member, what);
 }
 
-/* A voter that has not answered for an election timeout is not tried. */
+/* Leadership is not transferred to a voter that has been silent for an election
+** timeout. */
 static int transfer_is_alive (const struct replica *replica, raft_id member,
                               struct raft_detail *why) {
   struct raft_status raft;
@@ -126,7 +127,8 @@ void replica_admin_transferred (struct replica *replica, raft_id member,
   replica_admin_refuse (replica, &admin->transfer_caller, status, &why);
 }
 
-/* The next leader may be another member, if there was an election. */
+/* If an election took place, the new leader may differ from the requested
+** one. */
 bool replica_process_transfer (struct replica *replica) {
   struct replica_admin *admin = &replica->members->admin;
   if (!admin->is_handed_over || replica->leader == RAFT_ID_NONE) {

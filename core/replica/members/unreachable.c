@@ -8,7 +8,7 @@
 
 _Static_assert (RAFT_REASON_COUNT <= 64, "'traced' has one bit per reason");
 
-/* Returns the slot of a member; with id 0, a free slot. NULL: none. */
+/* Returns the slot of a member, or NULL. Pass id 0 to find a free slot. */
 static struct replica_obstacle *find (struct replica_unreachable *unreachable,
                                       raft_id member) {
   for (uint32_t i = 0; i < RAFT_MEMBERS_MAX; i++) {

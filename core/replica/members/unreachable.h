@@ -25,7 +25,7 @@ struct replica_obstacle {
   char address[WIRE_ADDRESS_MAX];
 };
 
-/* All zero: every member is reachable. */
+/* A zeroed struct means that every member is reachable. */
 struct replica_unreachable {
   struct replica_obstacle list[RAFT_MEMBERS_MAX];
 };
@@ -37,11 +37,11 @@ RAFT_HIDDEN_BEGIN
 bool replica_unreachable_record (struct replica_unreachable *unreachable,
                                  raft_id member, const char *address,
                                  enum raft_reason reason, raft_time now);
-/* The member was reached, or it was removed. */
+/* Called when the member was reached, or it was removed. */
 void replica_unreachable_clear (struct replica_unreachable *unreachable,
                                 raft_id member);
-/* Returns why a member cannot be reached. RAFT_REASON_NONE: it can, or the
-** attempts have only begun. */
+/* Returns why a member cannot be reached, or RAFT_REASON_NONE if it is
+** reachable or attempts have only just begun to fail. */
 enum raft_reason replica_unreachable_reason (
   const struct replica_unreachable *unreachable, raft_id member);
 

@@ -26,12 +26,13 @@ struct replica_requests {
   struct replica_reads reads;
   struct replica_outcomes proposed, queried;
   struct replica_denials denials;
-  /* The last term with a warning that names of clients are not stored. */
+  /* The last term in which this member warned that client names are not
+  ** stored. */
   raft_term warned_term;
   struct raft_buffer value;  /* the answer being encoded */
-  uint64_t *ids;             /* ids of the reads being stepped */
+  uint64_t *ids;             /* ids of the reads passed to the engine */
   size_t id_capacity;
-  struct raft_block *batch;  /* entries of the proposals being stepped */
+  struct raft_block *batch;  /* entries of the batch being proposed */
   size_t batch_first;        /* index of the first of these proposals */
   size_t batch_count;
   raft_time keep_alive_at;   /* when keep-alives are due; MAX: no call waits */
@@ -47,15 +48,17 @@ void replica_answer_denied (struct replica *replica,
                             const char *method, enum raft_right right);
 
 /* ---- sender.c --------------------------------------------------------- */
-/* The name of a connection's client; empty: it has none. */
+/* Returns the name of a connection's client, which is empty if it has no
+** name. */
 struct wire_view replica_sender_name (
   const struct replica_connection *connection);
-/* Whether this client may get results of a session without a new entry. */
+/* Returns whether this client may receive the result of an earlier attempt in a
+** session, without a new log entry being appended. */
 bool replica_sender_may_join (const struct replica *replica, uint64_t session,
                               struct wire_view client);
 /* Checks session, client and key of an entry that the leader is to propose, and
-** removes the name where it is not stored. Errors, some of them explained in
-** *why: RAFT_EDENIED, RAFT_EOVERLOADED, RAFT_EUNSUPPORTED. */
+** removes the name if the entry does not need to store it. Errors, some of them
+** explained in *why: RAFT_EDENIED, RAFT_EOVERLOADED, RAFT_EUNSUPPORTED. */
 int replica_sender_check (struct replica *replica, struct wire_entry *entry,
                           struct raft_detail *why);
 
@@ -66,7 +69,8 @@ void replica_fail_reads (struct replica *replica, int status);
 /* Sets the interval that the client's greeting asks for. 0: none. */
 void replica_keep_alive_set (struct replica_connection *connection,
                              uint32_t interval_ms);
-/* One more request of this connection waits for its answer. */
+/* Called when another request on this connection starts to wait for its
+** answer. */
 void replica_keep_alive_start (struct replica *replica,
                                struct replica_connection *connection);
 

@@ -49,7 +49,8 @@ static void send_alive (struct replica *replica,
   }
 }
 
-/* Answers the commands that the new leader may answer earlier. */
+/* Answers waiting session commands with 'unknown', so that their clients retry
+** at the new leader, which may have the results sooner. */
 static void send_elsewhere (struct replica *replica) {
   struct replica_calls *calls = &replica->requests->calls;
   for (size_t i = 0; i < calls->waiting_count; i++) {

@@ -42,7 +42,7 @@ struct service_request {
   bool is_check; /* see serve_check_read */
 };
 
-/* The request waits from now on, and counts for its connection. */
+/* Counts the request as pending towards the limits of its connection. */
 static void service_admit (struct replica *replica,
                            struct service_request *request) {
   request->caller.bytes = request->size;
@@ -57,7 +57,7 @@ static void service_withdraw (struct service_request *request) {
   request->caller.bytes = 0;
 }
 
-/* An error about the size names the limit. */
+/* Refuses a request. If it is too large, the error message states the limit. */
 static void service_refuse (struct replica *replica,
                             const struct service_request *request,
                             int status, size_t size) {
@@ -75,7 +75,7 @@ static void service_refuse (struct replica *replica,
 
 /* ---- writes ----------------------------------------------------------- */
 
-/* Whether a command can be accepted now. */
+/* Returns whether a command can be accepted now. */
 static int propose_is_allowed (const struct replica *replica,
                                uint64_t payload_size) {
   const struct raft_limits *limits = &replica->options.limits;
@@ -208,7 +208,7 @@ static void serve_close_session (struct replica *replica,
 
 /* ---- reads ------------------------------------------------------------ */
 
-/* NULL: the request was refused. */
+/* Returns NULL if the request was refused. */
 static struct replica_read *add_read (struct replica *replica,
                                       struct service_request *request,
                                       enum read_state state,
@@ -305,8 +305,8 @@ static void serve_query (struct replica *replica,
   }
 }
 
-/* Serves health checks. They cannot send a query, because there is none that
-** every machine answers. */
+/* Serves health checks. They cannot use an ordinary query, because no query is
+** understood by every state machine. */
 static void serve_check_read (struct replica *replica,
                               struct service_request *request) {
   request->is_check = true;
@@ -338,7 +338,8 @@ static void serve_status (struct replica *replica,
   replica_answer_end (replica, &request->caller, status);
 }
 
-/* A backup begins like a read, so it has all that was acknowledged before. */
+/* A backup begins like a read, so that it includes every command that was
+** acknowledged before the request. */
 static void serve_backup (struct replica *replica,
                           struct service_request *request) {
   static const uint8_t stale[] = { 0x91, 0xa5, 's', 't', 'a', 'l', 'e' };
@@ -474,7 +475,8 @@ static bool is_greeting (struct wire_view method) {
   return method.size == 5 && memcmp (method.data, "hello", 5) == 0;
 }
 
-/* The message is complete, so the next one can still be read. */
+/* Refuses a malformed request. Its end is known, so the next message on the
+** connection can still be read. */
 static void refuse_malformed (struct replica *replica,
                               const struct replica_connection *connection,
                               uint32_t id, const struct raft_detail *why) {

@@ -8,14 +8,14 @@
 
 #include "base/duration.h"
 
-#define REPLICA_OUTCOME_CODES 64 /* above the number of every error */
+#define REPLICA_OUTCOME_CODES 64 /* greater than every error number */
 
 struct status_map;
 
 struct replica_outcomes {
   uint64_t counts[REPLICA_OUTCOME_CODES]; /* by number of the error; 0: ok */
-  /* Durations only of requests that the machine answered: quick refusals would
-  ** make an overloaded member look fast. */
+  /* Only requests that the machine answered are timed, because quick refusals
+  ** would make an overloaded member look fast. */
   struct raft_durations took;
 };
 

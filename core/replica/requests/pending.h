@@ -23,7 +23,8 @@ struct replica_connection {
   raft_time keep_alive_us; /* interval of keep-alives (keep_alive.c); 0: none */
   raft_time sent_at; /* when the last answer or keep-alive was sent */
   uint32_t requests; /* number of unanswered requests */
-  bool greeted;      /* the client has greeted: errors have details */
+  /* The client has sent a greeting, so its errors include details. */
+  bool greeted;
   bool text_errors;  /* errors are plain strings */
   bool busy_errors;  /* the client retries after the error 'busy' */
   struct raft_client client; /* sender of the request being served */
@@ -49,7 +50,8 @@ struct replica_call {
   struct replica_caller caller;
   raft_index index;
   raft_term term;
-  bool may_repeat; /* the client may send it again: it has a session */
+  /* The command belongs to a session, so the client may safely resend it. */
+  bool may_repeat;
 };
 
 struct replica_calls {
@@ -61,10 +63,11 @@ struct replica_calls {
   uint64_t serial;         /* serial of the newest connection */
   struct replica_proposal *proposals; /* received in this loop iteration */
   size_t proposal_count;
-  size_t proposal_next;    /* earlier proposals were stepped or answered */
+  /* Proposals before this position were passed to the engine or answered. */
+  size_t proposal_next;
   size_t proposal_capacity;
   struct raft_buffer payloads;
-  struct replica_call *waiting; /* a ring: slot modulo capacity */
+  struct replica_call *waiting; /* a ring buffer */
   size_t waiting_capacity;      /* a power of two, or 0 */
   size_t waiting_first;
   size_t waiting_count;
@@ -76,10 +79,12 @@ void replica_calls_init (struct replica_calls *calls,
                          struct raft_memory *memory);
 void replica_calls_free (struct replica_calls *calls);
 
-/* NULL: there is none. Valid until a connection is added or removed. */
+/* Returns the connection, or NULL. The pointer is valid until a connection is
+** added or removed. */
 struct replica_connection *replica_connection_find (
   const struct replica_calls *calls, uint64_t number);
-/* Finds a connection, or adds it if it is new. NULL: out of memory. */
+/* Finds a connection, or adds it if it is new. Returns NULL if memory runs
+** out. */
 struct replica_connection *replica_connection_make (
   struct replica_calls *calls, uint64_t number);
 void replica_connection_remove (struct replica_calls *calls,
@@ -98,13 +103,15 @@ void replica_calls_describe (const struct replica_calls *calls,
 
 /* Reserves memory for 'count' more waiting requests. Errors: RAFT_ENOMEM. */
 int replica_calls_reserve (struct replica_calls *calls, size_t count);
-/* Adds a waiting request; its memory is reserved. */
+/* Adds a waiting request. The caller must have reserved memory for it. */
 void replica_calls_push (struct replica_calls *calls,
                          const struct replica_call *call);
-/* The waiting request at this position, counted from the lowest index. */
+/* Returns the waiting request at this position, counted from the lowest
+** index. */
 struct replica_call *replica_calls_at (const struct replica_calls *calls,
                                        size_t position);
-/* The waiting request with the lowest or highest index. NULL: there is none. */
+/* Returns the waiting request with the lowest or highest index. Returns NULL if
+** there is none. */
 struct replica_call *replica_calls_oldest (const struct replica_calls *calls);
 struct replica_call *replica_calls_newest (const struct replica_calls *calls);
 void replica_calls_pop_oldest (struct replica_calls *calls);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** propose.c - proposals: steps them in batches, encodes their entries, and
-** finds the requests that wait for the results.
+** propose.c - passes proposals to the engine in batches, encodes their entries,
+** and finds the requests that wait for the results.
 **
 ** The proposals of one loop iteration are one event, or several if they exceed
 ** the limits of one AppendEntries message. So if the leader is near its
@@ -15,19 +15,20 @@
 #include "replica/inside.h"
 #include "replica/requests/inside.h"
 
-/* A new leader that has more unapplied entries does not look for commands in
-** them: it would take too long. */
+/* A new leader searches its unapplied entries for session commands only if
+** there are at most this many, because the search would otherwise take too
+** long. */
 #define INHERITED_MAX 65536
 /* Size up to which the buffer of payloads is kept between loop iterations. */
 #define INTAKE_KEPT_BYTES (4 * RAFT_MIB)
 
-/* As wire_entry_weight. */
+/* Computes the same value as wire_entry_weight, for a proposal. */
 static uint32_t weight_of (const struct replica_proposal *proposal) {
   return WIRE_ENTRY_HEAD + proposal->size + proposal->client_size
          + proposal->key_size;
 }
 
-/* How many proposals from 'first' on fit one event. */
+/* Returns how many proposals, starting at 'first', fit into one event. */
 static size_t batch_size (const struct replica *replica, size_t first,
                           size_t *bytes) {
   const struct replica_calls *calls = &replica->requests->calls;
@@ -302,8 +303,9 @@ void replica_inherit_commands (struct replica *replica) {
   }
 }
 
-/* Answers 'unknown' to the retries that wait for entries from 'first' on. A
-** removal may move another command to the same slot. */
+/* Answers 'unknown' to the retries that wait for entries from 'first' on.
+** Removing a command from the hash table may move another command into its
+** slot. */
 static void fail_retries (struct replica *replica, raft_index first) {
   struct replica_commands *commands = &replica->requests->commands;
   struct replica_caller caller;

@@ -25,8 +25,8 @@ static int reserve_ids (struct replica *replica, size_t count) {
   return status;
 }
 
-/* Without a leader the age of this member's state is unknown: the error says
-** so. */
+/* Refuses a read. For a stale read without a known leader, the error explains
+** that the age of this member's state is unknown. */
 static void refuse_read (struct replica *replica, uint32_t slot,
                          int status) {
   const struct replica_read *read = replica_reads_at (
@@ -52,8 +52,9 @@ static void refuse_intake (struct replica *replica, int status) {
   }
 }
 
-/* Takes the reads at the head of the list that have the same kind. They change
-** lists before the step, because its effects may answer them. */
+/* Takes the reads at the head of the list that have the same kind. They are
+** moved to the next list before raft_step is called, because its effects may
+** answer them. */
 static uint32_t take_alike (struct replica *replica,
                             struct raft_event *event) {
   struct replica_reads *reads = &replica->requests->reads;
@@ -75,8 +76,8 @@ static uint32_t take_alike (struct replica *replica,
   return count;
 }
 
-/* Whether the leader can be asked for an index, if this member does not lead.
-** Both builds must support that message. */
+/* Returns whether a follower can request a read index from the leader. The
+** builds of both members must support that message. */
 static bool may_ask (struct replica *replica, enum raft_read_kind kind) {
   return (kind != RAFT_READ_FOLLOWER && kind != RAFT_READ_STALE)
          || replica->role == RAFT_LEADER || replica->leader == RAFT_ID_NONE
@@ -86,7 +87,7 @@ static bool may_ask (struct replica *replica, enum raft_read_kind kind) {
                                        RAFT_MESSAGE_READ));
 }
 
-/* The reads of one loop iteration are one event per kind. */
+/* Passes the reads of one loop iteration to the engine, batched by kind. */
 void replica_flush_reads (struct replica *replica) {
   struct replica_reads *reads = &replica->requests->reads;
   struct raft_event event;
@@ -194,7 +195,7 @@ static void on_answered (struct machine_request *request) {
       replica_answer_error (replica, &read.caller, request->status,
                             request->message[0] != '\0' ? request->message
                                                         : NULL);
-      /* A machine need not be able to hash its state. */
+      /* State machines are not required to support hashing their state. */
       if (!read.is_digest || request->status != RAFT_EAPPLY_FAILED) {
         replica_stop (replica, request->status,
                       request->message[0] != '\0' ? request->message : NULL);

@@ -9,8 +9,8 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-/* An id consists of the number of uses and the slot, 29 and 24 bits, so it is
-** below 2^53. */
+/* A read's id combines the slot's use count (29 bits) with the slot number (24
+** bits), so it is below 2^53. */
 #define READS_SLOT_BITS 24
 #define READS_LIFE_MAX (((uint64_t)1 << 29) - 1)
 

@@ -19,11 +19,11 @@
 #include "raft/event.h"
 #include "replica/requests/pending.h"
 
-#define READS_ASKED_MAX 32 /* queries that the machine has at a time */
+#define READS_ASKED_MAX 32 /* limit of queries pending in the machine */
 
 enum read_state {
   READ_FREE,
-  READ_INTAKE,   /* came in this loop iteration */
+  READ_INTAKE,   /* received in this loop iteration */
   READ_ROUND,    /* the engine confirms leadership */
   READ_APPLYING, /* waits until 'index' is applied */
   READ_READY,    /* can go to the machine */
@@ -61,8 +61,9 @@ struct replica_reads {
   size_t used;                /* slots used so far, slot 0 included */
   struct read_list lists[READ_STATES];
   /* Queries that are pending in the machine. */
-  struct machine_request *requests; /* READS_ASKED_MAX, allocated with the
-                                       first read; request i serves asked[i] */
+  /* An array of READS_ASKED_MAX requests, allocated for the first read. Request
+  ** i serves the read in slot asked[i]. */
+  struct machine_request *requests;
   struct machine_entry questions[READS_ASKED_MAX];
   struct machine_result results[READS_ASKED_MAX];
   uint32_t asked[READS_ASKED_MAX];  /* slots; 0: the request is free */
@@ -79,7 +80,8 @@ void replica_reads_init (struct replica_reads *reads,
 void replica_reads_free (struct replica_reads *reads);
 
 /* Adds a read with state 'state', and takes over the reference to 'question'.
-** 0: out of memory; the caller keeps the reference. */
+** Returns 0 if memory runs out, in which case the caller keeps the
+** reference. */
 uint32_t replica_reads_add (struct replica_reads *reads, enum read_state state,
                             const struct replica_caller *caller,
                             struct raft_slice question);
@@ -91,8 +93,8 @@ void replica_reads_move (struct replica_reads *reads, uint32_t slot,
 /* Frees a read. */
 void replica_reads_end (struct replica_reads *reads, uint32_t slot);
 
-/* Convert a slot to the read's id for the engine, and back. Slot 0: the read
-** has ended. */
+/* Convert a slot to the read's id for the engine, and back. The id of a
+** finished read converts to slot 0. */
 uint64_t replica_reads_id (const struct replica_reads *reads, uint32_t slot);
 uint32_t replica_reads_of_id (const struct replica_reads *reads, uint64_t id);
 /* Returns the number of pending reads. */

@@ -20,8 +20,8 @@ struct replica_outcomes;
 struct replica_status;
 struct status_map;
 
-/* The sender of a request: all that an answer needs, even if the connection
-** has ended in the meantime. */
+/* Identifies the sender of a request. It holds everything needed to answer, and
+** stays safe to use after the connection has closed. */
 struct replica_caller {
   uint64_t connection; /* 0: none; answers are dropped */
   uint64_t serial;     /* serial of the connection's record */
@@ -34,13 +34,14 @@ struct replica_caller {
 RAFT_HIDDEN_BEGIN
 
 /* ---- requests.c ------------------------------------------------------- */
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct replica_requests *replica_requests_new (const struct replica *replica);
 void replica_requests_free (struct replica *replica);
-/* The member stops: answers all requests that wait. 'closed' if nothing was
-** proposed; else 'unknown', because the entry may be committed. */
+/* Fails all waiting requests when the member stops. The error is 'closed' if
+** nothing was proposed. Otherwise it is 'unknown', because the entry may still
+** be committed. */
 void replica_requests_fail (struct replica *replica);
-/* Whether proposals or reads have come since the last flush. */
+/* Returns whether proposals or reads have arrived since the last flush. */
 bool replica_has_requests (const struct replica *replica);
 bool replica_is_connected (const struct replica *replica,
                            const struct replica_caller *caller);
@@ -58,10 +59,10 @@ int replica_propose (struct replica *replica, uint8_t kind,
 ** those of raft_step. */
 int replica_propose_now (struct replica *replica, uint8_t kind,
                          const uint8_t *payload, size_t size);
-/* Steps the proposals that came in this loop iteration, unless they are held
-** for a version of the machine. */
+/* Passes this loop iteration's proposals to the engine, unless they are held
+** back until a version of the machine's code is decided. */
 void replica_flush_proposals (struct replica *replica);
-/* The engine has accepted proposals: encodes their entries. */
+/* Encodes the entries of the proposals that the engine has accepted. */
 void replica_append_proposals (struct replica *replica,
                                const struct raft_effect *effect);
 /* Called when an entry has its result. Returns true and sets *caller if a
@@ -73,24 +74,25 @@ bool replica_take_call (struct replica *replica, raft_index index,
 bool replica_take_retry (struct replica *replica, raft_index index,
                          uint64_t session, uint64_t sequence,
                          struct replica_caller *caller);
-/* The member has become the leader: finds the commands in its log that are not
-** applied, so that their retries can wait for them. */
+/* Called on a new leader. Finds the unapplied commands in its log, so that a
+** client's retry can wait for the existing entry. */
 void replica_inherit_commands (struct replica *replica);
-/* Entries from 'first' on were truncated: answers 'unknown'. */
+/* Answers 'unknown' to the requests for the truncated entries from 'first'
+** on. */
 void replica_fail_truncated (struct replica *replica, raft_index first);
-/* A snapshot has replaced the log: answers 'unknown' to all requests that wait
-** for an entry. */
+/* Answers 'unknown' to all requests that wait for an entry, after a snapshot
+** has replaced the log. */
 void replica_fail_calls (struct replica *replica);
 
 /* ---- query.c: reads --------------------------------------------------- */
-/* Steps the reads that came in this loop iteration. */
+/* Passes the reads received in this loop iteration to the engine. */
 void replica_flush_reads (struct replica *replica);
-/* The engine has confirmed or refused a read. */
+/* Called when the engine has confirmed or refused a read. */
 void replica_read_confirmed (struct replica *replica,
                              const struct raft_effect *effect);
 /* Sends the machine the queries whose read index is applied. */
 bool replica_process_reads (struct replica *replica);
-/* Whether the machine has queries that it has not answered yet. */
+/* Returns whether the machine has queries that it has not answered yet. */
 bool replica_is_querying (const struct replica *replica);
 
 /* ---- keep_alive.c: messages to clients that wait ---------------------- */
@@ -126,8 +128,8 @@ void replica_answer_error (struct replica *replica,
 void replica_answer_refused (struct replica *replica,
                              const struct replica_caller *caller, int status,
                              const char *text);
-/* A value is encoded into the buffer that _begin returns; _end sends it.
-** 'status' is the result of encoding. */
+/* A value is encoded into the buffer that replica_answer_begin returns, and
+** replica_answer_end sends it. 'status' is the result of encoding. */
 struct raft_buffer *replica_answer_begin (struct replica *replica);
 void replica_answer_end (struct replica *replica,
                          const struct replica_caller *caller, int status);

@@ -44,8 +44,8 @@ void replica_commands_init (struct replica_commands *commands,
 void replica_commands_free (struct replica_commands *commands);
 /* Reserves memory for 'more' further commands. Errors: RAFT_ENOMEM. */
 int replica_commands_reserve (struct replica_commands *commands, size_t more);
-/* The entry at 'index' has this command. Its memory is reserved. An earlier
-** entry with the same command stays. */
+/* Records that the entry at 'index' contains this command, unless an earlier
+** entry is already recorded for it. The caller must have reserved memory. */
 void replica_commands_add (struct replica_commands *commands, uint64_t session,
                            uint64_t sequence, raft_index index);
 /* Returns the command, or NULL. Valid until one is added or removed. */
@@ -58,7 +58,8 @@ void replica_commands_remove (struct replica_commands *commands,
 int replica_command_join (struct replica_commands *commands,
                           struct replica_command *command,
                           const struct replica_caller *caller);
-/* Removes one request that waits for the command. False: there is none. */
+/* Removes one request that waits for the command. Returns false if there is
+** none. */
 bool replica_command_take (struct replica_commands *commands,
                            struct replica_command *command,
                            struct replica_caller *caller);

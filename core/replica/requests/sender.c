@@ -4,9 +4,10 @@
 ** key. Both need stored format 2.
 **
 ** A name is stored when a session is opened, and with each command that has no
-** session. A command of a session only says that it is from the owner, if the
-** leader has checked that. Otherwise it has the name, and each member compares
-** it when it applies the entry.
+** session. If the leader has verified that a command is from its session's
+** owner, the entry records only that fact. Otherwise the entry contains the
+** name, and each member compares it with the owner's name when applying the
+** entry.
 **
 ** Rule: a leader that is about to use format 2 does not write the command of a
 **       named client in format 1, where it would lose its name. */

@@ -74,7 +74,8 @@ static struct replica_backup *find (struct replica *replica,
   return NULL;
 }
 
-/* Returns NULL after it has refused the request. */
+/* Starts a backup. If that is impossible, refuses the request and returns
+** NULL. */
 static struct replica_backup *begin (struct replica *replica,
                                      const struct replica_caller *caller) {
   struct replica_backup *backup = find (replica, BACKUP_FREE, 0);
@@ -169,7 +170,8 @@ void replica_backups_fail (struct replica *replica, int status,
 
 /* ---- step by step ------------------------------------------------------ */
 
-/* A snapshot that is under way may be too old; then another one follows. */
+/* The snapshot in progress may be too old for this backup, in which case
+** another snapshot is taken afterwards. */
 static bool process_waiting (struct replica *replica,
                              struct replica_backup *backup) {
   struct replica_snapshots *snapshots = replica->snapshots;

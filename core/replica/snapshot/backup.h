@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** backup.h - the state of backup.c, and what its directory calls. */
+** backup.h - the state of backup.c, and its internal interface. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_BACKUP_H
 #define RAFT_REPLICA_SNAPSHOT_BACKUP_H
@@ -34,13 +34,13 @@ struct replica_backup {
 RAFT_HIDDEN_BEGIN
 
 bool replica_process_backups (struct replica *replica);
-/* Returns the earlier of 'deadline' and that of the backups. */
+/* Returns 'deadline' or the next deadline of a backup, whichever is earlier. */
 raft_time replica_backups_deadline (const struct replica *replica,
                                     raft_time deadline);
-/* A snapshot has failed: answers the backups that wait for one. */
+/* Fails the backups that were waiting for a snapshot that has failed. */
 void replica_backups_fail (struct replica *replica, int status,
                            const char *why);
-/* False: a request to the disk is still pending. */
+/* Returns false if a request to the disk is still pending. */
 bool replica_backups_close (struct replica *replica);
 void replica_backups_free (struct replica *replica);
 

@@ -15,8 +15,8 @@
 **       entries are still complete, so the member takes part in elections and
 **       replication, and waits for a leader's snapshot (raft/snapshot.c).
 ** Rule: the member does not start if no other member could send one, or if the
-**       log lacks the configuration. The error says what is left, and that a
-**       new member should replace this one.
+**       log lacks the configuration. The error lists the data that is still
+**       intact, and that a new member should replace this one.
 ** Rule: if the log ends before the snapshot, or has another term at its index,
 **       an installation was interrupted. The snapshot is durable, so the log
 **       is restarted after it. */
@@ -30,8 +30,8 @@
 static void next_snapshot (struct replica *replica);
 static void restore_chosen (struct replica *replica);
 
-/* Only the first error is kept: it concerns the newest snapshot, and explains
-** most. */
+/* Only the first error is kept, because it concerns the newest snapshot and is
+** therefore the most useful. */
 static void refuse (struct replica *replica, raft_index index, int status,
                     const struct raft_detail *why) {
   struct replica_opening *opening = &replica->snapshots->opening;
@@ -64,7 +64,8 @@ static void open_log (struct replica *replica) {
   }
 }
 
-/* "… (what is whole: term, vote, entries 41 to 95)" */
+/* Explains that the start of the log is missing, and lists what is still
+** intact, for example "term, vote, entries 41 to 95". */
 static void begins_too_late (struct replica *replica) {
   const struct wal_recovered *log = replica_recovered (replica);
   struct raft_detail first = replica->snapshots->opening.refused;
@@ -86,8 +87,10 @@ static void begins_too_late (struct replica *replica) {
   replica_stop (replica, RAFT_ECORRUPT, why.text);
 }
 
-/* An uncommitted configuration may be truncated, so the previous one must be
-** known. An empty log must have the term of its last entry. */
+/* Returns whether the member can run while it waits for a leader's snapshot. It
+** must know the previous configuration, since an uncommitted one may be
+** truncated. If the log is empty, it must also know the term at its last
+** index. */
 static bool can_await (const struct replica *replica) {
   const struct wal_recovered *log = replica_recovered (replica);
   raft_index committed = log->base_index > 0 ? log->base_index : 1;
@@ -108,7 +111,8 @@ static void await (struct replica *replica) {
 }
 
 /* This member's snapshots stay until the leader's snapshot is installed. The
-** leader's must not be older, or the next start would choose a local one. */
+** leader's snapshot must not be older, or the next start would choose a local
+** one. */
 static bool await_replacement (struct replica *replica) {
   raft_index newest = replica->snapshots->opening.newest;
   if (!can_await (replica)) {
@@ -214,7 +218,7 @@ static void head_is_read (struct replica *replica) {
 static void on_closed (struct wal_snapshot_reader *reader, int status,
                        const uint8_t *data, size_t size) {
   struct replica *replica = reader->owner;
-  (void)status; /* the file was only read */
+  (void)status; /* a close error is harmless, since nothing was written */
   (void)data;
   (void)size;
   replica_enter (replica);

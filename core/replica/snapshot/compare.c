@@ -2,17 +2,19 @@
 **
 ** compare.c - finds members whose states differ.
 **
-** Each member sends the state hash of its last marked snapshot (mark.c) to all
-** others, repeats that every second, and decides for itself. So neither a lost
-** message nor a change of the leader loses a comparison.
+** Each member sends the state hash of its last cluster-wide snapshot (mark.c)
+** to all others, repeats that every second, and compares the hashes itself. So
+** neither a lost message nor a change of the leader loses a comparison.
 **
-** Rule: a member stops only if a majority of the voters has one other hash,
-**       from the same code, and all these hashes and its own are certain:
-**       strong evidence, or hashes of restored states (port/state.h). Any
-**       other difference is only reported.
+** Rule: a member stops only if a majority of the voters agrees on a different
+**       hash, computed with the same code. All of these hashes, and its own,
+**       must be reliable, which means classed as strong evidence or computed
+**       from a restored state (port/state.h). Any other difference is only
+**       reported.
 ** Rule: hashes are not stored. A member that differed and has restarted learns
-**       that from the others, and asks the leader for another mark: it then
-**       stops again, or the report ends. */
+**       that from the others, and asks the leader for another comparison. The
+**       member then either stops again or is no longer reported as
+**       different. */
 
 #include <string.h>
 
@@ -24,7 +26,8 @@
 /* Delay between the decision to stop and the stop, so that this member's hash
 ** is still sent. */
 #define STOP_US (20 * RAFT_MILLISECOND)
-/* Limits requests for a mark: each mark makes all members take a snapshot. */
+/* Limits how often a member requests a comparison, because each comparison
+** makes all members take a snapshot. */
 #define REQUESTS_MAX 5
 
 /* ---- hashes of members ------------------------------------------------- */
@@ -72,7 +75,7 @@ static const struct wire_state_hash *hash_at (
 
 /* ---- deciding ---------------------------------------------------------- */
 
-/* The hash that does not depend on when the member restarted. */
+/* Returns the hash that does not depend on when the member restarted. */
 static uint64_t certain_hash (const struct wire_state_hash *hash) {
   return hash->evidence == MACHINE_EVIDENCE_STRONG ? hash->hash
                                                    : hash->restored;
@@ -82,7 +85,7 @@ static bool has_certain_hash (const struct wire_state_hash *hash) {
   return hash->evidence == MACHINE_EVIDENCE_STRONG || hash->restored != 0;
 }
 
-/* Whether the two hashes prove that the states differ. */
+/* Returns whether the two hashes prove that the states differ. */
 static bool is_proof (const struct wire_state_hash *own,
                       const struct wire_state_hash *other) {
   return has_certain_hash (own) && has_certain_hash (other)
@@ -90,7 +93,8 @@ static bool is_proof (const struct wire_state_hash *own,
          && own->code == other->code;
 }
 
-/* Whether 'one' counts as a vote for the state of 'wanted'. */
+/* Returns whether the hash 'one' counts towards a majority for the hash
+** 'wanted'. */
 static bool is_vote (const struct wire_state_hash *own,
                      const struct wire_state_hash *one,
                      const struct wire_state_hash *wanted) {
@@ -99,7 +103,8 @@ static bool is_vote (const struct wire_state_hash *own,
            : is_proof (own, one) && certain_hash (one) == certain_hash (wanted);
 }
 
-/* Whether a majority has the state of 'wanted' at the index of 'own'. */
+/* Returns whether a majority has the state of 'wanted' at the index of
+** 'own'. */
 static bool has_majority (struct replica *replica,
                           const struct wire_state_hash *own,
                           const struct wire_state_hash *wanted) {

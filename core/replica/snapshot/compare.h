@@ -13,16 +13,18 @@ struct replica;
 struct status_map;
 
 struct replica_marks {
-  uint64_t bytes;     /* size of entries applied since the last mark */
+  uint64_t bytes;     /* bytes applied since the last SNAPSHOT entry */
   raft_index due;     /* a snapshot is to begin at this index; 0: none */
   /* Do not skip the due snapshot, even if another one is being taken. */
   bool is_required;
-  bool is_wanted;     /* propose a mark, whatever the size of the log */
-  raft_term term;     /* term of the appended mark, until it is applied */
+  /* Propose a SNAPSHOT entry regardless of the size of the log. */
+  bool is_wanted;
+  raft_term term;     /* term of the pending SNAPSHOT entry */
   raft_time again_at; /* no proposal before this time */
 };
 
-/* Hashes kept of each member, since members finish at different times. */
+/* Number of hashes kept per member. Several are needed because members finish
+** their snapshots at different times. */
 #define COMPARE_KEPT 3
 #define COMPARE_MEMBERS (RAFT_MEMBERS_MAX * 3) /* voters, outgoing, learners */
 
@@ -38,8 +40,10 @@ struct replica_compare {
   struct compare_member own;
   struct compare_member others[COMPARE_MEMBERS];
   raft_index agreed;   /* last index where our state matched a majority's */
-  raft_index outvoted; /* a majority had another state here; 0: never */
-  raft_time send_at;   /* when to repeat the newest own hash, or to stop */
+  /* The index at which a majority had a different state; 0: never. */
+  raft_index outvoted;
+  /* When to resend this member's newest hash, or to stop the member. */
+  raft_time send_at;
   uint32_t requests;   /* comparisons that this process has requested */
   raft_time request_at; /* no further request before this time */
 };
@@ -49,21 +53,22 @@ RAFT_HIDDEN_BEGIN
 /* ---- mark.c ----------------------------------------------------------- */
 bool replica_process_marks (struct replica *replica);
 raft_time replica_marks_deadline (const struct replica *replica);
-/* After how many bytes of entries this member takes a snapshot by itself. */
+/* Returns how many bytes of entries this member applies before it takes a
+** snapshot without waiting for a SNAPSHOT entry. */
 uint64_t replica_marks_threshold (const struct replica *replica);
-/* Whether a compared snapshot is to begin at the applied index. */
+/* Returns whether a cluster-wide snapshot is due at the applied index. */
 bool replica_mark_is_due (const struct replica *replica);
 /* Called when the due snapshot has begun, or cannot be taken. */
 void replica_mark_clear (struct replica *replica);
-/* Makes a leader propose a mark soon. */
+/* Makes a leader propose a SNAPSHOT entry soon. */
 void replica_mark_want (struct replica *replica);
 
 /* ---- compare.c -------------------------------------------------------- */
-/* The hash of this member's state after entry 'index' is known. */
+/* Records the hash of this member's state after entry 'index'. */
 void replica_compare_own (struct replica *replica, raft_index index,
                           uint64_t hash,
                           const struct machine_state_request *state);
-/* The state was replaced by that of another member. */
+/* Called when another member's snapshot has replaced the local state. */
 void replica_compare_reset (struct replica *replica);
 bool replica_process_compare (struct replica *replica);
 raft_time replica_compare_deadline (const struct replica *replica);

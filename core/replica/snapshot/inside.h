@@ -3,8 +3,8 @@
 ** inside.h - the state about snapshots: choosing, restoring, taking, sending,
 ** receiving and installing.
 **
-** Rule: an answer of disk or machine is only recorded. The process_… functions
-**       act on it.
+** Rule: disk and machine callbacks only record their result. The process_…
+**       functions act on it.
 ** Invariant: one snapshot file is written at a time: one that is taken, or one
 **            that is received. */
 
@@ -35,10 +35,10 @@ enum replica_take_state {
   TAKE_MACHINE,   /* the machine starts a snapshot, or returns a part */
   TAKE_WRITING,   /* the disk writes a part */
   TAKE_PAUSING,   /* waiting for the rate limit, or for a child process */
-  TAKE_NAMING,    /* the file gets its last bytes and its name */
+  TAKE_NAMING,    /* the file is completed and renamed */
   TAKE_CANCELLING,/* the file is deleted */
   TAKE_DROPPING,  /* cancelled: the machine drops its snapshot */
-  TAKE_REPORTING,   /* durable: the engine has to be told */
+  TAKE_REPORTING,   /* durable, but not yet reported to the engine */
   TAKE_FREEING,/* the encoded sessions are freed, some in each loop
                   iteration */
   TAKE_CLEANING   /* older snapshots are deleted */
@@ -91,7 +91,7 @@ struct replica_restore {
   bool is_machine_fault;    /* the machine caused 'status', not the file */
   struct raft_detail detail;
   void (*done) (struct replica *replica, int status);
-  void (*restored) (struct replica *replica); /* replica_restore_machine */
+  void (*restored) (struct replica *replica); /* callback after restoring */
 };
 
 /* ---- opening ----------------------------------------------------------- */
@@ -155,16 +155,16 @@ struct replica_send {
 enum replica_receive_state {
   RECEIVE_IDLE,
   RECEIVE_OPEN,       /* waiting for block 'next' */
-  RECEIVE_WHOLE,      /* complete: the engine decides */
+  RECEIVE_WHOLE,      /* complete; the engine may accept it */
   RECEIVE_CANCELLING, /* the file is deleted */
   RECEIVE_FREEING, /* sessions are freed, some in each loop iteration: the
                       decoded ones, or after an installation the previous
                       ones */
-  INSTALL_NAMING,     /* accepted: the file gets its name */
+  INSTALL_NAMING,     /* accepted; the file is being renamed */
   INSTALL_RESETTING,  /* the log is restarted after the snapshot */
   INSTALL_WAITING,    /* the machine completes earlier requests */
   INSTALL_RESTORING,  /* the machine is restored */
-  INSTALL_REPORTING     /* the engine has to be told */
+  INSTALL_REPORTING     /* not yet reported to the engine */
 };
 
 struct replica_receive {
@@ -230,13 +230,13 @@ void replica_opening_free (struct replica *replica);
 void replica_restore_init (struct replica_restore *restore,
                            struct raft_memory *memory);
 /* Reads the snapshot of 'index'. 'done' is called once, when no request to disk
-** or machine is pending any more. wants_machine false: only the metadata is
-** read. */
+** or machine is pending any more. Unless 'wants_machine' is set, only the
+** metadata is read. */
 void replica_restore_start (struct replica *replica, raft_index index,
                             void (*done) (struct replica *replica,
                                           int status));
-/* After replica_restore_start: 'meta' was decoded while the snapshot was
-** received. It is moved, and not decoded again. */
+/* Call this after replica_restore_start to hand over metadata that was decoded
+** while receiving the snapshot, so that it is not decoded again. */
 void replica_restore_reuse (struct replica *replica,
                             struct replica_meta *meta);
 /* Makes the metadata that was read the state of this member. *old receives the
@@ -253,7 +253,7 @@ raft_time replica_take_deadline (const struct replica *replica);
 /* Schedules the removal of all snapshots but the two newest, and of an
 ** unfinished one. */
 void replica_take_cleanup (struct replica *replica);
-/* The member closes. False: a request is still pending. */
+/* Called while the member closes. Returns false if a request is pending. */
 bool replica_take_close (struct replica *replica);
 void replica_take_free (struct replica *replica);
 
@@ -271,10 +271,10 @@ void replica_sends_free (struct replica *replica);
 void replica_receive_init (struct replica_receive *receive,
                            struct raft_memory *memory);
 bool replica_process_receive (struct replica *replica);
-/* Reports to the leader how far the snapshot has come. */
+/* Reports to the leader how much of the snapshot has been received. */
 void replica_receive_answer (struct replica *replica,
                              enum wire_snapshot_outcome outcome);
-/* Deletes the file and frees what was kept of it. */
+/* Deletes the file being received and frees the data buffered for it. */
 void replica_receive_cancel (struct replica *replica);
 void replica_receive_done (struct replica *replica);
 raft_time replica_receive_deadline (const struct replica *replica);

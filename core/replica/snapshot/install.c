@@ -123,7 +123,7 @@ static bool reset_log (struct replica *replica) {
   return true;
 }
 
-/* A log that stays must be durable up to the snapshot. */
+/* If the log is kept, waits until it is durable up to the snapshot's index. */
 static bool process_kept (struct replica *replica) {
   struct raft_status status;
   raft_get_status (replica->raft, &status);

@@ -4,13 +4,14 @@
 **
 ** When a snapshot is due, the leader appends an empty entry of kind SNAPSHOT,
 ** a mark. Each member begins a snapshot right after applying it. Counting
-** bytes on each member would not do: limits, restarts and the snapshots that
-** operators request differ between members.
+** bytes on each member would give different indexes, because limits, restarts
+** and the snapshots that operators request differ between members.
 **
 ** Rule: commands do not wait for a mark. A member that is still busy with
 **       another snapshot skips it.
-** Rule: compaction does not depend on marks. Without one a member takes its
-**       snapshot alone, somewhat later; with a full disk, on time. */
+** Rule: compaction does not depend on marks. If no mark arrives, a member takes
+**       a snapshot by itself somewhat later than the limit. With a full disk it
+**       does not add this delay. */
 
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
@@ -23,8 +24,9 @@ static bool uses_marks (const struct replica *replica) {
          && !replica->snapshots->take.has_no_method;
 }
 
-/* The threshold is not a multiple of the limit: a member that has skipped one
-** mark would then be busy at all later ones. */
+/* The threshold must not be a multiple of the limit. Otherwise a member that
+** skipped one SNAPSHOT entry would be busy with its own snapshot at every later
+** SNAPSHOT entry too. */
 uint64_t replica_marks_threshold (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return uses_marks (replica) && !replica_is_full (replica)
@@ -82,8 +84,9 @@ void replica_mark_clear (struct replica *replica) {
   replica->snapshots->marks.bytes = 0;
 }
 
-/* Installations and upgrades wait for entries to be applied, so entries must
-** never wait for them. */
+/* Returns whether the due snapshot has to be skipped. Installations and
+** upgrades wait for entries to be applied, so delaying entries until they end
+** would deadlock. */
 static bool has_to_skip (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   enum replica_take_state state = snapshots->take.state;

@@ -205,7 +205,8 @@ static bool is_same (const struct replica_receive *receive, raft_id from,
          && receive->what.salt == what->salt;
 }
 
-/* True: it is the next block, and there is space for it. */
+/* Buffers a block and returns true if it is the next expected block and there
+** is space for it. */
 static bool hold_block (struct replica *replica,
                         const struct wire_snapshot *block) {
   struct replica_receive *receive = &replica->snapshots->receive;
@@ -244,8 +245,8 @@ static void on_offer (struct replica *replica, raft_id from,
   }
 }
 
-/* Whether the log lacks entries that the snapshot covers. A member that has
-** lost its snapshots needs one that its log continues. */
+/* Returns whether the log lacks entries that the snapshot covers. A member that
+** has lost its snapshots needs a snapshot that reaches the start of its log. */
 static bool is_of_use (const struct replica *replica, raft_index index) {
   if (replica->snapshots->awaited > 0) {
     return index >= replica->snapshots->awaited;

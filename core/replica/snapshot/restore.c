@@ -26,7 +26,7 @@ static void end (struct replica *replica) {
 static void on_file_closed (struct wal_snapshot_reader *reader, int status,
                             const uint8_t *data, size_t size) {
   struct replica *replica = reader->owner;
-  (void)status; /* the file was only read */
+  (void)status; /* a close error is harmless, since nothing was written */
   (void)data;
   (void)size;
   replica_enter (replica);
@@ -47,7 +47,8 @@ static void close_file (struct replica *replica) {
 static void submit (struct replica *replica,
                     enum machine_operation operation);
 
-/* The machine drops an incomplete state. */
+/* Fails the restore, and makes the machine discard its partly restored
+** state. */
 static void fail (struct replica *replica, int status) {
   struct replica_restore *restore = &replica->snapshots->restore;
   restore->status = status;
@@ -156,9 +157,9 @@ static int take_meta (struct replica *replica, struct wire_view *data) {
   return status;
 }
 
-/* Whether the machine has to be restored. If its own files are ahead of the
-** snapshot only by a conversion to a new version, they are replaced, because
-** the log may not confirm that version. */
+/* Returns whether the machine has to be restored. If its own files are ahead of
+** the snapshot only by a conversion to a new version, they are replaced,
+** because the log may not confirm that version. */
 static bool lacks_state (const struct replica *replica, raft_index index) {
   return replica_machine_needs (
     replica, replica_machine_is_ahead (replica) ? index + 1 : index);

@@ -9,8 +9,9 @@
 ** Rule: a window of blocks (snapshot_window) is in flight. The next block is
 **       read when the follower has written one more, and when the rate limit
 **       (snapshot_rate) allows it.
-** Rule: the leader does not store what a follower has. After silence, a lost
-**       link or a new leader, an offer asks for it.
+** Rule: the leader does not store which blocks a follower has. After a timeout,
+**       a lost link or a leader change, it offers the snapshot again, and the
+**       follower replies with the block it needs.
 ** Rule: a follower that has lost its own snapshots requests one. If the newest
 **       ends before the follower's log begins, another one is taken.
 ** Rule: a failure is reported to the engine after a pause, because the engine
@@ -133,8 +134,8 @@ static void close_file (struct replica_send *send) {
   }
 }
 
-/* This member needs a readable snapshot, too: another one is taken, even if
-** nothing was applied since. */
+/* Replaces an unreadable snapshot, even if nothing was applied since, because
+** this member needs a readable snapshot for itself too. */
 static void take_another (struct replica *replica,
                           const struct replica_send *send, int status) {
   const struct wal_snapshot_reader *reader = &send->reader;
@@ -317,8 +318,9 @@ bool replica_process_sends (struct replica *replica) {
 
 /* ---- answers ----------------------------------------------------------- */
 
-/* The follower has 'stored' blocks. When it has all, it installs the snapshot;
-** until then this member repeats its offer. */
+/* Handles a follower's report that it has 'stored' blocks. Once it has all
+** blocks, it installs the snapshot, and the leader repeats its offer while
+** waiting. */
 static void go_on (struct replica *replica, struct replica_send *send,
                    uint64_t stored) {
   bool is_answer = send->state == SEND_OFFERED;
@@ -359,8 +361,9 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   }
 }
 
-/* The engine does not know that this follower needs a snapshot, because its log
-** is complete. If a snapshot is being sent already, that is enough. */
+/* The engine does not know that this follower needs a snapshot, because the
+** follower's log is complete. The request is ignored if a snapshot is already
+** being sent. */
 void replica_on_snapshot_wanted (struct replica *replica, raft_id from,
                                  const struct wire_snapshot_request *wanted) {
   if (replica->role == RAFT_LEADER && wanted->term == replica->term

@@ -33,8 +33,9 @@ void replica_snapshots_free (struct replica *replica) {
                 sizeof *replica->snapshots);
 }
 
-/* A part can have work or a deadline only if its condition below holds. These
-** tests are much cheaper than the calls, which would follow every event. */
+/* Each predicate below tells whether one snapshot activity can have work or a
+** deadline. Testing it is much cheaper than calling that activity after every
+** event. */
 
 static inline bool may_mark (const struct replica *replica) {
   const struct replica_marks *marks = &replica->snapshots->marks;

@@ -18,23 +18,26 @@ struct status_map;
 RAFT_HIDDEN_BEGIN
 
 /* ---- snapshot.c ------------------------------------------------------- */
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct replica_snapshots *
 replica_snapshots_new (const struct replica *replica);
 void replica_snapshots_free (struct replica *replica);
-/* Does what pending events and time allow. True: something changed. */
+/* Performs the snapshot work that is due. Returns true if anything changed. */
 bool replica_process_snapshots (struct replica *replica);
-/* A new iteration of the runtime's loop: long work may take its next step. */
+/* Lets long-running work do its next part, in a new iteration of the event
+** loop. */
 void replica_snapshots_on_time (struct replica *replica);
 raft_time replica_snapshots_deadline (const struct replica *replica);
-/* The member closes. False: a request to disk or machine is still pending. */
+/* Called while the member closes. Returns false if a disk or machine request is
+** still pending. */
 bool replica_snapshots_close (struct replica *replica);
-/* Entries of so many bytes were applied. */
+/* Adds 'bytes' to the amount applied since the last snapshot. */
 void replica_snapshots_on_applied (struct replica *replica, uint64_t bytes);
-/* Index of the newest complete snapshot; 0: there is none. */
+/* Returns the index of the newest complete snapshot, or 0 if there is none. */
 raft_index replica_snapshot_index (const struct replica *replica);
-/* Not 0: all snapshots of this member are damaged, and the member takes part
-** without state until a leader sends one that covers at least this index. */
+/* Normally returns 0. If all local snapshots are damaged, returns the lowest
+** index that a snapshot from the leader must cover. Until that snapshot
+** arrives, the member votes and stores entries but applies none. */
 raft_index replica_snapshot_awaited (const struct replica *replica);
 void replica_snapshots_get_status (const struct replica *replica,
                                    struct replica_status *status);
@@ -44,24 +47,25 @@ void replica_snapshots_map (const struct replica *replica,
 /* ---- choose.c: starting from a snapshot ------------------------------- */
 /* Lists the snapshots, opens the log, the machine and the engine. */
 void replica_opening_start (struct replica *replica);
-/* The log has been opened: its first index is known. */
+/* Called once the log is open and its first index is known. */
 void replica_opening_check_log (struct replica *replica);
-/* The newest snapshot in the directory, damaged or not: the log may lack the
-** entries that it covers. */
+/* Returns the index of the newest snapshot in the directory, even if it is
+** damaged. The log may lack the entries that this snapshot covers. */
 raft_index replica_opening_newest (const struct replica *replica);
-/* The snapshot that the member starts from; 0: none. */
+/* Returns the snapshot that the member starts from; 0: none. */
 raft_index replica_opening_chosen (const struct replica *replica);
-/* Why the newest snapshot cannot be used; "": it can, or there is none. */
+/* Returns why the newest snapshot is unusable, or "" if it is usable or there
+** is no snapshot. */
 const char *replica_opening_error (const struct replica *replica);
 
 /* ---- take.c, request.c ------------------------------------------------ */
-/* Whether applying has to pause, because a snapshot is to begin at the applied
-** index or its session table is being encoded. */
+/* Returns whether applying has to pause, because a snapshot is to begin at the
+** applied index or its session table is being encoded. */
 bool replica_is_encoding (const struct replica *replica);
-/* Whether a snapshot is being taken. */
+/* Returns whether a snapshot is being taken. */
 bool replica_is_taking (const struct replica *replica);
-/* Whether a snapshot was requested, and has neither succeeded nor failed
-** yet. */
+/* Returns whether a snapshot was requested, and has neither succeeded nor
+** failed yet. */
 bool replica_snapshot_is_asked (const struct replica *replica);
 /* Serves the admin request 'snapshot'. */
 void replica_admin_snapshot (struct replica *replica,
@@ -74,7 +78,8 @@ void replica_take_failed (struct replica *replica, int status,
 
 /* ---- restore.c -------------------------------------------------------- */
 /* Gives the machine the code of 'versions' and the state of the newest
-** snapshot; sessions stay. After a failure the member stops before 'done'. */
+** snapshot, leaving the sessions unchanged. After a failure the member stops
+** before 'done' is called. */
 void replica_restore_machine (struct replica *replica,
                               struct raft_slice versions,
                               void (*done) (struct replica *replica));
@@ -93,9 +98,9 @@ void replica_backup_read (struct replica *replica,
                           struct wire_view params);
 
 /* ---- mark.c, compare.c ------------------------------------------------ */
-/* This leader has appended an entry of kind SNAPSHOT. */
+/* Called when this leader has appended an entry of kind SNAPSHOT. */
 void replica_mark_appended (struct replica *replica);
-/* A SNAPSHOT entry is being applied, as the last of its batch. */
+/* Called when a SNAPSHOT entry is being applied, as the last of its batch. */
 void replica_on_mark (struct replica *replica, raft_index index);
 /* Like replica_on_mark, for another kind of entry that requires a snapshot. */
 void replica_snapshot_compare_at (struct replica *replica, raft_index index);
@@ -114,12 +119,14 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
 /* ---- receive.c, install.c --------------------------------------------- */
 void replica_on_snapshot (struct replica *replica, raft_id from,
                           const struct wire_snapshot *snapshot);
-/* The engine accepts the snapshot that was received. keeps_log: the log
-** continues after it, and is not restarted. */
+/* Installs the received snapshot, which the engine has accepted. If 'keeps_log'
+** is set, the entries after the snapshot stay in the log. */
 void replica_install_snapshot (struct replica *replica, bool keeps_log);
-/* Whether a snapshot is being installed. The log is not read meanwhile. */
+/* Returns whether a snapshot is being installed. The log is not read
+** meanwhile. */
 bool replica_is_installing (const struct replica *replica);
-/* Whether the machine is being restored. It gets no queries meanwhile. */
+/* Returns whether the machine is being restored. It gets no queries
+** meanwhile. */
 bool replica_is_restoring (const struct replica *replica);
 
 RAFT_HIDDEN_END

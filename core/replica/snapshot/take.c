@@ -9,11 +9,11 @@
 **
 ** Rule (Paper 7): no entry is removed from the log before the snapshot is
 **            durable under its name.
-** Rule: a failed snapshot has no consequences: the log is complete. The member
-**       stops only if the machine cannot continue.
-** Rule: sessions, result hash and configuration are those of the index that
-**       the machine has when it starts the snapshot: no command is being
-**       applied then. */
+** Rule: a failed snapshot is harmless, because the log is still complete. The
+**       member stops only if the machine cannot continue.
+** Rule: sessions, result hash and configuration are saved at the same index as
+**       the machine's state, because no command is being applied when the
+**       snapshot starts. */
 
 #include <string.h>
 
@@ -168,8 +168,8 @@ static bool pass_mark (struct replica *replica) {
   return is_marked;
 }
 
-/* Out of memory: encoding starts again later. The session table keeps what is
-** shared. */
+/* If memory runs out, encoding starts over later. Data shared with the session
+** table stays valid in that table. */
 static bool process_encoding (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   bool is_whole;
@@ -191,7 +191,8 @@ static bool process_encoding (struct replica *replica) {
   take->log_bytes = 0;
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
-  /* After a start, a machine with files may be ahead of the applied index. */
+  /* After a start, a machine that persists its own state may be ahead of the
+  ** applied index. */
   take->request.state.is_compared
     = replica_mark_is_due (replica)
       && replica_machine_needs (replica, take->index + 1);
@@ -273,7 +274,7 @@ static void add (struct replica *replica, const void *data, size_t size) {
   }
 }
 
-/* Writes one block. False: all metadata is written. */
+/* Writes one block. Returns false if all metadata is written. */
 static bool add_meta (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   struct wire_view data;
@@ -370,7 +371,7 @@ static void process_named (struct replica *replica) {
 
 static bool process_reporting (struct replica *replica) {
   if (replica_has_unreported (replica)) {
-    return false; /* the engine must learn first what was applied */
+    return false; /* the applied index must be reported to the engine first */
   }
   if (report_snapshot (replica) != RAFT_OK) {
     replica_retry (replica);
@@ -384,9 +385,9 @@ static bool process_reporting (struct replica *replica) {
 
 /* ---- older ones -------------------------------------------------------- */
 
-/* The two newest snapshots are kept. The older one is dropped if version 1 lies
-** between them, since other code may have applied the entries before that
-** version. */
+/* The two newest snapshots are kept. The older one is dropped if version 1 of
+** the machine's code was logged between them, since other code may have applied
+** the entries before that version. */
 static bool is_kept (const struct replica *replica, raft_index index) {
   raft_index version = replica_versions_since (replica);
   return index == replica->snapshots->index
@@ -394,14 +395,15 @@ static bool is_kept (const struct replica *replica, raft_index index) {
              && (index >= version || replica->snapshots->index < version));
 }
 
-/* Whether a file is an abandoned, unfinished snapshot. No new snapshot starts
-** during the cleanup. */
+/* Returns whether a file is an abandoned, unfinished snapshot. No new snapshot
+** starts during the cleanup. */
 static bool is_leftover (const struct replica *replica, const char *name) {
   return replica->snapshots->receive.state == RECEIVE_IDLE
          && strcmp (name, WAL_SNAPSHOT_NEW) == 0;
 }
 
-/* What cannot be deleted now is tried again after the next snapshot. */
+/* If a file cannot be deleted now, deletion is retried after the next
+** snapshot. */
 static void cleanup_next (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   while (take->name_at < take->names.size) {

@@ -2,8 +2,9 @@
 **
 ** code.c - opens the machine with the code that belongs to a state.
 **
-** Rule: that is the version in force at the state's index. Before version 1 it
-** is version 1 if the log has it, because all members ran that code when it was
+** Rule: the machine runs the version in force at the state's index. Entries
+**       before version 1 are also applied with version 1 if the log has it,
+**       because all members ran that code when it was
 ** proposed. If the log has no version, the member's own file runs. */
 
 #include <string.h>

@@ -7,11 +7,12 @@
 **
 ** A member *tries* the version while its log ends with the VERSION entry, and
 ** reports the result to the leader. If the log continues, the member waits
-** until the next entry is committed, and converts only after a yes.
+** until the next entry is committed, and converts only if that entry accepts
+** the version.
 **
 ** Rule: during a trial the old state stays open, or is in a durable snapshot.
-** Rule: a member that cannot convert after a yes stops. It never applies a
-**       later entry with the old code. */
+** Rule: a member that cannot convert to an accepted version stops. It never
+**       applies a later entry with the old code. */
 
 #include <stdio.h>
 #include <string.h>

@@ -5,7 +5,8 @@
 **
 ** Rule: the verdict is yes if the leader and a majority of the voters have
 **       converted their states, all reported hashes are equal, and no member
-**       has failed. The others get OTHERS_US more, if they respond at all.
+**       has failed. The leader waits up to OTHERS_US longer for the remaining
+**       members, unless they are unresponsive.
 ** Rule: the leader appends nothing between the two entries. */
 
 #include <stdio.h>
@@ -19,7 +20,8 @@ bool replica_is_upgrading (const struct replica *replica) {
   return replica->upgrade->decide.stage != DECIDE_IDLE;
 }
 
-/* While disks are full, the engine refuses commands, and clients learn why. */
+/* Commands are not held back while disks are full, so that the engine refuses
+** them and clients learn the reason. */
 bool replica_upgrade_holds (const struct replica *replica) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
   return decide->stage == DECIDE_POLLING
@@ -84,8 +86,10 @@ static bool process_appended (struct replica *replica) {
 
 /* ---- VERSION ----------------------------------------------------------- */
 
-/* Entries of earlier terms may change the version. Members cannot convert
-** while they write a snapshot, and they write them at about the same time. */
+/* Checks whether an upgrade can start now. Unapplied entries of earlier terms
+** may still change the version. Also, a member cannot convert its state while
+** it writes a snapshot, and all members write snapshots at about the same
+** time. */
 static int check_moment (const struct replica *replica,
                          struct raft_detail *why) {
   raft_term term = 0;
@@ -254,7 +258,8 @@ static bool process_polling (struct replica *replica) {
   return true;
 }
 
-/* A refused SWITCH is tried again after each event, so before any command. */
+/* If the engine refuses the SWITCH entry, it is proposed again after each
+** event, so that no command can get ahead of it. */
 static bool process_decided (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   uint8_t verdict = decide->failure[0] == '\0' ? WIRE_SWITCH_YES

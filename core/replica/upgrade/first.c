@@ -4,36 +4,39 @@
 ** version yet.
 **
 **   follower ── runs: hashes of its code and limits ──► leader
-**            ◄─ no version: and what is in the way ────
+**            ◄─ no version: and the reason for it  ────
 **
 ** Rule: the leader writes version 1 when format 2 is in use and every member
 **       has announced the leader's own code in this term. In a new cluster
 **       without older builds, a majority is enough: no member can have applied
 **       a command with other code.
-** Rule: a member that knows no version applies nothing until it leads, or its
-**       leader has none either. Its file may have changed while it was away,
-**       and the log may have a version further on. */
+** Rule: a member that knows no version applies nothing until it becomes leader
+**       or learns that the leader has no version either. Its machine file may
+**       have changed while it was down, and a later log entry may contain a
+**       version. */
 
 #include <string.h>
 
 #include "base/checksum.h"
 #include "replica/upgrade/inside.h"
 
-#define ANNOUNCE_US RAFT_SECOND /* between announcements that were answered */
-/* How long a new leader expects the others to announce their code. It holds
-** the first command of a cluster for that: version 1 before any command has
-** the newest semantics, and needs no snapshot. */
+/* Interval between a follower's announcements once the leader has answered. */
+#define ANNOUNCE_US RAFT_SECOND
+/* How long a new leader waits for the other members to announce their code. It
+** holds back the cluster's first command meanwhile, because a version 1 that
+** precedes all commands can use the newest semantics and needs no snapshot. */
 #define EXPECT_US RAFT_SECOND
-/* The same if a majority is enough. A leader will hear one, so this limit
-** matters only if version 1 cannot be written. */
+/* Replaces EXPECT_US if announcements from a majority are enough. A leader is
+** in contact with a majority, so this limit is reached only if version 1 cannot
+** be written. */
 #define EXPECT_MAJORITY_US (10 * RAFT_SECOND)
 
 static bool knows_versions (const struct replica *replica) {
   return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0;
 }
 
-/* Whether the log is known to have no version. A member that has lost its
-** snapshots cannot know that. */
+/* Returns whether the log is known to have no version. A member that has lost
+** its snapshots cannot know that. */
 static bool has_no_version (const struct replica *replica) {
   return replica->upgrade->versions.current.number == 0
          && replica->upgrade->first.index == 0
@@ -259,7 +262,8 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 
 /* ---- pending work ------------------------------------------------------ */
 
-/* Clients expect to wait for a few election timeouts, but not for more. */
+/* Returns when the leader stops holding back commands. Clients expect to wait
+** for a few election timeouts at most. */
 static raft_time hold_end (const struct replica *replica) {
   raft_time hold = 3 * replica->options.election_us;
   if (is_majority_enough (replica)) {
@@ -275,7 +279,8 @@ bool replica_first_version_holds (const struct replica *replica) {
 }
 
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
-** it waits until the whole log is applied, because the rest may contain one. */
+** it waits until the whole log is applied, because the unapplied entries may
+** contain a command. */
 static bool lead (struct replica *replica) {
   const struct upgrade_code *code = &replica->upgrade->code;
   struct wire_machine_version version = { 0 };
@@ -290,7 +295,7 @@ static bool lead (struct replica *replica) {
   version.code = is_new && code->fresh.size > 0 ? code->fresh
                                                 : code->running.value.code;
   if (replica_version_propose (replica, version) != RAFT_OK) {
-    return false; /* tried again after the next event, a heartbeat at least */
+    return false; /* retried after the next event, such as a heartbeat */
   }
   replica_first_version_note (
     replica, replica_log_cached (replica, replica_last (replica)));

@@ -8,8 +8,9 @@
 **
 ** Rule: neither message is repeated. If the leader changes or is unreachable,
 **       the operator gets 'unknown', and may repeat the upgrade.
-** Rule: a success is answered when this member has applied it too. Otherwise
-**       the operator's next upgrade would name the wrong version to replace. */
+** Rule: success is reported only after this member has applied the upgrade too.
+**       Otherwise the operator's next upgrade would name the wrong version to
+**       replace. */
 
 #include <string.h>
 

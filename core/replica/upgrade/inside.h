@@ -31,7 +31,8 @@ struct upgrade_versions {
 /* code.c: the code that the machine runs. */
 struct upgrade_code {
   struct raft_slice bytes;         /* 'running' and 'fresh' point into it */
-  struct upgrade_version running;  /* number 0: the member's own file */
+  /* Its number is 0 if the machine runs the member's own file. */
+  struct upgrade_version running;
   /* Code of version 1 if the log has no commands. */
   struct wire_view fresh;
   bool is_loaded;                  /* the machine was opened with 'running' */
@@ -85,7 +86,8 @@ struct upgrade_first {
   raft_time announce_at;
   bool is_holding;
   struct upgrade_reports reports; /* leader: the code that members run */
-  struct raft_detail obstacle;    /* follower: what the leader has answered */
+  /* On a follower, the leader's reason for not writing version 1 yet. */
+  struct raft_detail obstacle;
 };
 
 /* Where the answer to an upgrade goes. */
@@ -125,8 +127,10 @@ struct upgrade_decide {
   /* A full disk has prevented the SWITCH entry. */
   bool is_disk_full;
   struct upgrade_reports ready;
-  char failure[320];             /* "": the verdict is yes */
-  /* Report of a member that failed to convert after the verdict yes. */
+  /* Why the upgrade is rejected; empty if it is accepted. */
+  char failure[320];
+  /* The report of a member that failed to convert its state after the upgrade
+  ** was accepted. */
   struct upgrade_report stopped;
   struct raft_detail stopped_why;
 };
@@ -139,7 +143,7 @@ struct upgrade_forward {
   raft_time deadline;
   bool is_answered; /* the fields below hold the leader's answer */
   int status;
-  raft_index index; /* the operator gets the answer when this is applied */
+  raft_index index; /* The operator is answered once this index is applied. */
   size_t size;
   uint8_t answer[WIRE_UPGRADE_TEXT_MAX + 1];
 };
@@ -159,78 +163,86 @@ RAFT_HIDDEN_BEGIN
 /* Sends a report to a member, with the current term filled in. */
 void replica_upgrade_send (struct replica *replica, raft_id to,
                            struct wire_upgrade_report *report);
-/* The random number that a member's process drew at its start; 0: unknown. */
+/* Returns the random number that identifies a member's current process, or 0 if
+** it is unknown. */
 uint64_t replica_upgrade_start_of (const struct replica *replica, raft_id id);
 void replica_reports_put (const struct replica *replica,
                           struct upgrade_reports *reports, raft_id from,
                           const struct wire_upgrade_report *report);
-/* NULL: the member has not reported, or has restarted since. */
+/* Returns a member's report, or NULL if it has sent none since it last
+** started. */
 const struct upgrade_report *replica_reports_find (
   const struct replica *replica, const struct upgrade_reports *reports,
   raft_id member);
 
 /* ---- versions.c ------------------------------------------------------- */
-/* Empty bytes give number 0. Errors: RAFT_EMALFORMED. */
+/* Decodes a version. Empty input yields version number 0. Errors:
+** RAFT_EMALFORMED. */
 int replica_version_decode (struct wire_view payload,
                             struct upgrade_version *version);
 /* Decodes all versions that a snapshot stores; 'stored' is borrowed. */
 int replica_versions_decode (struct raft_slice stored,
                              struct upgrade_versions *versions);
-/* The proposed version is void. False: the member has stopped. */
+/* Discards the proposed version. Returns false if the member has stopped. */
 bool replica_versions_reject (struct replica *replica);
 /* Appends a VERSION entry. Errors: those of replica_propose_now. */
 int replica_version_propose (struct replica *replica,
                              struct wire_machine_version version);
-/* The size of the largest code that fits an entry. */
+/* Returns the size of the largest code that fits an entry. */
 size_t replica_version_code_max (const struct replica *replica);
-/* The session limits that are in force now. */
+/* Returns the session limits that are in force now. */
 struct wire_session_limits replica_version_limits (
   const struct replica *replica);
 
 /* ---- code.c ----------------------------------------------------------- */
-/* Whether the machine runs this version; number 0: its own file. */
+/* Returns whether the machine runs this version. Version number 0 stands for
+** the member's own machine file. */
 bool replica_code_is (const struct replica *replica,
                       const struct upgrade_version *version);
-/* Opens the machine anew, and restores the newest snapshot. No command may
-** have been applied since that snapshot. */
+/* Reopens the machine and restores the newest snapshot. No command may have
+** been applied since that snapshot. */
 void replica_code_reload (struct replica *replica);
 /* Opens a machine whose own files have the proposed version already. */
 void replica_code_skip_ahead (struct replica *replica);
-/* The machine has switched to the proposed version. */
+/* Called when the machine has switched to the proposed version. */
 void replica_code_switched (struct replica *replica);
-/* The machine has no usable state until it is opened again. */
+/* Records that the machine has no usable state until it is reopened. */
 void replica_code_unload (struct replica *replica);
 
 /* ---- convert.c -------------------------------------------------------- */
 bool replica_process_convert (struct replica *replica);
 raft_time replica_convert_deadline (const struct replica *replica);
-/* 'next' is the committed entry after VERSION. True: it may be applied. */
+/* Returns whether 'next', the committed entry after VERSION, may be applied. */
 bool replica_convert_admits (struct replica *replica, struct raft_slice next);
 void replica_convert_cancel (struct replica *replica);
-/* The proposed version is in force, void, or replaced by a snapshot. */
+/* Resets the conversion after the proposed version was activated, rejected or
+** superseded by a snapshot. */
 void replica_convert_reset (struct replica *replica);
 
 /* ---- first.c ---------------------------------------------------------- */
 bool replica_process_first (struct replica *replica);
 raft_time replica_first_deadline (const struct replica *replica);
-/* Whether entries before version 1 may be applied with the running code. */
+/* Returns whether entries before version 1 may be applied with the running
+** code. */
 bool replica_first_admits (const struct replica *replica);
 void replica_first_on_report (struct replica *replica, raft_id from,
                               const struct wire_upgrade_report *report);
-/* What keeps the leader from writing version 1; 'why' may be NULL. 0: nothing.
-** RAFT_EBUSY: something that should end soon. Else RAFT_EUNSUPPORTED. */
+/* Returns 0 if the leader can write version 1, RAFT_EBUSY if the obstacle is
+** temporary, and RAFT_EUNSUPPORTED otherwise. The obstacle is described in *why
+** unless 'why' is NULL. */
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why);
 
 /* ---- decide.c --------------------------------------------------------- */
-/* Takes over the request with its reference to the code. */
+/* Starts an upgrade. Takes ownership of the request's reference to the code. */
 void replica_decide_start (struct replica *replica,
                            const struct upgrade_request *request);
 bool replica_process_decide (struct replica *replica);
 raft_time replica_decide_deadline (const struct replica *replica);
 void replica_decide_on_report (struct replica *replica, raft_id from,
                                const struct wire_upgrade_report *report);
-/* Answers 'refusal' if nothing was appended yet, else RAFT_EUNKNOWN. */
+/* Abandons the upgrade. The operator gets the error 'refusal' if nothing was
+** appended yet, and RAFT_EUNKNOWN otherwise. */
 void replica_decide_abandon (struct replica *replica, int refusal);
 
 /* ---- request.c -------------------------------------------------------- */
@@ -254,12 +266,14 @@ int replica_forward_start (struct replica *replica,
                            struct wire_view params, struct raft_detail *why);
 void replica_forward_on_answer (struct replica *replica,
                                 const struct wire_upgrade_report *report);
-/* Answers the operator now, with RAFT_EUNKNOWN if the leader has not. */
+/* Answers the operator now. The answer is RAFT_EUNKNOWN if the leader has not
+** replied yet. */
 void replica_forward_end (struct replica *replica);
 void replica_process_forward (struct replica *replica);
 
 /* ---- status.c --------------------------------------------------------- */
-/* The highest semantics that all members have announced. */
+/* Returns the highest version of the machine semantics that all members
+** support. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers an upgrade with the version in force. */
 void replica_upgrade_answer (struct replica *replica,

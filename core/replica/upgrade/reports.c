@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** reports.c - what members report to the leader about their code and their
-** conversions. A report counts while the process that sent it is running. */
+** conversions. A report is valid only while the process that sent it is
+** running. */
 
 #include "replica/upgrade/inside.h"
 

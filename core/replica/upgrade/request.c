@@ -53,7 +53,8 @@ static bool read_limits (struct wire_cursor *cursor,
   return is_valid;
 }
 
-/* Returns what was expected; NULL: the field is valid. */
+/* Reads one field. Returns NULL if it is valid, or else a description of the
+** expected value. */
 static const char *read_field (struct wire_cursor *cursor, struct wire_view key,
                                struct upgrade_request *request,
                                struct wire_view *code) {

@@ -89,7 +89,7 @@ static bool has_state (const struct replica_upgrade *upgrade) {
          && !upgrade->code.is_reloading;
 }
 
-/* Whether the next entry needs no change of code. */
+/* Returns whether the next entry needs no change of code. */
 static bool is_settled (const struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;
   return has_state (upgrade) && upgrade->versions.proposed.number == 0

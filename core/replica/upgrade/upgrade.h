@@ -8,10 +8,12 @@
 **   leader       │ holds all proposals           │ once members are ready
 **   member    v2 │ converts a copy, and reports  │ drops v2        │ v3
 **
-** Rule: the log records the outcome. If each member had to reach it alone, a
-**       conversion that never ends would stop the cluster for good.
-** Rule: a VERSION without SWITCH yes at the next index is void. So a new
-**       leader does nothing special: its no-op stands there.
+** Rule: the log records the outcome. If each member had to decide the outcome
+**       by itself, a conversion that never ends would stop the cluster for
+**       good.
+** Rule: a VERSION entry has no effect unless the next entry is a SWITCH that
+**       accepts it. A new leader's no-op therefore cancels an undecided
+**       upgrade.
 ** Rule: version 1 needs no SWITCH, because all members run it already. */
 
 #ifndef RAFT_REPLICA_UPGRADE_UPGRADE_H
@@ -30,31 +32,35 @@ struct status_map;
 RAFT_HIDDEN_BEGIN
 
 /* ---- upgrade.c -------------------------------------------------------- */
-/* NULL: out of memory. */
+/* Returns NULL if memory runs out. */
 struct replica_upgrade *replica_upgrade_new (const struct replica *replica);
 void replica_upgrade_free (struct replica *replica);
 bool replica_process_upgrade (struct replica *replica);
 raft_time replica_upgrade_deadline (const struct replica *replica);
 void replica_on_upgrade_report (struct replica *replica, raft_id from,
                                 const struct wire_upgrade_report *report);
-/* The member stops or closes: answers the operator, cancels a conversion. */
+/* Answers the waiting operator and cancels any conversion, because the member
+** is stopping or closing. */
 void replica_upgrade_fail (struct replica *replica);
-/* Whether the machine has the right code for the next committed entry. */
+/* Returns whether the machine has the right code for the next committed
+** entry. */
 bool replica_upgrade_admits (struct replica *replica, struct raft_slice next);
 bool replica_upgrade_allows_queries (const struct replica *replica);
 bool replica_upgrade_allows_snapshot (const struct replica *replica);
-/* A received snapshot is about to replace the state: gives up a conversion,
-** and entries that wait for their code. False: call again later. */
+/* Called before a received snapshot replaces the state. Abandons any conversion
+** and any entries that are waiting for their code. Returns false if it has to
+** be called again later. */
 bool replica_upgrade_yield (struct replica *replica);
 
 /* ---- versions.c ------------------------------------------------------- */
-/* A VERSION or SWITCH entry is applied, as a batch of its own. False: the
-** member has stopped. */
+/* Applies a VERSION or SWITCH entry, which forms a batch of its own. Returns
+** false if the member has stopped. */
 bool replica_versions_apply (struct replica *replica,
                              const struct wire_entry *entry);
-/* The index of the oldest known version; 0: there is none. */
+/* Returns the index of the oldest known version, or 0 if there is none. */
 raft_index replica_versions_since (const struct replica *replica);
-/* What a snapshot stores of the versions; borrowed. Empty: there is none. */
+/* Returns the versions as encoded for a snapshot, without a new reference. The
+** slice is empty if there is no version. */
 struct raft_slice replica_versions_stored (const struct replica *replica);
 /* Takes over the encoded versions of a snapshot, which replica_code_load has
 ** accepted. */
@@ -62,39 +68,42 @@ void replica_versions_adopt (struct replica *replica,
                              struct raft_slice stored);
 
 /* ---- code.c ----------------------------------------------------------- */
-/* Opens the machine with the code for a state whose versions are 'stored',
-** unless it runs that code. Calls 'done' once, perhaps at once; after a
-** failure the member has stopped by then. */
+/* Opens the machine with the code that the encoded versions in 'stored'
+** require, unless it already runs that code. Calls 'done' once, possibly before
+** returning. After a failure the member stops before 'done' is called. */
 void replica_code_load (struct replica *replica, struct raft_slice stored,
                         void (*done) (struct replica *replica));
-/* The number of the version that the machine runs; 0: the member's own file. */
+/* Returns the number of the version that the machine runs; 0: the member's own
+** file. */
 uint64_t replica_code_number (const struct replica *replica);
-/* Whether the member was started without a machine file, and knows no version
-** yet. */
+/* Returns whether the member was started without a machine file, and knows no
+** version yet. */
 bool replica_code_is_missing (const struct replica *replica);
 /* Stops the member because it has no code for its machine. */
 void replica_code_stop_missing (struct replica *replica);
 
 /* ---- convert.c -------------------------------------------------------- */
-/* Whether a request of the conversion is pending in the machine. */
+/* Returns whether a request of the conversion is pending in the machine. */
 bool replica_is_converting (const struct replica *replica);
 
 /* ---- first.c ---------------------------------------------------------- */
-/* An entry was added to the log, or found in it. */
+/* Remembers an appended or recovered entry if it contains version 1. */
 void replica_first_version_note (struct replica *replica,
                                  struct raft_slice entry);
-/* The log has lost its entries from 'first' on. */
+/* Called when the log is truncated from 'first' on. */
 void replica_first_version_cut (struct replica *replica, raft_index first);
-/* The index of version 1 in the log, until it is applied; else 0. */
+/* Returns the index of version 1 if it is in the log but not applied yet, and 0
+** otherwise. */
 raft_index replica_first_version_index (const struct replica *replica);
 /* The leader of a new cluster holds commands until it has written version 1. */
 bool replica_first_version_holds (const struct replica *replica);
 
 /* ---- decide.c --------------------------------------------------------- */
-/* Whether this leader has accepted an upgrade, and not answered it yet. */
+/* Returns whether this leader has accepted an upgrade, and not answered it
+** yet. */
 bool replica_is_upgrading (const struct replica *replica);
-/* Whether the leader holds back all proposals, because its log ends with a
-** VERSION entry. */
+/* Returns whether the leader holds back all proposals, because its log ends
+** with a VERSION entry. */
 bool replica_upgrade_holds (const struct replica *replica);
 
 /* ---- request.c, status.c ---------------------------------------------- */

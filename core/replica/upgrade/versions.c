@@ -156,7 +156,7 @@ bool replica_versions_apply (struct replica *replica,
   struct wire_versions next = versions->value;
   struct upgrade_version version;
   if (entry->kind == RAFT_ENTRY_SWITCH) {
-    /* A void version was rejected before this entry was admitted. */
+    /* If the proposed version was rejected, it has already been discarded. */
     return versions->proposed.number == 0
            || activate (replica, next.proposed, entry->index);
   }
