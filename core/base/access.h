@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** access.h - who a client is, and what its role allows. */
+** access.h - the identity of a client and the rights of its role. */
 
 #ifndef RAFT_BASE_ACCESS_H
 #define RAFT_BASE_ACCESS_H
@@ -11,7 +11,8 @@
 
 /* The right that a call requires. */
 enum raft_right {
-  RAFT_RIGHT_STATUS = 1, /* may read the status, and entry 1 in order to join */
+  /* may read the status, and the first log entry (needed to join a cluster) */
+  RAFT_RIGHT_STATUS = 1,
   RAFT_RIGHT_READ = 2,
   RAFT_RIGHT_WRITE = 4,
   RAFT_RIGHT_BACKUP = 8,
@@ -25,7 +26,7 @@ enum raft_access {
   RAFT_ACCESS_WRITE,
   RAFT_ACCESS_BACKUP,
   RAFT_ACCESS_ADMIN,
-  RAFT_ACCESS_MEMBER, /* a member's certificate, used for calls */
+  RAFT_ACCESS_MEMBER, /* a client that presents a member's certificate */
   RAFT_ACCESS_OPEN    /* any client of a member without TLS */
 };
 

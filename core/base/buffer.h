@@ -25,7 +25,8 @@ RAFT_HIDDEN_BEGIN
 
 void raft_buffer_init (struct raft_buffer *buffer,
                        struct raft_memory *memory);
-void raft_buffer_free (struct raft_buffer *buffer); /* it stays usable */
+/* the buffer stays usable */
+void raft_buffer_free (struct raft_buffer *buffer);
 /* The part of raft_buffer_reserve that allocates. */
 int raft_buffer_grow (struct raft_buffer *buffer, size_t size);
 /* Makes sure that 'size' more bytes fit without another allocation.

@@ -7,8 +7,8 @@
 #include "base/checksum.h"
 #include "base/slice.h"
 
-/* At -O2 gcc does not unroll the inner loop of XXH3, which then keeps its sums
-** in memory and takes twice as long. */
+/* At -O2, gcc does not unroll the inner loop of XXH3. The loop then keeps its
+** accumulators in memory and takes twice as long. */
 #if defined(__OPTIMIZE__) && !defined(__clang__)
 #define CHECKSUM_IS_UNROLLED
 #pragma GCC push_options
@@ -28,7 +28,8 @@ uint64_t raft_checksum_slices (const struct raft_slice *slices, size_t count,
   if (count == 1) {
     return raft_checksum (slices[0].data, slices[0].size, salt);
   }
-  memset (&state, 0, sizeof state); /* the reset reads the previous seed */
+  /* XXH3's reset function reads the old seed, so it must be initialised. */
+  memset (&state, 0, sizeof state);
   (void)XXH3_64bits_reset_withSeed (&state, salt);
   for (size_t i = 0; i < count; i++) {
     (void)XXH3_64bits_update (&state, slices[i].data, slices[i].size);

@@ -15,8 +15,8 @@
 #include "base/memory.h"
 #include "base/slice.h"
 
-/* Large enough for about 100 small replies. Small enough that little memory is
-** wasted when a single slice keeps the whole block alive. */
+/* A chunk holds about 100 small replies. It is kept this small because a single
+** slice can keep the whole block alive. */
 #define RAFT_CHUNK_BYTES 16384
 
 struct raft_chunk {

@@ -68,13 +68,13 @@ RAFT_HIDDEN_BEGIN
 ** and "unknown_code" for a number that is not in the table. Never NULL. */
 const char *raft_error_name (int code);
 
-/* Returns the description of a code, for people. Never NULL. */
+/* Returns the human-readable description of a code. Never NULL. */
 const char *raft_error_text (int code);
 
 /* Returns whether a call that ends with this code had no effect and will have
 ** none: the command was refused before it was added to a log, or was never
 ** sent. A client reports such a code only if that is true of all its attempts.
-** Every other code leaves open whether a command was applied. */
+** After any other code, the command may or may not have been applied. */
 bool raft_error_is_refusal (int code);
 
 /* Returns the code that has this name ('size' bytes), or 0 if there is none. */

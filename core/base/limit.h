@@ -2,9 +2,10 @@
 **
 ** limit.h - all limits of a member, with unit and reason.
 **
-** Everything that can grow has a limit. A request that exceeds one fails with
-** RAFT_EOVERLOADED, or with RAFT_ETOO_LARGE if it could never succeed. Specs
-** set limits to 2 to 4, so that every wrap-around is tested. */
+** Everything that can grow has a limit. A request that exceeds a limit fails
+** with RAFT_EOVERLOADED, or with RAFT_ETOO_LARGE if it could never succeed.
+** Specs set limits to values between 2 and 4, so that every wrap-around is
+** tested. */
 
 #ifndef RAFT_BASE_LIMIT_H
 #define RAFT_BASE_LIMIT_H

@@ -10,7 +10,8 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-/* AddressSanitizer must see the exact size and the end of every block. */
+/* Blocks are neither rounded up nor reused under AddressSanitizer, which must
+** see the exact size and lifetime of every block. */
 #ifdef __SANITIZE_ADDRESS__
 #define ARENA_SMALL_MAX ((size_t)0)
 #elif defined(__has_feature)
@@ -21,7 +22,8 @@
 #ifndef ARENA_SMALL_MAX
 #define ARENA_SMALL_MAX ((size_t)RAFT_ARENA_STEP * RAFT_ARENA_CLASSES)
 #endif
-/* Enough for the results of a full batch, at the largest small size. */
+/* Limit on the total size of the spare blocks. It is enough for the results of
+** a full batch of commands, even in the largest size class. */
 #define ARENA_SPARE_MAX ((size_t)512 * 1024)
 
 struct raft_arena_head {
@@ -122,7 +124,7 @@ static bool arena_fails (struct raft_arena *arena) {
          && arena->calls < arena->fail_at + arena->fail_count;
 }
 
-/* The bytes that malloc provides for a block of this size. */
+/* Returns how many bytes to request from malloc for a block of this size. */
 static size_t arena_footprint (size_t size) {
   return sizeof (struct raft_arena_head)
          + (size > ARENA_SMALL_MAX ? size
@@ -151,8 +153,9 @@ static void arena_free_spares (struct raft_arena *arena) {
   arena->spare_bytes = 0;
 }
 
-/* At the limit all spare blocks are freed, so that sizes which are no longer
-** requested do not stay. */
+/* Frees a large block, or keeps a small block for reuse. When the spare blocks
+** exceed their limit, all are freed, so that the arena does not hoard sizes
+** that are no longer requested. */
 static void arena_give_back (struct raft_arena *arena,
                              struct raft_arena_head *head) {
   struct raft_arena_head **list = arena_spares (arena, head->size);

@@ -7,8 +7,8 @@
 ** its memory, can fail the Nth allocation for tests, and can free everything
 ** at once after a failed assertion. An arena is used by one thread only.
 **
-** An arena keeps small freed blocks for reuse. A batch of commands frees more
-** blocks at once than the cache of malloc holds. */
+** An arena keeps small freed blocks for reuse, because a batch of commands
+** frees more blocks at once than malloc's own cache can hold. */
 
 #ifndef RAFT_BASE_MEMORY_H
 #define RAFT_BASE_MEMORY_H
@@ -24,8 +24,9 @@ struct raft_memory {
                    size_t size);
 };
 
-#define RAFT_ARENA_STEP 32    /* small blocks have a multiple of this size */
-#define RAFT_ARENA_CLASSES 32 /* and at most this multiple */
+/* the sizes of small blocks are rounded up to a multiple of this step */
+#define RAFT_ARENA_STEP 32
+#define RAFT_ARENA_CLASSES 32 /* number of size classes for small blocks */
 
 struct raft_arena {
   struct raft_memory memory;      /* must be the first field */
@@ -50,9 +51,10 @@ void *raft_resize (struct raft_memory *memory, void *block, size_t old_size,
                    size_t size);
 void raft_release (struct raft_memory *memory, void *block, size_t size);
 
-/* These call memset and memcpy of the C library. Where gcc knows a bound of the
-** size, it uses "rep stos" and "rep movs" instead, which are slower for a few
-** hundred bytes. Only code that runs for every event needs them. */
+/* These wrappers force a call to the C library's memset and memcpy. When gcc
+** knows an upper bound on the size, it inlines "rep stos" and "rep movs", which
+** are slower for a few hundred bytes. The wrappers are only worth using in code
+** that runs for every event. */
 void raft_zero (void *block, size_t size);
 void raft_copy_bytes (void *to, const void *from, size_t size);
 
@@ -72,8 +74,8 @@ static inline int raft_reserve (struct raft_memory *memory, void **array,
 }
 
 void raft_arena_init (struct raft_arena *arena);
-/* Frees every block, also those kept for reuse: every arena must be cleared in
-** the end. The arena can be used again. */
+/* Frees all blocks, including the spare blocks kept for reuse. An arena that is
+** never cleared leaks its spare blocks. The arena remains usable. */
 void raft_arena_clear (struct raft_arena *arena);
 
 RAFT_HIDDEN_END

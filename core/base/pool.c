@@ -41,7 +41,8 @@ void raft_pool_free (struct raft_pool *pool) {
   raft_pool_init (pool, pool->memory);
 }
 
-/* Returns the place of a string in the table, or the free place for it. */
+/* Returns the hash table slot that holds the string, or the free slot where the
+** string belongs. */
 static size_t place_of (const struct raft_pool *pool, const void *data,
                         size_t size, uint32_t hash) {
   size_t mask = pool->place_count - 1;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** pool.h - byte strings that are stored once and have numbers.
+** pool.h - interns byte strings: each distinct string is stored once and
+** identified by a number.
 **
 ** Two strings are equal if and only if their numbers are. Numbers count from
 ** 0. The bytes of a string never move, so that pointers to them stay valid
@@ -33,7 +34,7 @@ struct raft_pool {
 RAFT_HIDDEN_BEGIN
 
 void raft_pool_init (struct raft_pool *pool, struct raft_memory *memory);
-void raft_pool_free (struct raft_pool *pool); /* stays usable, empty */
+void raft_pool_free (struct raft_pool *pool); /* the pool remains usable */
 
 /* Sets *number to the number of a string, which is copied if it is new.
 ** 'data' may be NULL if 'size' is 0.

@@ -70,7 +70,7 @@ static inline struct raft_slice raft_slice_retain (struct raft_slice slice) {
   return slice;
 }
 
-void raft_slice_release (struct raft_slice *slice); /* leaves it empty */
+void raft_slice_release (struct raft_slice *slice); /* leaves the slice empty */
 
 RAFT_HIDDEN_END
 

@@ -141,7 +141,8 @@ const char *raft_trace_level_name (enum raft_trace_kind kind) {
   return level_name (row_of (kind)->level);
 }
 
-/* Longer than any field: the longest is a reason together with its name. */
+/* This size fits the longest formatted field, which is a field name followed by
+** a reason text. */
 #define TRACE_TEXT_MAX 160
 
 static int put (struct raft_buffer *out, const char *text) {

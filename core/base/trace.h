@@ -71,9 +71,10 @@ enum raft_trace_level {
   X(STATE_DIFFERS, "replica.state_differs", WARN, "peer:m index:n certain:b")
 
 /* Events of the simulator itself. They are not part of the trace hash, which
-** covers the member events that result from them. Each simulated message has a
-** number that connects its records; the member of the record is the sender or
-** the receiver. In fields that name two members, 0 stands for all clients. */
+** covers the member events that result from them. All records about one
+** simulated message carry the same message number. Their 'member' field is the
+** sender or the receiver. In fields that name two members, 0 stands for all
+** clients. */
 #define RAFT_SIM_TRACES(X)                                                  \
   X(SIM_SENT, "sim.sent", WIRE, "message:n to:m")                             \
   X(SIM_LOST, "sim.lost", WIRE, "message:n from:m to:m why:w")                \

@@ -7,7 +7,8 @@
 
 #include "base/types.h"
 
-/* X(name, meaning): what is counted during a run. Lua gets all of them. */
+/* X(name, meaning) for each counter of a run. All counters are exposed to
+** Lua. */
 #define SIM_COUNTERS(X)                                                        \
   X(events, "events handled")                                                  \
   X(messages, "messages delivered between members")                            \

@@ -4,8 +4,8 @@
 **
 ** Each option is a number with a name, a default and a unit, so that Lua can
 ** set it by name and shrinking can lower it. Probabilities are in permille or
-** in parts per million, because floating point could differ between machines.
-** A weight says how often a fault is drawn, relative to the other faults. */
+** in parts per million, because floating point could differ between machines. A
+** weight says how often a fault is chosen, relative to the other faults. */
 
 #ifndef RAFT_SIM_OPTIONS_H
 #define RAFT_SIM_OPTIONS_H
@@ -200,8 +200,8 @@ struct sim_options {
   SIM_OPTIONS (X)
 #undef X
   struct raft_limits limits;
-  /* replayed instead of drawing random outcomes; owned by the simulation;
-  ** NULL: none */
+  /* schedule to replay instead of making random choices, or NULL; the
+  ** simulation owns it */
   struct sim_schedule *replay;
 };
 

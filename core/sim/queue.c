@@ -91,7 +91,8 @@ void sim_event_recycle (struct sim_queue *queue, struct sim_event *event) {
   queue->spare = event;
 }
 
-/* Compares (time, number) without a branch, which could not be predicted. */
+/* Compares (time, number) without branching, because the processor would often
+** mispredict the branch. */
 static bool comes_before (const struct sim_event *a,
                           const struct sim_event *b) {
   return a->time < b->time + (a->number < b->number);
@@ -118,7 +119,8 @@ static inline void sift_up (struct sim_queue *queue, size_t at,
 }
 
 /* Fills the gap at index 'at' with 'event'. The gap first moves down to a leaf,
-** because the event mostly belongs near one: that halves the comparisons. */
+** because the event usually belongs near the bottom of the heap. This halves
+** the comparisons. */
 static void fill_gap (struct sim_queue *queue, size_t at,
                       struct sim_event *event) {
   struct sim_event **heap = queue->heap;

@@ -2,10 +2,10 @@
 **
 ** queue.h - the future events of a simulation, ordered by time.
 **
-** A binary heap as in libuv's src/timer.c: events are ordered by (time, start
-** number), so that events of the same time happen in the order in which they
-** were pushed. Handled events are reused: once the heap has grown to what a
-** run needs, nothing is allocated. */
+** The queue is a binary heap, as in libuv's src/timer.c. Events are ordered by
+** (time, sequence number), so that events of the same time happen in the order
+** in which they were pushed. Handled events are reused: once the heap has grown
+** to what a run needs, nothing is allocated. */
 
 #ifndef RAFT_SIM_QUEUE_H
 #define RAFT_SIM_QUEUE_H
@@ -13,7 +13,7 @@
 #include "base/types.h"
 
 enum sim_event_kind {
-  SIM_EVENT_MEMBER_TIME = 1, /* a deadline of a member has come */
+  SIM_EVENT_MEMBER_TIME = 1, /* a member's timer fires */
   SIM_EVENT_MESSAGE,         /* a message arrives at a member */
   SIM_EVENT_DIAL, /* a greeting arrives at the member that was dialled */
   /* the greeting of the dialled member arrives at the dialler */
@@ -25,7 +25,7 @@ enum sim_event_kind {
   SIM_EVENT_CONNECT,         /* a client's dial arrives at a member */
   SIM_EVENT_REQUEST,         /* a client's request arrives at a member */
   SIM_EVENT_HANG_UP, /* a member notices that a client has disconnected */
-  SIM_EVENT_CLIENT_TIME,     /* a deadline of a client has come */
+  SIM_EVENT_CLIENT_TIME,     /* a client's timer fires */
   SIM_EVENT_CONNECTED,       /* a client learns whether its dial succeeded */
   SIM_EVENT_REPLY,           /* an answer arrives at a client */
   SIM_EVENT_DISCONNECTED,    /* a client notices that its connection ended */
@@ -42,20 +42,22 @@ struct sim_event {
   uint32_t position;     /* index in the heap, or SIM_NOT_QUEUED */
   uint8_t kind;          /* enum sim_event_kind */
   uint8_t reason;        /* enum net_down or enum sim_fault */
-  bool is_owned;         /* part of another struct, and never reused */
+  bool is_owned;         /* embedded in another struct; never recycled */
   uint32_t target;       /* the member or client that handles it, from 1 */
   uint32_t source;       /* the sending member or client, from 1; 0: none */
-  /* the event is dropped unless the target runs this process (see
-  ** sim_member.process); 0: any. For clients: the number of the dial */
+  /* For a member, the event is dropped unless this equals sim_member.process or
+  ** is 0. For a client, this is the number of the dial attempt. */
   uint64_t process;
-  uint64_t tag; /* a link's epoch, a connection or an incarnation, by kind */
-  uint64_t message;      /* number of the message in the trace; has no effect */
-  uint64_t start;        /* of a message: the position that its sender put in */
+  /* depending on 'kind': a link's epoch, a connection or an incarnation */
+  uint64_t tag;
+  uint64_t message;      /* message id, used only for the trace */
+  /* for a message, 'start' and 'batch' are the sender's log position */
+  uint64_t start;
   uint64_t batch;
   uint8_t *bytes;
   size_t size;
   size_t capacity;
-  /* in the list of unused events, or in a member's backlog */
+  /* next event in the free list or in a paused member's backlog */
   struct sim_event *next;
 };
 

@@ -70,9 +70,9 @@ static void end_faults (struct simulation *sim, void *argument) {
   sim_partial_heal_begin (sim);
 }
 
-/* Restarts members that a last fault has stopped, and checks for convergence.
-** Wiped members stay down: the others refuse them, and calls that reach them
-** would fail. */
+/* Restarts members that were stopped by a late fault, and checks for
+** convergence. Wiped members stay down: the others refuse them, and calls that
+** reach them would fail. */
 static void restart_and_check (struct simulation *sim, void *argument) {
   for (unsigned id = 1; id <= sim->member_count; id++) {
     struct sim_member *member = sim->members[id];
@@ -160,12 +160,13 @@ static void end_dead_connections (struct simulation *sim, void *argument) {
   sim_connection_end_dead (sim->net);
 }
 
-/* Without faults the leader must stay, and must answer every call. */
+/* Without faults the leader must keep its leadership and answer every call. */
 static bool run_quiet_phase (struct simulation *sim) {
   struct activity before = { 0 };
   struct activity after = { 0 };
-  /* Clocks that jump may have expired sessions. A command that is first sent on
-  ** a dead connection is then in doubt, and rightly fails. */
+  /* A clock jump may have expired sessions. If a command of such a session is
+  ** first sent on a dead connection, its outcome is unknown and the call
+  ** legitimately fails. So close the dead connections first. */
   if (sim->counters.jumps > 0 && sim->provider == NULL) {
     sim_guarded (sim, end_dead_connections, NULL);
     if (!converge (sim)) {

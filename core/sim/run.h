@@ -4,7 +4,7 @@
 **
 ** A run has three phases: a fault phase with a workload, a phase in which the
 ** cluster must converge without new faults, and a quiet phase in which the
-** leader must stay and answer all clients. */
+** leader must keep its leadership and answer all clients. */
 
 #ifndef RAFT_SIM_RUN_H
 #define RAFT_SIM_RUN_H
@@ -17,11 +17,12 @@ RAFT_HIDDEN_BEGIN
 
 /* Starts all members and the clients of the random workload. */
 void sim_run_start (struct simulation *sim);
-/* Adds a client. Whether it has a session is drawn, or read from the schedule.
-** Returns NULL when there are too many clients. */
+/* Adds a client. Whether it has a session is chosen at random, or read from the
+** schedule. Returns NULL when there are too many clients. */
 struct sim_client *sim_run_client (struct simulation *sim);
-/* Records how the next client is made, when the caller and not the random
-** workload decides that. For 'home' and 'is_pinned' see struct sim_client. */
+/* Records the settings of the next client in the schedule, for callers that
+** choose the settings themselves. For 'home' and 'is_pinned' see struct
+** sim_client. */
 void sim_run_record_client (struct simulation *sim, bool has_session,
                             raft_id home, bool is_pinned);
 /* Ends all faults, waits for convergence and checks the quiet phase. Returns

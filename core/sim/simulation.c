@@ -190,7 +190,7 @@ static void count_event (struct simulation *sim,
   }
 }
 
-/* Handles the first event of the queue. It must be called in a guard. */
+/* Handles the first event of the queue. Must run inside sim_guarded. */
 static void handle_first (struct simulation *sim, void *argument) {
   struct sim_event *event = sim_queue_pop (&sim->queue);
   (void)argument;
@@ -234,7 +234,8 @@ bool simulation_has_next (const struct simulation *sim, raft_time end) {
                         : event != NULL && event->time <= end;
 }
 
-/* Handles the events up to the time in *argument, all in the caller's guard. */
+/* Handles the events up to the time in *argument, within one call of
+** sim_guarded. */
 static void handle_until (struct simulation *sim, void *argument) {
   raft_time end = *(const raft_time *)argument;
   const struct sim_event *event;

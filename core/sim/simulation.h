@@ -28,7 +28,7 @@
 #define SIM_CLIENTS_MAX 64
 
 struct sim_violation {
-  char name[48];   /* of the violated check; empty: no violation */
+  char name[48];   /* name of the violated check; empty: no violation */
   char text[512];
   raft_time time;
 };
@@ -98,8 +98,9 @@ void simulation_free (struct simulation *sim);
 /* Handles the next event or replayed action. Returns false when there is none,
 ** or when the run has ended with a violation. */
 bool simulation_step (struct simulation *sim);
-/* Handles all events of the next 'duration' microseconds and moves the clock
-** to their end. Returns false when the run has ended with a violation. */
+/* Handles all events of the next 'duration' microseconds and moves the clock to
+** the end of that period. Returns false when the run has ended with a
+** violation. */
 bool simulation_run (struct simulation *sim, raft_time duration);
 static inline bool simulation_has_ended (const struct simulation *sim) {
   return sim->violation.name[0] != 0;

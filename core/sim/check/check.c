@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** check.c - running the checks after each event, and the basic ones. */
+** check.c - runs all checks after each event, and implements the basic
+** checks. */
 
 #include "sim/check/internal.h"
 
@@ -136,8 +137,9 @@ void sim_check_opened (struct simulation *sim, struct sim_member *member) {
   if (sim->options.checks == 0) {
     return; /* 'is_open' stays false, so no check is run */
   }
-  /* The wiped member may never take part again. What it had stored counts for
-  ** commits, but is not compared with its new log. */
+  /* A wiped member must never take part again. The entries that it stored
+  ** before the wipe still count towards commits, but are not compared with its
+  ** new log. */
   if (member->is_wiped) {
     return;
   }
@@ -205,8 +207,8 @@ void sim_check_times (const struct simulation *sim,
 }
 
 /* A member that has a working leader grants no vote (Diss. 6.2, 9.6), unless
-** the leader has asked the candidate to take over (Diss. 3.10), or its process
-** is gone and the member can know it. */
+** the leader has asked the candidate to take over (Diss. 3.10), or the member
+** has evidence that the leader's process has exited. */
 static void check_granted (struct simulation *sim,
                            const struct sim_member *member,
                            raft_id candidate) {
@@ -254,7 +256,7 @@ void sim_check_trace (struct simulation *sim, struct sim_member *member,
   } else if (trace->kind == RAFT_TRACE_VOTE && trace->fields[1] != 0) {
     raft_assert (trace->fields[0] <= SIM_MEMBERS_MAX);
     bool is_repeated = own->vote == trace->fields[0]
-                       && own->term == trace->term; /* the same request again */
+                       && own->term == trace->term; /* a repeated request */
     uint32_t transfer_targets
       = sim_check_leadership (checks, trace->term)->transfer_targets;
     if ((transfer_targets >> trace->fields[0] & 1) == 0 && !is_repeated) {
@@ -332,8 +334,10 @@ static void check_order (struct simulation *sim, struct sim_member *member,
 static void check_bounds (struct simulation *sim, struct sim_member *member,
                           const struct raft_status *status) {
   const struct sim_counters *counters = &sim->counters;
-  /* A new leader may also agree on features and write version 1. An upgrade
-  ** has two entries, and each entry may be followed by a snapshot's mark. */
+  /* Compute an upper bound on the log length. A new leader may append extra
+  ** entries for the feature agreement and for machine version 1. An upgrade
+  ** takes two entries, and any entry may be followed by an entry that marks a
+  ** snapshot. */
   bool is_format_2 = sim->options.format >= 2;
   uint64_t most = 1 + counters->requests + counters->configurations
                   + counters->leaders * (sim->options.features != 0 ? 2 : 1);

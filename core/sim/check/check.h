@@ -4,8 +4,8 @@
 **
 ** The checks store the history of the run: the leaders and votes of each term,
 ** the contents of all logs, and what was committed, applied and acknowledged.
-** They only read, and never change a member. The work of a check depends on
-** what changed in the event. They follow Fig. 3 of the Paper and the test
+** They only read, and never change a member. Each check examines only what the
+** event changed. The checks are based on Fig. 3 of the Paper and the test
 ** suites of other implementations.
 **
 **   election_safety      a term has at most one leader
@@ -19,7 +19,7 @@
 **   invariant            the invariants of core/raft
 **   match_is_true        a follower has the entries up to its match index
 **   probing              a leader finds the last common entry in few steps
-**   late_message         a result of an earlier term does not count
+**   late_message         a response from an earlier term is ignored
 **   leader_append_only   a leader never overwrites its log
 **   log_matching         entries of equal index and term have equal bytes and
 **                        the same entry before them
@@ -48,12 +48,12 @@
 **                        joint consensus, and only by a leader that has
 **                        committed in its term
 **   removed              a member stops as removed only if it was removed
-**   snapshot_committed   a log begins after a committed entry
+**   snapshot_committed   a snapshot covers only committed entries
 **   snapshot_needed      no snapshot replaces committed entries
-**   restored_state       a snapshot restores the state that it was taken of
+**   restored_state       a snapshot restores the state that was saved in it
 **   format_agreed        no entry is in format 2 before the members agreed
 **   identity             a wiped directory is refused
-**   growth               a log grows by requests and elections only
+**   growth               only requests and elections make a log grow
 **   memory               a member stays within its memory limit
 **   leak                 a process that ended has freed its memory
 **   must_start           a member that has lost nothing opens its log
@@ -62,8 +62,9 @@
 **   liveness             after the faults the cluster converges and answers
 ** versions.h lists the checks of machine versions.
 **
-** With option checks = 2 the checks own_term and changes (of leaders) are
-** skipped. A violation of these rules is then found by its consequences. */
+** If the option 'checks' is 2, the checks 'own_term' and 'changes' are skipped
+** for leaders. Breaking these rules is then detected only by the damage that
+** results. */
 
 #ifndef RAFT_SIM_CHECK_CHECK_H
 #define RAFT_SIM_CHECK_CHECK_H
@@ -76,10 +77,10 @@
 #include "sim/simulation.h"
 #include "wire/message.h"
 
-#define SIM_CHECKS_HARM 2 /* value of option checks */
-/* acknowledgements to inspect after a restart or truncation */
+#define SIM_CHECKS_HARM 2 /* see the note on option 'checks' above */
+/* acknowledgements verified against the disk after a restart or truncation */
 #define SIM_INSPECTIONS 4
-/* claims stored per event; if there are more, they are checked at once */
+/* claims buffered per event; any further claims are checked immediately */
 #define SIM_CLAIMS_MAX 32
 
 /* An entry of a member's log. */
@@ -88,7 +89,7 @@ struct check_entry {
   uint64_t sum;     /* checksum of its bytes; 0: unknown */
 };
 
-/* An entry that some log had at an index. */
+/* One of the distinct entries that have appeared at an index in any log. */
 struct check_variant {
   raft_term term;
   raft_term previous;
@@ -110,7 +111,8 @@ struct check_applied {
   uint64_t value;
 };
 
-/* A sent message that promises that something is durable. */
+/* A claim is a sent message, such as a vote or an acknowledgement, which
+** implies that the sender has made some data durable. */
 struct check_claim {
   enum raft_message_kind kind;
   raft_id to;
@@ -131,7 +133,7 @@ struct check_configuration {
 };
 
 struct check_member {
-  bool has_agreed;          /* has switched agreed features on */
+  bool has_agreed;          /* has enabled the agreed features */
   bool is_open;              /* the log of the current process is known */
   struct check_entry *log;   /* indexed by log index */
   size_t log_capacity;
@@ -157,9 +159,10 @@ struct check_member {
   raft_index stable; /* last durable index, also while the member is down */
   raft_term durable_term;
   raft_id durable_vote;
-  struct raft_status status; /* of the engine, when it was last checked */
-  uint64_t step_count;       /* raft_step_count at that time */
-  /* before the current event; only 'voters' and 'outgoing' are set */
+  struct raft_status status; /* engine status at the last check */
+  uint64_t step_count;       /* raft_step_count at the last check */
+  /* the configuration before the current event; only 'voters' and 'outgoing'
+  ** are set */
   struct raft_configuration configuration;
   raft_index configuration_index;
   /* in this event: gave up leadership because it was removed */
@@ -175,7 +178,7 @@ struct check_member {
   /* last command that the current process has applied */
   raft_index machine_index;
   uint64_t machine_chain;
-  /* number of next acknowledgements whose durable log is read back */
+  /* number of upcoming acknowledgements to verify by reading the disk */
   unsigned inspections_left;
   /* bit i: has stored the incarnation of member i */
   uint16_t known_incarnations;
@@ -210,7 +213,7 @@ struct sim_checks {
   size_t applied_capacity;
   raft_index applied_index;
   raft_time applied_time; /* time of the entry at 'applied_index' */
-  struct check_states *states;      /* see state.c; NULL at first */
+  struct check_states *states;      /* see state.c; allocated on first use */
   uint64_t *hashes;                 /* result hashes; 0: unknown */
   size_t hash_capacity;
   /* checksum of a command -> its number in 'requested' */
@@ -250,9 +253,9 @@ void sim_check_started (struct simulation *sim, struct sim_member *member);
 void sim_check_opened (struct simulation *sim, struct sim_member *member);
 void sim_check_ended (struct simulation *sim, struct sim_member *member);
 
-/* Member 'id' can know that the process of 'other' is gone: the link ended, and
-** reconnecting was refused. So 'id' may vote although it has just heard from
-** 'other' as leader. */
+/* Records that member 'id' has evidence that the process of 'other' has exited:
+** the link closed and reconnecting was refused. Member 'id' may then vote even
+** if it has just heard from 'other' as leader. */
 void sim_check_process_gone (struct simulation *sim, raft_id id,
                              raft_id other);
 
@@ -275,12 +278,13 @@ void sim_check_done (struct simulation *sim, struct sim_client *client,
 /* Whether any state machine has applied the entry. */
 bool sim_check_has_applied (const struct simulation *sim, raft_index index);
 
-/* Whether member 'id' has stored the incarnation of 'other': it has answered a
-** message from it, or counted an answer. */
+/* Returns whether member 'id' has stored the incarnation of member 'other'.
+** That is the case once 'id' has answered a message from 'other' or counted a
+** response from it. */
 bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other);
 
-/* Whether 'incarnation' is that of a wiped directory, and member 'id' has
+/* Whether 'incarnation' belongs to a wiped directory, and member 'id' has
 ** stored the old incarnation. */
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);

@@ -2,15 +2,15 @@
 **
 ** client.c - comparing the answers to clients with the log.
 **
-** The version of a register is the log index of its last write. So the order
-** of all writes is known, and linearizability needs only comparisons: a write
-** must get a later version than every operation that completed before it
-** began, and a read at least their version. No operation may see a version
-** that does not exist yet.
+** The version of a register is the log index of its last write. So the order of
+** all writes is known, and linearizability needs only comparisons: a write must
+** get a later version than every operation that completed before it began, and
+** a read must see at least the versions of those operations. No operation may
+** see a version that does not exist yet.
 **
-** A stale read with a maximum age is compared with the versions that were
-** known that long before it began. A small tolerance is added, because the
-** member measures the age with its own clock.
+** A read that begins at time t with a maximum age must see at least the
+** versions that clients knew at t minus that age. A small tolerance is added,
+** because the member measures the age with its own clock.
 **
 ** Versions are checked with the register machine only. How often a command is
 ** applied is checked with every state machine. */

@@ -22,7 +22,7 @@ static bool has_log (const struct sim_member *member,
     return false;
   }
   raft_get_status (replica_raft (member->replica), &status);
-  /* A full log notices free space only when it writes again. */
+  /* A member whose disk was full notices free space only on its next write. */
   return !replica_is_full (member->replica) && status.term == leading->term
          && status.last == leading->last && status.applied == leading->last
          && status.stable == leading->last;
@@ -38,8 +38,8 @@ static bool is_reported_full (const struct raft_status *leading, raft_id id) {
   return false;
 }
 
-/* A flapping member with a higher term will end the leadership when it is
-** connected again. */
+/* A flapping member (one whose links keep going up and down) that has a higher
+** term will depose the leader when it reconnects. */
 static bool will_end_term (struct simulation *sim,
                            const struct sim_member *member,
                            const struct raft_status *leading) {
@@ -52,7 +52,8 @@ static bool will_end_term (struct simulation *sim,
   return status.term > leading->term;
 }
 
-/* A leader that has just lost its majority has not noticed it yet. */
+/* Queries the network directly, because a leader that has just lost its
+** majority has not noticed the loss yet. */
 static bool are_connected (const struct simulation *sim, raft_id one,
                            raft_id other) {
   return one == other
@@ -60,8 +61,8 @@ static bool are_connected (const struct simulation *sim, raft_id one,
              && !sim_net_is_blocked (sim->net, other, one));
 }
 
-/* The member waits for a snapshot, but its leader runs a version that does not
-** know this request. */
+/* Returns whether the member is waiting for a snapshot from a leader whose
+** luaraft version does not support snapshot requests. */
 static bool waits_for_old_leader (const struct sim_member *member,
                                   const struct sim_member *leader) {
   struct wire_version build = sim_member_build (leader);
@@ -75,8 +76,9 @@ static bool waits_for_old_leader (const struct sim_member *member,
   return status.awaits_snapshot;
 }
 
-/* Whether all healed members that must take part have the leader's log. If an
-** unhealed member may be leader, a connected majority is enough. */
+/* Whether all healed members that must take part have the leader's log. If the
+** leader may be a member with a permanent fault (faults/partial_heal.h), only a
+** majority connected to the leader needs the log. */
 static bool have_log (struct simulation *sim,
                       const struct sim_member *leader,
                       const struct raft_status *leading) {
@@ -108,7 +110,8 @@ static bool have_log (struct simulation *sim,
 }
 
 /* Whether something from the fault phase is not complete yet: a removed member
-** has not stopped, an admin request has no answer, or a slow sync goes on. */
+** has not stopped, an admin request has no answer, or a slow sync is still
+** running. */
 static bool has_pending_change (const struct simulation *sim) {
   for (raft_id id = 1; id <= sim->member_count; id++) {
     const struct sim_member *member = sim->members[id];
@@ -144,7 +147,8 @@ static bool is_sole_leader (const struct simulation *sim,
   return true;
 }
 
-/* Whether no voter with the same log has a higher priority than the leader. */
+/* Returns false if a fully caught-up voter has a higher priority than the
+** leader. */
 static bool is_preferred (struct simulation *sim,
                           const struct sim_member *leader,
                           const struct raft_status *leading) {

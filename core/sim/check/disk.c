@@ -36,8 +36,8 @@ static raft_term term_at (const struct wal_recovered *recovered,
   return index <= recovered->last_index ? term : 0;
 }
 
-/* Whether a member that starts from this snapshot drops the log, because it
-** contradicts the snapshot (replica/open.c). */
+/* Returns whether the log conflicts with the snapshot, in which case a starting
+** member discards the log (replica/open.c). */
 static bool is_log_dropped (const struct inspection *inspection,
                             const struct wal_recovered *recovered) {
   return inspection->covered > recovered->base_index
@@ -100,7 +100,7 @@ static void on_opened (void *owner, int status,
 /* ---- the newest complete snapshot -------------------------------------- */
 
 struct snapshot_reading {
-  struct wal_snapshot_reader reader; /* first member */
+  struct wal_snapshot_reader reader; /* must be the first field */
   int status;
 };
 
@@ -174,8 +174,8 @@ static void ignore_full (void *owner, bool yes) {
   (void)yes;
 }
 
-/* A clock for the copy that draws no random numbers, so that an inspection
-** does not change the run. */
+/* The copied disk gets a clock that consumes no random numbers, so that
+** inspecting a disk does not change the run. */
 static uint64_t fixed_value (struct port_clock *clock) {
   (void)clock;
   return 1;

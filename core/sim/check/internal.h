@@ -14,7 +14,7 @@ RAFT_HIDDEN_BEGIN
 void *sim_check_grow (void *array, size_t *capacity, size_t needed,
                       size_t element_size);
 
-/* Fills in heartbeat_us and election_us as the members have them. */
+/* Sets heartbeat_us and election_us to the values that the members use. */
 void sim_check_times (const struct simulation *sim,
                       struct raft_options *engine);
 
@@ -36,12 +36,13 @@ void sim_check_match (struct simulation *sim, struct sim_member *member,
                       const struct raft_status *status);
 void sim_check_commit (struct simulation *sim, struct sim_member *member,
                        const struct raft_status *status);
-/* Called before and after the log of a leader is compared. */
+/* For a leader, sim_check_election runs before the log checks and
+** sim_check_leader runs after them. */
 void sim_check_election (struct simulation *sim, struct sim_member *member,
                          const struct raft_status *status);
 void sim_check_leader (struct simulation *sim, struct sim_member *member,
                        const struct raft_status *status);
-/* Called for a leader; checks its votes if it is new. */
+/* Checks that a newly elected leader has received a majority of the votes. */
 void sim_check_elected (struct simulation *sim, struct sim_member *member,
                         const struct raft_status *status);
 void sim_check_leadership_steps (struct simulation *sim,

@@ -15,7 +15,8 @@
 
 typedef unsigned long long number;
 
-/* tolerance until the leader notices the end of a transfer */
+/* a leader may take this many heartbeat intervals to notice that a transfer has
+** timed out */
 #define HEARTBEATS 4
 
 static void check_lease (struct simulation *sim,
@@ -67,8 +68,8 @@ static void check_transfer (struct simulation *sim,
   }
 }
 
-/* After a pause the status still shows the lease from before, until the
-** replica is called with the current time. */
+/* Returns whether the status is up to date. After a pause it still shows the
+** old lease until the replica is called with the current time. */
 static bool is_current (const struct simulation *sim,
                         const struct sim_member *member,
                         const struct raft_status *status) {

@@ -120,8 +120,8 @@ static void check_rewritten (struct simulation *sim,
   }
 }
 
-/* Entries up to the base are those that were committed, whatever the log had
-** there before. */
+/* Overwrites the checker's copy of the log up to 'base' with the committed
+** entries, because a snapshot has replaced that part of the log. */
 static void take_committed (struct simulation *sim, struct check_member *own,
                             raft_index base) {
   const struct sim_checks *checks = sim->checks;
@@ -235,7 +235,7 @@ static bool is_on_quorums (const struct simulation *sim,
 }
 
 /* The majority may belong to the previous configuration, because the next
-** configuration change can begin in the event of the commit. */
+** configuration change can begin in the same event as the commit. */
 static void check_first_commit (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status,
@@ -311,8 +311,9 @@ void sim_check_commit (struct simulation *sim, struct sim_member *member,
 /* ---- leaders ----------------------------------------------------------- */
 
 /* Leader Completeness concerns leaders of later terms than the one in which an
-** entry was committed; a late winner of an earlier term may lack it. Because
-** of Log Matching the last of those entries is enough. */
+** entry was committed; a late winner of an earlier term may lack it. By Log
+** Matching, it is enough to check the last entry that was committed in an
+** earlier term. */
 static void check_completeness (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status) {

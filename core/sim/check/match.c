@@ -3,8 +3,8 @@
 ** match.c - what a leader has stored about the logs of its followers.
 **
 ** A leader must find the last common entry in one step per term, not per entry
-** (Paper 5.3, end). Otherwise it may never catch up with a follower that was
-** disconnected for long.
+** (Paper 5.3, end). Otherwise it may never bring a follower up to date after a
+** long disconnection.
 **
 **   leader     1 1 1 2 2 5 5 5     probes at 8 (term 5). The follower's last
 **   follower   1 1 1 3 3 3         entry of a term <= 5 is 6, of term 3. So the
@@ -24,8 +24,8 @@ static void check_match_is_true (struct simulation *sim,
                                  const struct raft_member_status *peer) {
   const struct check_member *own = &sim->checks->members[member->id];
   const struct check_member *other = &sim->checks->members[peer->id];
-  /* The last event of a stopped member is not known. Its acknowledgements were
-  ** checked when it sent them (durable_ack). */
+  /* Skip stopped members, because the checker has not seen their last event.
+  ** The check durable_ack verified their acknowledgements at sending time. */
   if (other->term > status->term || peer->match > status->last
       || !sim_member_is_up (sim->members[peer->id])) {
     return;
@@ -50,7 +50,7 @@ static unsigned runs_of (const struct check_member *own) {
   return runs;
 }
 
-#define STEPS_FREE 8 /* tolerance, for copies of old results */
+#define STEPS_FREE 8 /* extra steps allowed for duplicated responses */
 
 static void check_steps (struct simulation *sim, struct check_member *own,
                          const struct raft_status *status,

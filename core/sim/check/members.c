@@ -2,15 +2,15 @@
 **
 ** members.c - configuration changes.
 **
-** Diss. 4.1:          a leader appends a configuration when the one before is
-** committed. It adds or removes one voter, or uses joint consensus.
-** Ongaro, raft-dev, 2015: the leader must also have committed an entry in its
-** term.
-** Diss. 4.2.2:        a leader that is not in the new configuration stays
-** leader until that is committed.
+** Diss. 4.1: a leader appends a configuration only after the previous
+** configuration is committed. It adds or removes one voter, or uses joint
+** consensus. Ongaro, raft-dev, 2015: the leader must also have committed an
+** entry in its term. Diss. 4.2.2: a leader that is not in the new configuration
+** stays leader until that configuration is committed.
 **
-** A member that knows that a configuration is committed has this one or a
-** later one, whether from entries, a snapshot or its own disk. */
+** Once a member's commit index covers a configuration, the member must use that
+** configuration or a later one. This holds whether it learned the configuration
+** from entries, from a snapshot or from its own disk. */
 
 #include "raft/membership.h"
 #include "sim/check/internal.h"

@@ -75,7 +75,8 @@ static bool ask (struct machine *machine, const struct raft_buffer *question,
   return is_answered;
 }
 
-/* Without a sandbox a query may rightly depend on the member. */
+/* Queries are sampled only for sandboxed machines. Without a sandbox, members
+** may legitimately give different answers. */
 struct state_sample *sim_sample_new (struct machine *machine,
                                      const struct sample_questions *questions) {
   struct state_sample *sample = calloc (1, sizeof *sample);

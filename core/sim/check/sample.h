@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** sample.h - what the checks record of one state of a machine.
+** sample.h - samples of a state machine's state, for comparing members.
 **
-** The state itself is the value of digest() or snapshot(). That misses what
-** snapshot() forgets, so a thorough sample also has the answers to queries of
-** clients. The fields of the instance only explain a difference: they may
-** contain caches. */
+** A sample holds the value returned by the machine's digest() or snapshot(). A
+** faulty snapshot() may omit data, so a "thorough" sample also holds the
+** machine's answers to some client queries. The fields of the Lua instance may
+** contain caches, so they are used only to explain a difference, never to
+** detect one. */
 
 #ifndef RAFT_SIM_CHECK_SAMPLE_H
 #define RAFT_SIM_CHECK_SAMPLE_H
@@ -21,7 +22,8 @@ struct sample_questions {
 };
 
 struct state_sample {
-  struct state_sample *next; /* sample of the same index, with other code */
+  /* next sample at the same index, taken with another machine version */
+  struct state_sample *next;
   raft_id member;
   uint64_t version;          /* version of the machine's code */
   bool has_hash;
@@ -30,7 +32,7 @@ struct state_sample {
   char apply_place[80];      /* "shop.lua:12: ", or empty */
   char snapshot_place[80];
   struct raft_buffer fields;
-  struct raft_buffer answers; /* one value for each question */
+  struct raft_buffer answers; /* one value for each query */
   size_t answer_count;
 };
 
@@ -45,7 +47,8 @@ void sim_questions_free (struct sample_questions *questions);
 struct state_sample *sim_sample_new (struct machine *machine,
                                      const struct sample_questions *questions);
 void sim_sample_free (struct state_sample *sample);
-/* Returns whether the samples show different states, and writes where. */
+/* Returns whether the samples show different states. If so, describes the
+** difference in 'text'. */
 bool sim_sample_differs (const struct state_sample *own,
                          const struct state_sample *other,
                          const struct sample_questions *questions,

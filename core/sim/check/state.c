@@ -2,11 +2,12 @@
 **
 ** state.c - checks that members have equal states after equal commands.
 **
-** The first member that applies a command may record its state; all others
-** then compare theirs at that index. A sample costs as much as the state is
-** large. So there is one after each command at first, and later at random
-** indexes, the rarer the larger the state. Thorough samples (sample.h) are
-** taken with snapshots, after restoring, and at the end of a run. */
+** The first member to apply a command may take a sample of its state. All other
+** members then compare their state with that sample at the same index. The cost
+** of a sample is proportional to the size of the state. Early in a run every
+** command is sampled. Later, samples are taken at random indexes, and less
+** often as the state grows. Thorough samples (sample.h) are taken at snapshots,
+** after a restore and at the end of a run. */
 
 #include "sim/check/state.h"
 
@@ -22,13 +23,14 @@
 #define BYTES_PER_COMMAND 16        /* average budget for later samples */
 #define SAMPLE_BYTES 256            /* the cost of an empty sample */
 #define HASH_BYTES 1024             /* the cost of a hash alone */
-#define KEPT_BYTES (256 * RAFT_MIB) /* later samples keep only their hashes */
+/* once the stored samples reach this size, new samples keep only a hash */
+#define KEPT_BYTES (256 * RAFT_MIB)
 
 typedef unsigned long long number;
 
 struct state_member {
-  /* the process whose machine is known to have the state after its last
-  ** command */
+  /* number of the member's process in which the machine is known to hold the
+  ** complete state up to its last command */
   uint64_t process;
   uint64_t version;     /* version of the code that runs */
   uint64_t prepared;    /* version of the prepared upgrade */
@@ -82,7 +84,8 @@ static struct state_sample **slot_of (struct check_states *states,
   return slot;
 }
 
-/* Keeps the first sample of a state, or one with more answers. */
+/* Stores the sample in *slot, unless the slot already holds a sample with at
+** least as many query answers. */
 static void keep (struct check_states *states, struct state_sample **slot,
                   struct state_sample *sample) {
   if (*slot != NULL && (*slot)->answer_count >= sample->answer_count) {
@@ -105,7 +108,8 @@ static void keep (struct check_states *states, struct state_sample **slot,
   }
 }
 
-/* Says since when a state differs. 'entry' was applied last, or is NULL. */
+/* Describes in 'text' which entries may have caused the states to differ.
+** 'entry' is the entry applied last, or NULL. */
 static void write_since (raft_index first, raft_index last,
                          const struct machine_entry *entry,
                          struct raft_detail *text) {
@@ -121,7 +125,8 @@ static void write_since (raft_index first, raft_index last,
   }
 }
 
-/* If 'entry' is NULL, the sample is thorough. */
+/* Samples the member's state and compares it with the stored sample. If 'entry'
+** is NULL, the answers to queries are compared too. */
 static void compare (struct simulation *sim, struct sim_member *member,
                      const struct machine_entry *entry, bool is_restored) {
   struct check_states *states = states_of (sim);
@@ -155,7 +160,8 @@ static void compare (struct simulation *sim, struct sim_member *member,
   keep (states, slot, sample);
 }
 
-/* The choice uses no random decision, so it does not change the run. */
+/* Returns whether to sample the state at 'index'. The choice consumes none of
+** the simulation's random numbers, so it does not change the run. */
 static bool wants_sample (struct simulation *sim, raft_index index) {
   const struct check_states *states = states_of (sim);
   uint64_t from = sim->options.compare_from;
@@ -200,13 +206,14 @@ static void apply_each (struct simulation *sim, struct sim_member *member,
   request->entry_count = count;
 }
 
-/* Follows which code the machine runs, and whether it has a complete state. */
+/* Tracks which code the machine runs, and whether it has a complete state. */
 static void follow (struct state_member *own, const struct sim_member *member,
                     const struct machine_request *request) {
   switch (request->status == RAFT_OK ? request->operation : MACHINE_CLOSE) {
     case MACHINE_OPEN:
       *own = (struct state_member){ .version = request->version.number };
-      own->version += own->version == 0; /* 0 and 1 run the same code */
+      /* versions 0 and 1 run the same code */
+      own->version += own->version == 0;
       break;
     case MACHINE_PREPARE:
       own->prepared = request->version.number;

@@ -15,11 +15,10 @@ RAFT_HIDDEN_BEGIN
 /* Accepts NULL. */
 void sim_check_states_free (struct check_states *states);
 
-/* Lets the member's machine perform a request, and checks results and
-** states. */
+/* Has the member's machine perform a request, and checks results and states. */
 void sim_check_perform (struct simulation *sim, struct sim_member *member,
                         struct machine_request *request);
-/* The member's machine has the state of a snapshot. */
+/* To be called after the member's machine has restored a snapshot. */
 void sim_check_restored_state (struct simulation *sim,
                                struct sim_member *member);
 /* Compares the states that the running members have now. */

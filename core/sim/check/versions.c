@@ -15,19 +15,19 @@
 
 typedef unsigned long long number;
 
-/* A VERSION entry of any log. */
+/* A VERSION entry that has appeared in some member's log. */
 struct proposal {
   raft_index index;
   raft_term term;
-  /* The version is in force once the entry at this index, of 'term', is
-  ** committed; 0: not in force. */
+  /* The version becomes active when an entry of 'term' is committed at this
+  ** index; 0: there is no such entry. */
   raft_index from;
   uint64_t number;
   uint64_t hash;
   enum sim_edition edition;
 };
 
-/* What the machine of a member was told to run. */
+/* The versions that a member has asked its machine to run and to prepare. */
 struct running {
   struct machine_version version; /* without its code */
   struct machine_version prepared;
@@ -60,7 +60,8 @@ void sim_check_versions_free (struct check_versions *versions) {
   }
 }
 
-/* The version after the entry at 'index'; number 0: there is none. */
+/* Returns the version that is active after the entry at 'index'. Its number is
+** 0 if no version is active yet. */
 static struct proposal in_force (struct simulation *sim, raft_index index) {
   const struct check_versions *versions = versions_of (sim);
   const struct sim_checks *checks = sim->checks;
@@ -109,7 +110,8 @@ static struct proposal *add_proposal (struct simulation *sim,
   return &versions->proposals[versions->count++];
 }
 
-/* The upgrade that the same leader has proposed just before; NULL: none. */
+/* Returns the upgrade that the same leader proposed directly before 'entry', or
+** NULL. */
 static struct proposal *proposal_before (struct simulation *sim,
                                          const struct wire_entry *entry) {
   struct check_versions *versions = versions_of (sim);
@@ -226,8 +228,9 @@ void sim_check_version_request (struct simulation *sim,
 
 /* ---- clients ----------------------------------------------------------- */
 
-/* The answer to a write is its index. A read must not come from a version older
-** than the write that it has to see, nor from one that is not committed. */
+/* A write returns its log index, which determines the expected machine version.
+** A read must be answered by a committed machine version that is at least as
+** new as the version at the last write that the read must see. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation) {
   struct wire_cursor cursor = { operation->bytes, operation->size, 0 };

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** versions.h - checks of machine versions. They read the version in force from
-** the committed entries, and do not ask any member.
+** versions.h - checks of machine versions. The checks derive the active version
+** from the committed entries instead of trusting any member.
 **
 **   first_version           all members have run the file of version 1
 **   nothing_between         a leader appends only SWITCH after its VERSION
-**   switch_follows_version  and appends SWITCH nowhere else
+**   switch_follows_version  a SWITCH entry directly follows its VERSION
 **   version_of_index        a command is applied with the version in force
 **   version_in_snapshot     a snapshot restores the version of its index
 **   answer_of_version       a client's answer comes from the version in force
@@ -26,7 +26,8 @@ RAFT_HIDDEN_BEGIN
 /* Accepts NULL. */
 void sim_check_versions_free (struct check_versions *versions);
 
-/* The entry at 'index' has appeared for the first time, in its leader's log. */
+/* To be called when the entry at 'index' first appears in the log of the leader
+** that created it. */
 void sim_check_version_entry (struct simulation *sim,
                               const struct sim_member *member,
                               raft_index index);
@@ -38,7 +39,8 @@ void sim_check_version_status (struct simulation *sim,
 void sim_check_version_request (struct simulation *sim,
                                 struct sim_member *member,
                                 const struct machine_request *request);
-/* Checks what the machine of editions.h adds to an answer, and removes it. */
+/* Checks the version information that the test machine (member/editions.h) adds
+** to an answer, and strips that information from the answer. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation);
 

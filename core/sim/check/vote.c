@@ -3,9 +3,9 @@
 ** vote.c - votes, and messages that promise durability.
 **
 ** A vote, a vote request and an acknowledgement promise that something is
-** durable. They are read from the bytes that a member sends, and compared with
-** what the member reports as durable. For some of them the disk is read back
-** too (check/disk.c). */
+** durable. These messages are decoded from the bytes that a member sends, and
+** compared with what the member reports as durable. For some of them the disk
+** is read back too (check/disk.c). */
 
 #include "sim/check/internal.h"
 #include "sim/member/version.h"
@@ -123,8 +123,8 @@ static void add_claim (struct simulation *sim, struct sim_member *member,
                    : 0;
 }
 
-/* The receiver may run an older version. A newer version reads all messages of
-** an older one. */
+/* Checks that both sender and receiver support this kind of message, since
+** either may run an older version of luaraft. */
 static void check_read_by (struct simulation *sim,
                            const struct sim_member *member, raft_id to,
                            uint64_t kind) {
@@ -144,7 +144,8 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
                                       const struct wire_envelope *envelope) {
   uint64_t kind = kind_of (envelope->body);
   struct wire_message message;
-  if (kind > RAFT_MESSAGE_TIMEOUT_NOW) { /* every version knows the others */
+  /* All versions support the kinds up to TIMEOUT_NOW. */
+  if (kind > RAFT_MESSAGE_TIMEOUT_NOW) {
     check_read_by (sim, member, to, kind);
   }
   if (kind == WIRE_MESSAGE_PROBE) {

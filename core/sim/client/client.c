@@ -349,8 +349,8 @@ uint64_t sim_client_invoke (struct sim_client *client,
   struct simulation *sim = client->sim;
   struct sim_operation *operation = operation_new (client);
   uint64_t number = ++sim->counters.invoked;
-  /* Only a scenario takes results. Those of the workload, of probes and of
-  ** replayed operations are dropped. */
+  /* Results are kept only for operations that a scenario has started. Results
+  ** of workload, probe and replayed operations are discarded. */
   bool is_random = client->is_probing
                    || (sim->options.replay != NULL && sim->has_begun)
                    || sim->current == &client->work_event;
@@ -392,7 +392,7 @@ static void on_connected (struct sim_client *client,
     return;
   }
   if (sim_connection_find (client->sim->net, event->tag) == NULL) {
-    /* the end of the connection arrived before its beginning */
+    /* The connection closed before the client learned that it was open. */
     at->state = SIM_ENDPOINT_DOWN;
     client_on_disconnected (client->client, event->source, NET_DOWN_ENDED,
                             NULL);

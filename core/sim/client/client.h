@@ -13,7 +13,7 @@
 #include "client/client.h"
 #include "sim/simulation.h"
 
-/* A bounded read may see an old state, but none older than a limit. */
+/* A bounded read may return stale data, up to a maximum age. */
 enum sim_operation_kind { SIM_WRITE, SIM_READ, SIM_STALE_READ, SIM_LEASE_READ,
                           SIM_FOLLOWER_READ, SIM_BOUNDED_READ };
 
@@ -24,16 +24,17 @@ struct sim_terms {
 };
 
 struct sim_operation {
-  struct client_call call;     /* first member; its owner is the client */
-  uint64_t number;             /* among all operations of the run, from 1 */
+  /* must be the first field; call.owner is the client */
+  struct client_call call;
+  uint64_t number;             /* sequence number within the run, from 1 */
   enum sim_operation_kind kind;
-  bool is_random;              /* its result is dropped */
+  bool is_random;              /* the result is discarded */
   bool is_refused;             /* it failed before anything was sent */
   uint64_t key;                /* checksum of the encoded key */
   uint64_t payload;            /* checksum of the encoded command */
   raft_time max_age_us;        /* limit of a bounded read; otherwise 0 */
-  /* newest version of the key that a client knew at the start: a write must
-  ** make a later version, a read must see at least this version */
+  /* newest version of the key that any client knew when the operation began; a
+  ** write must create a later version, and a read must see at least this one */
   raft_index known_version;
   raft_time invoked;
   int status;
@@ -41,7 +42,7 @@ struct sim_operation {
   size_t size;
   size_t capacity;
   struct raft_detail detail;
-  /* in the list of unused operations, or of completed ones */
+  /* next operation in the free list or the completed list */
   struct sim_operation *next;
   /* the operation that was allocated before this one */
   struct sim_operation *made;
@@ -66,7 +67,8 @@ struct sim_client {
   bool is_over;
   bool is_worker;              /* belongs to the random workload */
   raft_time copied; /* when a message of this client was last duplicated */
-  /* operations are probes of the quiet phase: they are not recorded */
+  /* set while the client sends the test operations of the quiet phase (run.h),
+  ** which are not recorded in the schedule */
   bool is_probing;
   struct raft_arena arena;
   struct client *client;
@@ -79,7 +81,7 @@ struct sim_client {
   unsigned random_outstanding;
   struct sim_operation *made;     /* all allocated operations, newest first */
   struct sim_operation *spare;
-  /* completed and not yet taken, oldest first */
+  /* completed operations that await sim_client_take, oldest first */
   struct sim_operation *finished;
   struct sim_operation *finished_last;
 };
@@ -106,8 +108,8 @@ uint64_t sim_client_invoke (struct sim_client *client,
                             enum sim_operation_kind kind,
                             struct wire_view bytes, struct sim_terms terms,
                             int *status);
-/* Returns the oldest completed operation, or NULL. Results of random
-** operations are not kept. The caller returns it with sim_client_give_back. */
+/* Returns the oldest completed operation, or NULL. Results of random operations
+** are not kept. The caller releases the operation with sim_client_give_back. */
 struct sim_operation *sim_client_take (struct sim_client *client);
 void sim_client_give_back (struct sim_client *client,
                            struct sim_operation *operation);
@@ -119,7 +121,7 @@ void sim_workload_start (struct sim_client *client);
 void sim_workload_on_event (struct sim_client *client);
 /* Starts operations that must succeed in the quiet phase: a read, and with a
 ** session also a write (without a session a write may end with an unknown
-** outcome). Returns their number. */
+** outcome). Returns how many operations were started. */
 unsigned sim_workload_probe (struct sim_client *client);
 /* The number of calls that have not completed, of all clients. */
 unsigned sim_clients_outstanding (const struct simulation *sim);

@@ -11,8 +11,9 @@
 #include "sim/client/client.h"
 #include "wire/value.h"
 
-/* Deadline of a probe when some members do not respond: the client may have to
-** try several. */
+/* Deadline of the test operations (probes) of the quiet phase if some members
+** do not respond. It is long because the client may have to try several
+** members. */
 #define PROBE_US (10 * RAFT_SECOND)
 
 #define KEY_PADDING_MAX 8192 /* in bytes; half of the largest entry */
@@ -23,8 +24,8 @@ static uint64_t draw (const struct sim_client *client, uint64_t bound) {
                    bound == 0 ? 1 : bound);
 }
 
-/* A probe draws no random numbers, because a replay would then draw different
-** numbers. */
+/* Operations of the quiet phase (probes) always use key 0, because a random key
+** would be different in a replay. */
 static int encode_key (struct sim_client *client, struct raft_buffer *out) {
   char key[24 + KEY_PADDING_MAX];
   uint64_t padding = client->sim->options.key_padding_bytes;

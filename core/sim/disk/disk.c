@@ -297,8 +297,8 @@ static int perform (struct sim_disk *disk, struct fs_request *request,
   return fails ? RAFT_OK : perform_on_names (disk, request);
 }
 
-/* Returns the status of a planned fault that is due for this request, and
-** counts the others down. */
+/* Returns the error status if the failure scheduled by sim_disk_fail is due.
+** Otherwise advances its countdown and returns RAFT_OK. */
 static int plan_due (struct sim_disk *disk, enum sim_disk_fault fault) {
   struct sim_plan *plan = &disk->plans[fault];
   int status = plan->status;
@@ -438,10 +438,10 @@ static void crash_file (struct sim_file *file, void *argument) {
   sim_file_crash (file, argument);
 }
 
-/* A keep policy that asks another policy, and counts the changes that are not
-** kept. */
+/* A keep policy that delegates to another policy, and counts the changes that
+** are not kept. */
 struct counting {
-  struct sim_keep_policy policy; /* first member */
+  struct sim_keep_policy policy; /* must be the first field */
   struct sim_keep_policy *inner;
   uint64_t lost;
 };

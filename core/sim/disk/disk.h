@@ -4,19 +4,19 @@
 ** port/fs.h.
 **
 ** The disk stores files and names twice: as a process sees them, and as they
-** would be after a power loss. Between the two are the unsynced changes in
-** order: written sectors, new file sizes, and created, renamed and removed
-** names. The disk has no clock and draws no random numbers. Its owner decides
-** when the oldest request completes (sim_disk_step), which request fails, and
-** what survives a crash.
+** would be after a power loss. An ordered list of unsynced changes leads from
+** the durable view to the visible view. It contains written sectors, new file
+** sizes, and created, renamed and removed names. The disk has no clock and
+** draws no random numbers. Its owner decides when the oldest request completes
+** (sim_disk_step), which request fails, and what survives a crash.
 **
 ** Invariant: only a successful sync makes changes durable. After a failed sync
 **            the lost sectors count as clean, so a later sync does not write
 **            them either (Rebello et al., "Can applications recover from fsync
 **            failures?", ATC'20).
 **
-** Equal requests and decisions give equal disks. If memory runs out, an
-** assertion ends the run. */
+** The same requests and decisions always produce the same disk contents. If
+** memory runs out, an assertion ends the run. */
 
 #ifndef RAFT_SIM_DISK_DISK_H
 #define RAFT_SIM_DISK_DISK_H
@@ -26,11 +26,11 @@
 #include "base/types.h"
 #include "port/fs.h"
 
-#define SIM_SECTOR_BYTES 512 /* survives a crash whole or not at all */
+#define SIM_SECTOR_BYTES 512 /* each sector is written atomically */
 
 /* Default segment size of logs on simulated disks. Opening a log reads whole
-** segments, so small ones let members restart quickly; they also make segments
-** change often. */
+** segments, so small ones let members restart quickly; they also make the log
+** roll over to a new segment often. */
 #define SIM_SEGMENT_BYTES (128 * RAFT_KIB)
 
 /* Decides whether an unsynced change survives. Called once per change, in
@@ -42,7 +42,7 @@ struct sim_keep_policy {
 /* Keeps change i if bit i of 'mask' is set; from change 64 on the bits are
 ** derived from 'mask' with raft_mix. */
 struct sim_keep_mask {
-  struct sim_keep_policy policy; /* first member */
+  struct sim_keep_policy policy; /* must be the first field */
   uint64_t mask;
   uint32_t calls;       /* calls so far */
 };
@@ -60,7 +60,7 @@ struct sim_disk_counts {
   uint64_t changes;
   uint64_t writes;
   uint64_t syncs;
-  uint64_t failed;    /* requests that failed by a planned fault */
+  uint64_t failed;    /* requests failed by sim_disk_fail */
   uint64_t sectors_lost; /* unsynced sectors lost in crashes */
   uint64_t names_lost;
 };
@@ -99,7 +99,8 @@ void sim_disk_kill (struct sim_disk *disk);
 ** 'policy' keeps them. */
 void sim_disk_crash (struct sim_disk *disk, struct sim_keep_policy *policy);
 
-/* Whether the policy is being asked about a name, not about a file. */
+/* During a crash, returns true while the keep policy is deciding about a
+** directory change, and false while it is deciding about file contents. */
 bool sim_disk_asks_names (const struct sim_disk *disk);
 /* The number of unsynced changes. A crash calls the policy once for each. */
 uint32_t sim_disk_unsynced (const struct sim_disk *disk);
@@ -113,8 +114,9 @@ void sim_disk_release (struct sim_disk *disk, uint64_t process);
 
 /* ---- faults ------------------------------------------------------------ */
 
-/* Plans a fault: after 'after' more requests of that kind, one fails with
-** 'status'. There is one plan per kind; status 0 removes it. */
+/* Schedules a failure: the next 'after' requests of kind 'fault' run normally,
+** and the following request fails with 'status'. Only one failure can be
+** scheduled per kind. A status of 0 cancels it. */
 void sim_disk_fail (struct sim_disk *disk, enum sim_disk_fault fault,
                     uint64_t after, int status);
 /* Sets the policy that decides how much of a failed write or sync reaches the
@@ -123,8 +125,8 @@ void sim_disk_fail (struct sim_disk *disk, enum sim_disk_fault fault,
 void sim_disk_set_keep_policy (struct sim_disk *disk,
                                struct sim_keep_policy *policy);
 
-/* Sets how many bytes all files may have together; 0: unlimited. Existing
-** files stay, and can be written where they have allocated space. */
+/* Limits the total size of all files; 0 means unlimited. Existing files are
+** kept, and writes to space that is already allocated still succeed. */
 void sim_disk_set_capacity (struct sim_disk *disk, uint64_t bytes);
 uint64_t sim_disk_used (const struct sim_disk *disk);
 

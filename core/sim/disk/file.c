@@ -121,7 +121,8 @@ void sim_file_write (struct sim_file *file, uint64_t offset,
     if (policy == NULL || policy->keep (policy)) {
       struct sim_change *change = change_of (file, sector);
       extend (file, offset + part);
-      sim_sector_release (change->contents); /* so the sector needs no copy */
+      /* Drop this reference first, to avoid a copy-on-write of the sector. */
+      sim_sector_release (change->contents);
       change->contents
         = sim_sector_retain (sim_image_edit (&file->seen, sector));
       raft_copy_bytes (change->contents->bytes + within, data, part);

@@ -6,7 +6,8 @@
 **   changes  (sector, bytes) (sector, bytes)  in order, since the last sync
 **   stored   |sector| 0 0  | 0 0 |sector|     what survives power loss
 **
-** All three share their sectors, also with copies of the disk (image.h). */
+** These three structures share sectors with each other and with copies of the
+** disk (image.h). */
 
 #ifndef RAFT_SIM_DISK_FILE_H
 #define RAFT_SIM_DISK_FILE_H
@@ -29,7 +30,8 @@ struct sim_file {
   bool is_resized;           /* the new size is unsynced */
   bool is_same;              /* 'seen' equals 'stored' */
   uint64_t allocated;        /* bytes that count against the disk's capacity */
-  struct sim_file *previous_equal; /* its copy, while the disk is copied */
+  /* the copy of this file; used only while the disk is being copied */
+  struct sim_file *previous_equal;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -39,16 +41,18 @@ struct sim_file *sim_file_retain (struct sim_file *file);
 void sim_file_release (struct sim_file *file);
 struct sim_file *sim_file_copy (const struct sim_file *file);
 
-/* Begins a request: all that it writes to one sector is one change. */
+/* Begins a request. All writes of the request to the same sector count as a
+** single unsynced change. */
 void sim_file_begin (struct sim_file *file);
-/* Writes the sectors that 'policy' keeps; NULL: all. */
+/* Writes only the sectors that 'policy' keeps, or all sectors if it is NULL. */
 void sim_file_write (struct sim_file *file, uint64_t offset,
                      const uint8_t *data, size_t size,
                      struct sim_keep_policy *policy);
 void sim_file_resize (struct sim_file *file, uint64_t size);
 
 void sim_file_sync (struct sim_file *file);
-/* Makes the changes durable that 'policy' keeps, and drops the others. */
+/* Simulates a failed sync. Only the changes that 'policy' keeps become
+** durable. */
 void sim_file_sync_failed (struct sim_file *file,
                            struct sim_keep_policy *policy);
 /* Power loss: only changes that 'policy' keeps are left. */

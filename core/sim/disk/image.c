@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "base/panic.h"
 
-#define TABLE_SPARE 16 /* sectors that a new table has room to grow by */
+#define TABLE_SPARE 16 /* spare capacity of a new table, in sectors */
 
 struct sim_sector_table {
   size_t owners;

@@ -32,8 +32,7 @@ void sim_image_free (struct sim_image *image);
 /* Replaces the contents and the size of 'to' with those of 'from'. */
 void sim_image_share (struct sim_image *to, const struct sim_image *from);
 
-/* Returns the sector with that number for writing. The image is its only
-** owner. */
+/* Returns sector 'number' for writing, after copying it if it is shared. */
 struct sim_sector *sim_image_edit (struct sim_image *image, uint64_t number);
 /* Replaces the sector with that number, and retains the new one. */
 void sim_image_put (struct sim_image *image, uint64_t number,

@@ -21,7 +21,7 @@ struct sim_plan {
 };
 
 struct sim_disk {
-  struct port_fs port; /* first member */
+  struct port_fs port; /* must be the first field */
   bool is_made;        /* the directory exists */
   struct sim_names names;
   struct sim_handle *handles;
@@ -37,7 +37,7 @@ struct sim_disk {
   struct sim_plan plans[SIM_DISK_FAULTS];
   struct sim_keep_policy *policy;
   bool lies;           /* syncs have no effect */
-  bool asks_names; /* a crash is calling the policy for names, not for files */
+  bool asks_names; /* see sim_disk_asks_names */
   struct sim_disk_counts counts;
 };
 

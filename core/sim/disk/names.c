@@ -118,7 +118,8 @@ static struct sim_name_operation *add_operation (struct sim_names *names) {
   return &names->operations[names->count - 1];
 }
 
-/* Does not remove a name that has been given to another file since. */
+/* Applies an operation to a list of names. The old name is not removed if it
+** refers to another file by now. */
 static void apply (struct sim_entries *entries,
                    const struct sim_name_operation *operation) {
   if (operation->from[0] != '\0'

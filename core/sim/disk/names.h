@@ -2,10 +2,10 @@
 **
 ** names.h - the directory of a simulated disk.
 **
-** It has two sorted lists of names, one as a process sees them and one as they
-** would be after a power loss, and the unsynced creations, renames and
-** removals between them. Each entry and each operation holds a reference to
-** its file. */
+** The directory has two sorted lists of names: those visible to a process, and
+** those that would survive a power loss. It also lists the creations, renames
+** and removals that are not synced yet. Each entry and each operation holds a
+** reference to its file. */
 
 #ifndef RAFT_SIM_DISK_NAMES_H
 #define RAFT_SIM_DISK_NAMES_H
@@ -48,7 +48,7 @@ void sim_names_free (struct sim_names *names);
 
 struct sim_file *sim_entries_find (const struct sim_entries *entries,
                                    const char *name);
-/* Sets the file of a name, replacing another one; NULL removes the name. */
+/* Makes 'name' refer to 'file'. If 'file' is NULL, removes the name. */
 void sim_entries_set (struct sim_entries *entries, const char *name,
                       struct sim_file *file);
 

@@ -2,20 +2,21 @@
 **
 ** rot.c - damaging a file of a member that is not running.
 **
-** The disk must have no unsynced changes, because these could be what proves
-** the damage.
+** The disk must have no unsynced changes. Otherwise a crash could discard the
+** data by which recovery detects the damage.
 **
 ** A segment of the log is only damaged in ways that the log can distinguish
-** from the effects of a crash. A bit is flipped only before the last durable
-** batch, which proves that everything before it was complete. A file is
-** truncated below the size in its header. A file is removed only if a later
-** segment exists, and the first one only if a later segment has a batch (the
-** last two may have none). So a member with such damage must refuse to start
-** (faults/loss_limit.h), unless a snapshot may have the same entries.
+** from the effects of a crash. Bits are flipped only before the last durable
+** batch, because that batch proves that all earlier data was written
+** completely. A file is truncated below the size in its header. A file is
+** removed only if a later segment exists. The first segment is removed only if
+** a later segment contains a batch (the last two segments may be empty). So a
+** member with such damage must refuse to start (faults/loss_limit.h), unless a
+** snapshot may have the same entries.
 **
-** Other files are damaged anywhere. The member gets a lost snapshot from
-** others, provided that the name of the damaged one shows that it existed.
-** Unfinished files are made again. */
+** Other files may be damaged at any position. A member fetches a lost snapshot
+** from other members, provided that the damaged file's name is still there to
+** show that the snapshot existed. Unfinished files are recreated. */
 
 #include <string.h>
 
@@ -84,8 +85,8 @@ static size_t content_of (const uint8_t *batch) {
   return size;
 }
 
-/* The padding after a batch has no meaning, so a position in it is moved into
-** the contents of the batch. */
+/* Adjusts a bit position that falls into the padding after a batch so that it
+** hits the batch itself, because damage to padding has no effect. */
 static uint64_t place_in (const struct raft_buffer *bytes, uint64_t place) {
   size_t batch = WAL_SECTOR;
   size_t content;
@@ -133,8 +134,8 @@ static bool damage_other (struct sim_disk *disk, const char *name,
          && flip (disk, name, action->more % (bytes->size * 8));
 }
 
-/* Whether a snapshot may contain the entries of a segment. Not for the last
-** segment, which also stores the term and vote. */
+/* Whether a snapshot may contain the entries of a segment. Always false for the
+** last segment, because it also stores the term and vote. */
 static bool is_covered (const struct files *files, size_t which) {
   size_t at = files->segments;
   while (at < files->count

@@ -171,8 +171,8 @@ void sim_storage_set_back (struct sim_storage *storage, uint32_t number) {
                          storage->member->sim->options.disk_bytes);
 }
 
-/* A planned failure affects the next write or sync. Random failures have a
-** probability for each of the two. */
+/* Returns whether this write or sync fails, either as scheduled or at random.
+** Writes and syncs have separate failure probabilities. */
 static bool fails_now (struct sim_storage *storage,
                        const struct fs_request *request,
                        struct sim_subject subject) {

@@ -6,9 +6,9 @@
 ** requests in order; this layer decides when each one completes and whether it
 ** fails.
 **
-** To add a fault of single requests, add its rate to sim/options.h and its
-** outcome to sim/schedule/decision.h, and draw it in storage.c (see
-** SIM_DECISION_FAIL). To add one that lasts for a while, add its weight to
+** To add a fault that affects single requests, add its rate to sim/options.h
+** and its outcome to sim/schedule/decision.h, and draw it in storage.c (see
+** SIM_DECISION_FAIL). To add a fault that lasts for a while, add its weight to
 ** sim/options.h and its start and end to sim/schedule/action.h, and choose it
 ** in sim/faults/nemesis.c (see SIM_ACTION_SLOW). */
 
@@ -21,7 +21,7 @@
 
 /* Which unsynced changes survive a crash. */
 enum sim_keep {
-  SIM_KEEP_SOME, /* each one at random */
+  SIM_KEEP_SOME, /* each change survives at random */
   SIM_KEEP_NOTHING,
   SIM_KEEP_EVERYTHING,
   SIM_KEEP_CONTENTS /* changes to files, but not to names */
@@ -46,11 +46,13 @@ struct sim_storage {
   raft_time slow_us; /* added to the duration of each sync */
   raft_time slow_until; /* end of the last sync that 'slow_us' delayed */
   uint32_t losses; /* number of crashes and failures so far */
-  /* unsynced changes decided in the current crash or failure */
+  /* number of unsynced changes kept or dropped so far in the current crash or
+  ** failure */
   uint32_t decided;
   enum sim_keep keeps; /* what survives a crash */
-  /* Copies after earlier syncs, oldest first, for the fault set_back. If there
-  ** are too many, every other one is dropped, and fewer are made. */
+  /* Copies of the disk taken after earlier syncs, oldest first, for the
+  ** rollback fault (faults/set_back.h). When the array is full, every second
+  ** copy is dropped and copies are taken less often. */
   struct sim_older older[SIM_OLDER_MAX];
   uint32_t older_count;
   uint32_t older_pause; /* syncs from one copy to the next */
@@ -66,14 +68,17 @@ int sim_storage_init (struct sim_storage *storage,
 void sim_storage_free (struct sim_storage *storage);
 /* Performs the oldest request. 'number' is the tag of its event. */
 void sim_storage_step (struct sim_storage *storage, uint64_t number);
-/* Performs all pending requests at once, to make a directory. */
+/* Performs all pending requests immediately. Used while a member's data
+** directory is initialised. */
 void sim_storage_drain (struct sim_storage *storage);
-/* Whether older copies are kept. A replayed schedule may need them, whatever
-** its options. */
+/* Returns whether old copies of disks are kept for the rollback fault. A replay
+** keeps them regardless of its options, because the schedule may contain a
+** rollback. */
 bool sim_storage_keeps_older (const struct simulation *sim);
 /* Replaces the disk by the older copy 'number'. The process must be down. */
 void sim_storage_set_back (struct sim_storage *storage, uint32_t number);
-/* Power loss, or the end of the process. Both drop pending requests. */
+/* Simulate a power loss and a killed process, respectively. Both functions drop
+** pending requests. */
 void sim_storage_crash (struct sim_storage *storage);
 void sim_storage_kill (struct sim_storage *storage);
 

@@ -15,7 +15,8 @@
 bool sim_loss_may_damage (const struct simulation *sim, raft_id member) {
   const struct sim_member *victim = sim->members[member];
   return !victim->is_wiped && !victim->is_damaged
-         && !sim->nemesis->has_changed   /* the next majority is not known */
+         /* after a configuration change, future majorities are unknown */
+         && !sim->nemesis->has_changed
          && (sim->nemesis->losses + 1) * 2 < sim->options.members;
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** nemesis.c - drawing, starting and ending random faults. */
+** nemesis.c - selecting, starting and ending random faults. */
 
 #include "sim/faults/nemesis.h"
 
@@ -48,8 +48,8 @@ static raft_time length (struct sim_nemesis *nemesis) {
   return 1 + draw (nemesis, nemesis->sim->options.fault_length_us + 1);
 }
 
-/* Selects the leader in half of the cases, since its faults have the largest
-** effect, otherwise any member. */
+/* Selects the member that a fault hits. Half of the time this is the leader,
+** where faults have the largest effect. Otherwise it is a random member. */
 static struct sim_member *victim (struct sim_nemesis *nemesis) {
   struct simulation *sim = nemesis->sim;
   struct sim_member *leader
@@ -292,7 +292,8 @@ static void lose_names (struct sim_nemesis *nemesis,
   restart_later (nemesis, SIM_FAULT_lost_entry, member);
 }
 
-/* While this is on, syncs succeed but make nothing durable. */
+/* Enables or disables a fault in which syncs report success without making
+** anything durable. */
 static void lie (struct sim_nemesis *nemesis, struct sim_member *member,
                  bool is_on) {
   struct sim_action action = { .kind = SIM_ACTION_LIE,
@@ -330,7 +331,8 @@ static void end_slow_link (struct sim_nemesis *nemesis, uint64_t tag) {
   sim_act (nemesis->sim, &action);
 }
 
-/* Delays all messages, those of clients too. 0: ends the delays. */
+/* Delays all messages, including client traffic. A delay of 0 ends the
+** fault. */
 static void slow_network (struct sim_nemesis *nemesis, raft_time delay) {
   struct sim_action action = { .kind = SIM_ACTION_SLOW_LINK, .value = delay };
   action.from = action.to = all_members (nemesis) | bit (0);

@@ -12,7 +12,8 @@
 
 #include "sim/simulation.h"
 
-/* The name of each fault is also the option with its weight. */
+/* Each fault has an option of the same name that sets its relative
+** frequency. */
 #define SIM_FAULTS(X)                                                       \
   X(crash) X(crash_all) X(kill) X(split) X(isolate) X(bridge) X(ring)       \
   X(one_way) X(deaf) X(client_cut) X(pause) X(reset) X(disk_failure)        \
@@ -22,7 +23,7 @@
   X(upgrade) X(short_memory)
 
 enum sim_fault {
-  SIM_FAULT_NEXT = 0, /* draws the next fault */
+  SIM_FAULT_NEXT = 0, /* selects the next fault */
 #define X(name) SIM_FAULT_##name,
   SIM_FAULTS (X)
 #undef X
@@ -57,7 +58,8 @@ void sim_nemesis_start (struct sim_nemesis *nemesis);
 void sim_nemesis_handle (struct sim_nemesis *nemesis,
                          struct sim_event *event);
 
-/* operator.c: ask the leader for random members, or for a transfer. */
+/* Ask the leader for a random membership change and for a leadership transfer,
+** respectively (operator.c). */
 void sim_nemesis_change (struct sim_nemesis *nemesis);
 void sim_nemesis_transfer (struct sim_nemesis *nemesis);
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** operator.c - random requests of operators: other members, another leader. */
+** operator.c - random membership changes and leadership transfers. */
 
 #include "raft/membership.h"
 #include "sim/check/check.h"
@@ -8,15 +8,15 @@
 #include "sim/member/member.h"
 #include "sim/schedule/action.h"
 
-/* Which losses a cluster survives depends on who votes. So a run has either
-** configuration changes or lost data. */
+/* A run never combines configuration changes with data loss, because the set of
+** voters determines which losses the cluster can survive. */
 static bool may_change (const struct sim_nemesis *nemesis) {
   return nemesis->losses == 0 && nemesis->sim->counters.wipes == 0;
 }
 
-/* Keeps most members as they are; some are added, removed, or change between
-** voter and learner. A removed member is never added again, so a long run ends
-** with few members. */
+/* Requests a random configuration that adds, removes, promotes or demotes a few
+** members. A removed member is never added again, so a long run ends with few
+** members. */
 void sim_nemesis_change (struct sim_nemesis *nemesis) {
   struct simulation *sim = nemesis->sim;
   struct sim_member *leader = simulation_leader (sim);

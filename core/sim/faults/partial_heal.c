@@ -10,7 +10,8 @@
 /* the scope of this file's random numbers; the nemesis uses scope 0 */
 #define SCOPE_PARTIAL_HEAL 1
 #define FLAP_ONE_IN 8
-/* mean time between two changes: 8 steps of 50 ms, see run.c */
+/* mean time between two link changes of a flapping member: 8 steps of 50 ms
+** (see run.c) */
 #define FLAP_MEAN_US (400 * RAFT_MILLISECOND)
 
 static uint64_t draw (struct simulation *sim, uint64_t bound) {
@@ -62,8 +63,8 @@ static bool has_requested_change (const struct sim_member *member) {
   return status.ordered;
 }
 
-/* The set of voters, or 0 when it is not certain: when logs differ about it,
-** or a change is under way or requested. */
+/* Returns the set of voters. Returns 0 if the members' logs disagree about the
+** voters, or if a configuration change is requested or in progress. */
 static uint32_t settled_voters (const struct simulation *sim) {
   uint32_t voters = 0;
   for (raft_id id = 1; id <= sim->member_count; id++) {
@@ -117,8 +118,8 @@ static void set_blocked (struct simulation *sim, raft_id from, raft_id to,
   }
 }
 
-/* Blocks or unblocks the links between 'one' and all members from 'first'; 0
-** stands for all clients. */
+/* Blocks or unblocks the links between 'one' and all members with an id of at
+** least 'first'. Id 0 stands for all clients. */
 static void isolate (struct simulation *sim, raft_id one, raft_id first,
                      bool is_blocked) {
   for (raft_id other = first; other <= sim->member_count; other++) {
@@ -186,7 +187,7 @@ static void apply_fault (struct simulation *sim, raft_id id) {
     case SIM_HEAL_RINGED:
       isolate_but_neighbours (sim, id);
       break;
-    default: /* flapping begins with the first step */
+    default: /* sim_partial_heal_step starts the flapping */
       break;
   }
 }
@@ -199,9 +200,9 @@ void sim_partial_heal_begin (struct simulation *sim) {
                     ? SIM_HEAL_ALL
                     : (enum sim_heal)(1 + draw (sim, SIM_HEAL_SOME - 1));
   }
-  /* A flapping leader would stay leader if its check quorum lasted longer than
-  ** its partitions, and answer clients slowly. So such a member stays cut
-  ** off. */
+  /* If the check-quorum timeout is longer than the partitions, a flapping
+  ** leader never steps down and serves clients slowly. In that case, cut the
+  ** members off permanently instead. */
   if (state->heal == SIM_HEAL_FLAPPING
       && sim->options.check_quorum_us > FLAP_MEAN_US) {
     state->heal = SIM_HEAL_SILENT;

@@ -2,10 +2,10 @@
 **
 ** partial_heal.h - healing only a majority after the fault phase.
 **
-** The other members keep a fault for ever, and the healed majority must still
-** make progress: it can reach each other and all clients. See Howard and
-** Abraham, "Raft does not guarantee liveness in the face of network faults",
-** 2020.
+** The remaining ("unhealed") members keep a fault permanently. The healed
+** members can reach each other and all clients, so they must still make
+** progress. See Howard and Abraham, "Raft does not guarantee liveness in the
+** face of network faults", 2020.
 **
 ** The selection depends on the seed alone and not on earlier random faults, so
 ** that a replayed schedule ends in the same way. */

@@ -2,10 +2,10 @@
 **
 ** set_back.c - members that restart with an older copy of their disk.
 **
-** The check does not ask the replicas what they know. It records the position
-** in each message that an engine has handled. A position older than
-** NOTED_AFTER must survive a restart of the receiver, unless its disk was slow
-** or full. */
+** The check does not rely on the replicas' own bookkeeping. It records the
+** sender's log position from each message that an engine has handled. A
+** receiver must remember a position across a restart if the position arrived at
+** least NOTED_AFTER earlier, unless the receiver's disk was slow or full. */
 
 #include "sim/faults/set_back.h"
 
@@ -74,8 +74,9 @@ static bool may_stop (const struct sim_member *member) {
          || member->arena.fail_at != 0;
 }
 
-/* Whether another member knows that the copy is older, and all others are up
-** and connected. Then the member must detect that its disk was set back. */
+/* Returns whether member 'id' must detect a rollback of its disk to 'batch'.
+** That requires that some member knows of a later batch, and that all other
+** members are up and connected. */
 static bool is_noticed (const struct simulation *sim, raft_id id,
                         uint64_t batch) {
   raft_time slowest = sim->options.election_us == 0 ? ROUND_TRIP_MAX : 0;
@@ -103,7 +104,8 @@ bool sim_set_back (struct simulation *sim, struct sim_member *member,
                                .target = (uint32_t)member->id,
                                .value = number };
   if (number >= storage->older_count || member->replica == NULL
-      || storage->slow_us != 0 || may_stop (member) /* it must start soon */
+      /* the member must be able to restart promptly */
+      || storage->slow_us != 0 || may_stop (member)
       || !sim_loss_may_damage (sim, member->id)
       || !is_noticed (sim, member->id, storage->older[number].batch)) {
     return false;

@@ -2,9 +2,9 @@
 **
 ** set_back.h - members that restart with an older copy of their disk.
 **
-** Invariant: such a member handles no message if another one that is up and
-**            connected knows what it has lost. No other member stops with
-**            RAFT_EROLLED_BACK. */
+** Invariant: a member that was rolled back handles no message if a running,
+** connected member knows of log data that the rollback has removed. Members
+** that were not rolled back never stop with RAFT_EROLLED_BACK. */
 
 #ifndef RAFT_SIM_FAULTS_SET_BACK_H
 #define RAFT_SIM_FAULTS_SET_BACK_H
@@ -13,11 +13,12 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* The engine of 'member' has handled the message in 'event'. */
+/* To be called after the engine of 'member' has handled the message in
+** 'event'. */
 void sim_set_back_on_message (struct simulation *sim,
                               struct sim_member *member,
                               const struct sim_event *event);
-/* The process of the member has ended. */
+/* To be called when the member's process has ended. */
 void sim_set_back_on_end (struct sim_member *member);
 /* Restarts a member with the older copy 'number' of its disk, provided that the
 ** member must detect the rollback. Otherwise returns false. */

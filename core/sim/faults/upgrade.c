@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** upgrade.c - random upgrades, and what goes wrong around them. */
+** upgrade.c - random machine upgrades and related faults. */
 
 #include "sim/faults/upgrade.h"
 
@@ -18,10 +18,11 @@ bool sim_has_editions (const struct simulation *sim) {
          && sim->options.format >= 2;
 }
 
-/* Once version 1 is committed the machine's file must not matter, so it changes
-** with each start. A member without the file may stop if its snapshot is older
-** than version 1. A member with a renamed file may stop too, if it is removed
-** and then still receives version 1. */
+/* Once machine version 1 is committed, members take the code from the log. To
+** verify that, the local machine file is changed at each start. A member
+** without the file may stop if its snapshot is older than version 1. A member
+** with a renamed file may stop too, if it is removed and then still receives
+** version 1. */
 enum sim_edition sim_upgrade_file (struct sim_member *member) {
   struct simulation *sim = member->sim;
   uint64_t turn = (member->process + member->id) % 3;
@@ -37,7 +38,8 @@ enum sim_edition sim_upgrade_file (struct sim_member *member) {
   return turn == 1 ? SIM_EDITION_THIRD : SIM_EDITION_FIRST;
 }
 
-/* A single voter has no other state to compare its conversion with. */
+/* The nondeterministic edition (UNSTEADY) is used only with several voters,
+** because a single voter cannot detect that conversions differ. */
 void sim_upgrade_draw (struct simulation *sim) {
   struct sim_member *leader = simulation_leader (sim);
   struct sim_action action = { .kind = SIM_ACTION_UPGRADE };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** upgrade.h - random upgrades, and what goes wrong around them: files that
-** change, conversions without memory or without an end. */
+** upgrade.h - random machine upgrades and related faults: changed machine
+** files, and state conversions that run out of memory or never finish. */
 
 #ifndef RAFT_SIM_FAULTS_UPGRADE_H
 #define RAFT_SIM_FAULTS_UPGRADE_H
@@ -9,7 +9,7 @@
 #include "sim/member/editions.h"
 #include "sim/simulation.h"
 
-/* For which conversions a member lacks memory. */
+/* Selects which state conversions run out of memory on a member. */
 enum sim_shortage {
   SIM_SHORT_OFF,
   SIM_SHORT_COPY, /* conversions that keep the old state open */
@@ -20,12 +20,13 @@ RAFT_HIDDEN_BEGIN
 
 /* Whether the members run the machine of sim/member/editions.h. */
 bool sim_has_editions (const struct simulation *sim);
-/* The file with which the member's process starts. */
+/* Returns the edition that the member's machine file contains at this start. */
 enum sim_edition sim_upgrade_file (struct sim_member *member);
 
 /* Asks the leader for a random upgrade. */
 void sim_upgrade_draw (struct simulation *sim);
-/* Begins a random shortage of memory, or ends it and restarts the member. */
+/* Makes the member's state conversions run out of memory. If 'is_on' is false,
+** ends that fault and restarts the member. */
 void sim_shortage_set (struct sim_member *member, bool is_on);
 
 /* Whether the machine is still busy with this request. */

@@ -11,7 +11,7 @@
 #include "wire/rpc.h"
 #include "wire/value.h"
 
-/* id of requests other than upgrades, which have higher ids */
+/* request id of all admin requests except upgrades, which use higher ids */
 #define ORDER_ID 1
 
 static struct raft_buffer begin (void) {
@@ -74,8 +74,8 @@ static void request_members (struct sim_member *member, uint32_t voters,
   request_admin (member, "set_members", &params);
 }
 
-/* Requests the change as an operator would who has seen another configuration:
-** a random older one, or the next. The member must refuse at once. */
+/* Requests the change with a wrong expected configuration index, either too old
+** or too new. The member must refuse the request immediately. */
 static void request_with_wrong_index (struct sim_member *member,
                                       uint32_t voters, uint32_t learners) {
   struct simulation *sim = member->sim;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** admin_request.h - requests of an operator to a running member, as through
-** admin.sock.
+** admin_request.h - simulates the requests that an operator sends to a running
+** member through admin.sock.
 **
 ** The answer is only counted; the effect is visible in the member's status. A
 ** member that is down, recovering or paused does not receive the request. */
@@ -22,7 +22,8 @@ void sim_admin_set_members (struct sim_member *member, uint32_t voters,
 void sim_admin_transfer (struct sim_member *member, raft_id to);
 /* Asks for a snapshot of the state machine. */
 void sim_admin_snapshot (struct sim_member *member);
-/* The action's bytes are encoded code, or the name of an edition. */
+/* Asks for a machine upgrade. action->bytes holds either the encoded code or
+** the name of an edition (editions.h). */
 void sim_admin_upgrade (struct sim_member *member,
                         const struct sim_action *action);
 void sim_admin_on_answer (struct sim_member *member,

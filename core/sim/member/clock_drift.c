@@ -7,8 +7,8 @@
 
 #include "base/panic.h"
 
-/* Longer waits are converted without drift, because the product would
-** overflow. Their events may be early. */
+/* Waits longer than this are converted without drift, because the
+** multiplication would overflow. Their events may therefore fire early. */
 #define FAR ((raft_time)1 << 42)
 
 void sim_drift_init (struct sim_drift *drift, raft_time now) {

@@ -18,7 +18,7 @@
 struct sim_drift {
   uint64_t rate; /* microseconds of this clock per second of simulated time */
   raft_time since;   /* simulated time at which this rate began */
-  raft_time from;    /* what the clock showed at that time */
+  raft_time from;    /* the reading of this clock at 'since' */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** editions.c - the register machine with versions. It also asserts that the
-** member keeps the order of requests that port/machine.h promises. */
+** member sends requests in the order that port/machine.h promises. */
 
 #include "sim/member/editions.h"
 

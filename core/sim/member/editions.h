@@ -2,13 +2,15 @@
 **
 ** editions.h - the register machine with versions, for runs with upgrades.
 **
-** Its code is only a name, that of an edition. The state is the registers and
-** a *lineage*, which each conversion changes. Every answer shows both:
+** The "code" of this machine is just the name of an edition, which selects a
+** behaviour from enum sim_edition. The state consists of the registers and a
+** "lineage", a number that every state conversion changes. Every answer has
+** this form:
 **
 **   [version, edition, lineage, answer of the registers]
 **
-** So a command that is applied with other code, or after a conversion too many
-** or too few, has another result. */
+** A command therefore gives a different result if it is applied with the wrong
+** code, or if a conversion was skipped or repeated. */
 
 #ifndef RAFT_SIM_MEMBER_EDITIONS_H
 #define RAFT_SIM_MEMBER_EDITIONS_H
@@ -17,10 +19,11 @@
 #include "wire/rpc.h"
 
 enum sim_edition {
-  SIM_EDITION_FIRST,    /* the members' own file */
-  SIM_EDITION_SECOND,   /* version 1 of a log without commands */
+  SIM_EDITION_FIRST,    /* the code in the members' machine file */
+  SIM_EDITION_SECOND,   /* becomes version 1 if the log has no commands yet */
   SIM_EDITION_THIRD,
-  SIM_EDITION_IN_PLACE, /* cannot be converted beside the old state */
+  /* its conversion requires closing the old state first */
+  SIM_EDITION_IN_PLACE,
   SIM_EDITION_RAISES,   /* its conversion raises an error */
   SIM_EDITION_ENDLESS,  /* its conversion never ends */
   SIM_EDITION_UNSTEADY, /* its conversion differs between members */
@@ -30,7 +33,8 @@ enum sim_edition {
 
 RAFT_HIDDEN_BEGIN
 
-/* Makes a machine whose own file is 'file'. NULL: out of memory. */
+/* Creates a machine that behaves as if its local file contained the edition
+** 'file'. Returns NULL if out of memory. */
 struct machine *sim_editions_new (raft_id member, enum sim_edition file);
 
 const char *sim_edition_name (enum sim_edition edition);

@@ -25,7 +25,7 @@ struct sim_machine {
   struct machine_request *last;
   raft_time busy_until;
   uint64_t dies_in; /* the Nth request from now on fails; 0: none */
-  unsigned shortage; /* enum sim_shortage; outlasts the process */
+  unsigned shortage; /* enum sim_shortage; survives restarts */
   bool lacks_file;   /* version 1's file is missing: the process may stop */
   /* The answer to the last request for an upgrade (admin_request.c). */
   uint32_t upgrade_id;

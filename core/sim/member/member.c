@@ -67,7 +67,7 @@ void sim_member_drift (struct sim_member *member, bool is_slower,
   sim->counters.drifts += parts > 0;
   sim_trace_fields (sim, RAFT_TRACE_SIM_DRIFT, member->id, fields);
   sim_drift_set (&member->drift, sim->now, is_slower, parts);
-  /* the deadline is at another simulated time now */
+  /* The new rate moves the member's deadline in simulated time. */
   sim_member_settle (member);
 }
 
@@ -115,8 +115,8 @@ static void describe_cluster (struct simulation *sim,
   }
 }
 
-/* A spare member is not in the first configuration. It joins with the first
-** log entry of the others. */
+/* A spare member is not in the first configuration. It is initialised with the
+** same first log entry as the founding members. */
 static int init_or_join (const struct wal_options *options, raft_id id,
                          const struct wire_configuration *value) {
   struct raft_buffer first;
@@ -409,7 +409,8 @@ void sim_member_wipe (struct sim_member *member) {
   }
 }
 
-/* From now on the member counts as one whose data is lost, like a wiped one. */
+/* After the rollback, the member is treated as having lost its data, like a
+** wiped member. */
 bool sim_member_set_back (struct sim_member *member, uint64_t number) {
   raft_assert (member->replica == NULL);
   if (number >= member->storage.older_count) {
@@ -532,9 +533,9 @@ void sim_member_handle (struct sim_member *member, struct sim_event *event) {
   }
 }
 
-/* If the deadline moved to a later time, the queued event stays. It then comes
-** too early once, which is cheaper than moving it in the heap after each
-** event. */
+/* If the deadline is postponed, the queued timer event is left in place and
+** fires too early once. That is cheaper than moving the timer in the heap after
+** every event. */
 static void set_deadline (struct sim_member *member) {
   struct simulation *sim = member->sim;
   raft_time deadline = replica_deadline (member->replica);

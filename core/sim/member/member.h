@@ -28,7 +28,8 @@ enum sim_member_state {
   SIM_MEMBER_STOPPED  /* stopped by itself, or failed to open */
 };
 
-/* What a member must know of another member's log (faults/set_back.c). */
+/* What a member is expected to remember about another member's log position
+** (faults/set_back.c). */
 struct sim_known {
   uint64_t batch;   /* the newest batch that a message has reported */
   uint64_t durable; /* the batch that is still known after a restart */
@@ -70,7 +71,8 @@ struct sim_member {
   struct port_clock clock;
   struct raft_tracer tracer;
   struct sim_event time_event;
-  bool is_set_back;     /* its disk is an older copy, as others must know */
+  /* its disk was rolled back, and other members are expected to know that */
+  bool is_set_back;
   struct sim_known known[SIM_MEMBERS_MAX + 1]; /* by member */
   /* By member: the incarnation that this process has accepted; 0: none. */
   uint64_t greeted[SIM_MEMBERS_MAX + 1];
@@ -79,7 +81,7 @@ struct sim_member {
   uint32_t backlog_messages;
   /* time of its last random number, for option bits_by_time */
   raft_time drawn_at;
-  uint64_t drawn; /* random numbers drawn at that time before the last one */
+  uint64_t drawn; /* number of earlier random draws at the time 'drawn_at' */
   int stop_status;
   struct raft_detail stop_detail;
 };
@@ -91,8 +93,8 @@ RAFT_HIDDEN_BEGIN
 int sim_member_new (struct simulation *sim, raft_id id);
 void sim_member_free (struct sim_member *member);
 
-/* Starts the process, which begins by reading its log. Does nothing if it
-** runs. */
+/* Starts the process, which begins by reading its log. Does nothing if the
+** process is already running. */
 void sim_member_start (struct sim_member *member);
 /* Power loss: the disk keeps any subset of the unsynced changes. */
 void sim_member_crash (struct sim_member *member);
@@ -113,8 +115,8 @@ void sim_member_wipe (struct sim_member *member);
 bool sim_member_set_back (struct sim_member *member, uint64_t number);
 
 /* Damages a file as the action says: flips a bit, truncates or removes it.
-** Returns false if no file was damaged that the member needs. The process must
-** be down. */
+** Returns false if the damage affected none of the files that the member needs.
+** The process must be down. */
 bool sim_member_rot (struct sim_member *member,
                      const struct sim_action *action);
 /* Whether the member must run and take part after all faults have ended. */

@@ -10,13 +10,14 @@ struct wire_version sim_member_build (const struct sim_member *member) {
   const struct sim_options *sim = &member->sim->options;
   struct wire_version version = wire_version_of_format (sim->format);
   if (sim->idle_after_us == 0) {
-    /* Recorded runs without that option contain greetings without this bit. */
+    /* Omit the feature bit, so that greetings stay identical to those in runs
+    ** that were recorded without idle_after_us. */
     version.features &= ~(uint64_t)WIRE_FEATURE_IDLE;
   }
   if (member->process <= 1 && ((sim->older >> member->id) & 1) != 0) {
     version.features = 0;
   } else if (sim->features != 0) {
-    version.protocol++; /* it still supports the protocol before */
+    version.protocol++; /* the previous protocol remains supported */
     version.features |= sim->features;
   }
   return version;

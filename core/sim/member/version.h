@@ -2,11 +2,12 @@
 **
 ** version.h - members that run different versions of luaraft.
 **
-** A member can simulate the version before this one, which had no features
-** (option older), or a later one with more (option features). Features are
-** switched on when all members have announced them. A spare member that is
-** added later may lack such a feature: then the others refuse it, or it stops.
-** Both are correct, so the checks do not expect such a member to take part. */
+** A member can simulate an earlier luaraft version that has no optional
+** features (option 'older'), or a future version with additional features
+** (option 'features'). Features are switched on when all members have announced
+** them. A spare member that is added later may lack such a feature: then the
+** others refuse it, or it stops. Both are correct, so the checks do not expect
+** such a member to take part. */
 
 #ifndef RAFT_SIM_MEMBER_VERSION_H
 #define RAFT_SIM_MEMBER_VERSION_H
@@ -22,8 +23,8 @@ struct wire_version sim_member_build (const struct sim_member *member);
 /* Whether the member could lack a feature that the others have switched on. */
 bool sim_member_may_lack_features (const struct simulation *sim,
                                    raft_id member);
-/* Whether the member lacks such a feature now. That ends when it restarts as a
-** newer version. */
+/* Returns whether the member currently lacks a feature that the others have
+** enabled. It gains the feature when it restarts with a newer version. */
 bool sim_member_lacks_features (const struct sim_member *member);
 
 RAFT_HIDDEN_END

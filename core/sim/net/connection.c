@@ -3,9 +3,9 @@
 ** connection.c - connections between clients and members.
 **
 ** Messages may be delayed, duplicated and reordered, as the interface
-** port/net.h allows. If one is lost, so are all that follow it in either
-** direction, as when a middlebox drops a TCP connection: no end of it is
-** notified. */
+** port/net.h allows. If a message is lost, all later messages in both
+** directions are lost too, and neither side is notified. This models a
+** middlebox that silently drops a TCP connection. */
 
 #include <string.h>
 
@@ -22,7 +22,8 @@ struct sim_connection *sim_connection_find (struct sim_net *net,
   return number != 0 && connection->number == number ? connection : NULL;
 }
 
-/* The next subject of that kind between a client and a member. */
+/* Returns the key ("subject", schedule/decision.h) for the next random decision
+** of this kind between a client and a member. */
 static struct sim_subject next_subject (struct sim_net *net,
                                         enum sim_subject_kind kind,
                                         uint32_t client, raft_id member) {
@@ -171,8 +172,8 @@ void sim_connection_reply (struct sim_net *net, uint64_t number,
   }
 }
 
-/* Reports the end of the connection 'number', or with number 0 the failure of
-** the dial 'attempt'. */
+/* Notifies the client that connection 'number' has closed. If 'number' is 0,
+** reports instead that the dial 'attempt' has failed. */
 static void disconnect (struct sim_net *net, uint32_t client,
                         unsigned endpoint, uint64_t number, uint64_t attempt,
                         enum net_down why) {
@@ -200,7 +201,7 @@ void sim_connection_hang_up (struct sim_net *net, uint64_t number) {
   }
 }
 
-/* Returns the number of slots, from the first, that may have a connection. */
+/* Returns how many slots at the start of the connection table may be in use. */
 static size_t used_slots (const struct sim_net *net) {
   return net->next_connection < SIM_CONNECTIONS_MAX
            ? (size_t)net->next_connection : SIM_CONNECTIONS_MAX;
@@ -215,8 +216,8 @@ void sim_connection_on_process_end (struct sim_net *net, raft_id member) {
   }
 }
 
-/* As when a middlebox drops the connections: each end is notified separately,
-** and messages on their way are lost. */
+/* Resets all client connections of a member. Each end is notified separately,
+** and messages in flight are lost. */
 void sim_connection_reset (struct sim_net *net, raft_id member) {
   const uint64_t fields[4] = { RAFT_ID_NONE, member };
   sim_trace_fields (net->sim, RAFT_TRACE_SIM_RESET, RAFT_ID_NONE, fields);

@@ -14,8 +14,8 @@
 #include "sim/trace/trace.h"
 #include "wire/greeting.h"
 
-/* The arrival time of a dial or of the end of a link. It may overtake
-** messages. */
+/* Returns the arrival time of a connect or disconnect event. These events may
+** overtake messages. */
 static raft_time dial_delay (struct sim_net *net, enum sim_subject_kind kind,
                              raft_id from, raft_id to) {
   raft_time ignored = 0;
@@ -42,7 +42,8 @@ static void push_link_down (struct sim_net *net, struct sim_member *member,
   sim_queue_push (&sim->queue, event, time);
 }
 
-/* 'answered' is the member whose greeting is answered; 0: none. */
+/* Encodes the member's greeting. If it is a reply, 'answered' is the member
+** that dialled, and otherwise 0. */
 static const struct raft_buffer *encode_greeting (struct sim_member *member,
                                                   raft_id answered) {
   struct sim_greeting *last = &member->sim->net->greetings[member->id];
@@ -217,7 +218,8 @@ static int check_greeting (struct sim_net *net, struct sim_member *member,
     if (status == RAFT_EWIPED) {
       sim->counters.wiped_refused++;
     } else if (status != RAFT_ENOMEM && !is_removed (sim, status)
-               && !(status == RAFT_ECLOSED && member->is_wiped) /* it stops */
+               /* a wiped member may be stopping */
+               && !(status == RAFT_ECLOSED && member->is_wiped)
                && !is_outdated (member, &greeting, status)) {
       sim_violate (sim, "greeting", "member %llu refuses member %u: %s",
                    (unsigned long long)member->id, event->source,
@@ -359,9 +361,9 @@ void sim_net_reset (struct sim_net *net, raft_id from, raft_id to) {
   }
 }
 
-/* The links of the process itself are gone at once. The other members get an
-** end of file. If that is lost in a partition, they notice the end by a
-** timeout. */
+/* Closes the links of a process that has ended. The other members receive an
+** end of file. If a partition blocks the end of file, their links time out
+** instead. */
 void sim_net_on_process_end (struct sim_net *net, raft_id id) {
   struct simulation *sim = net->sim;
   for (raft_id other = 1; other <= sim->member_count; other++) {

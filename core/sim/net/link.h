@@ -14,7 +14,7 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* The replica needs a link to 'to', or no longer needs it. */
+/* Records whether the replica needs a link to member 'to'. */
 void sim_link_set_wanted (struct sim_net *net, struct sim_member *from,
                           raft_id to, bool is_wanted);
 /* Dials all members that the replica needs, after its process has opened. */

@@ -112,7 +112,8 @@ raft_time sim_net_arrival (struct sim_net *net, struct sim_subject subject,
   return time;
 }
 
-/* If messages may be reordered, copies may be delayed by as much. */
+/* If reordering is enabled, a duplicate may be delayed as long as a reordered
+** message. */
 raft_time sim_net_copy (struct sim_net *net, struct sim_subject subject) {
   const struct sim_options *options = &net->sim->options;
   raft_time late
@@ -195,8 +196,8 @@ static void send_now (struct sim_net *net, struct sim_member *from,
   if (flip > 0) {
     flip_bits (event, flip);
   }
-  /* A probe delays no other message, so schedules that were recorded without
-  ** probes keep their times. */
+  /* A probe message never delays other messages, so schedules that were
+  ** recorded without probes replay with the same timing. */
   time = sim_net_arrival (net, subject, net->slow[from->id][to],
                           is_probe ? &unchanged : arrived);
   sim_queue_push (&sim->queue, event, time);

@@ -33,7 +33,7 @@ struct sim_link {
   raft_time dialled;     /* when that dial began */
   /* arrival time of the latest message that was not reordered */
   raft_time arrived;
-  uint32_t under_way;    /* messages that are on their way */
+  uint32_t under_way;    /* number of messages in flight */
   struct sim_event *redial;
 };
 
@@ -49,7 +49,8 @@ struct sim_connection {
   raft_time requested;   /* arrival time of the latest request */
 };
 
-/* The last greeting of a member. Redials mostly send the same one again. */
+/* Caches the last encoded greeting of a member, because most redials send the
+** same greeting again. */
 struct sim_greeting {
   struct wire_greeting fields;
   struct raft_buffer bytes;
@@ -58,18 +59,18 @@ struct sim_greeting {
 struct sim_net {
   struct simulation *sim;
   struct sim_link links[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
-  /* How many faults block messages from row to column. Row and column 0 stand
-  ** for all clients. */
+  /* blocked[from][to] counts the faults that block this direction. Index 0
+  ** stands for all clients. */
   uint8_t blocked[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
-  /* Additional delay in microseconds, by row and column in the same way. */
+  /* Additional delay in microseconds, indexed like 'blocked'. */
   raft_time slow[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
   struct sim_greeting greetings[SIM_MEMBERS_MAX + 1];
   struct sim_connection connections[SIM_CONNECTIONS_MAX];
   uint64_t next_connection;
-  /* messages sent between members so far; numbers them in the trace */
+  /* number of messages sent between members; provides their ids in the trace */
   uint64_t messages;
   uint64_t sending;      /* number of the current message; 0: not recorded */
-  struct wire_envelope envelope; /* of the current message */
+  struct wire_envelope envelope; /* envelope of the current message */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -102,12 +103,13 @@ void sim_net_on_process_end (struct sim_net *net, raft_id member);
 void sim_net_handle (struct sim_net *net, struct sim_member *member,
                      struct sim_event *event);
 
-/* To be called for an event that is dropped: notifies the sender of a dial. */
+/* To be called when an event is dropped. If the event is a dial, its sender is
+** notified. */
 void sim_net_drop (struct sim_net *net, const struct sim_event *event);
 
 /* ---- clients (connection.c) -------------------------------------------- */
 
-/* Calls of a client. 'client' is its number. */
+/* Functions called by clients. 'client' is the number of the calling client. */
 void sim_connection_dial (struct sim_net *net, uint32_t client,
                           unsigned endpoint, raft_id member, uint64_t tag);
 /* Returns NULL when the connection has ended. */
@@ -116,13 +118,13 @@ struct sim_connection *sim_connection_find (struct sim_net *net,
 void sim_connection_send (struct sim_net *net, uint64_t number,
                           const uint8_t *data, size_t size);
 void sim_connection_end (struct sim_net *net, uint64_t number);
-/* Calls of a member. */
+/* Functions called by members. */
 void sim_connection_reply (struct sim_net *net, uint64_t number,
                            const uint8_t *data, size_t size);
 void sim_connection_hang_up (struct sim_net *net, uint64_t number);
 void sim_connection_on_process_end (struct sim_net *net, raft_id member);
 void sim_connection_reset (struct sim_net *net, raft_id member);
-/* Both ends of each dead connection learn that it has ended. */
+/* Closes every connection that has lost a message, and notifies both ends. */
 void sim_connection_end_dead (struct sim_net *net);
 /* Notifies the client that the dialled process has ended. */
 void sim_connection_refuse (struct sim_net *net,
@@ -130,8 +132,8 @@ void sim_connection_refuse (struct sim_net *net,
 void sim_connection_handle (struct sim_net *net, struct sim_member *member,
                             struct sim_event *event);
 
-/* Returns when a message arrives: not before *arrived, unless it is reordered.
-** 'slow' is an additional delay. */
+/* Returns the arrival time of a message. This is no earlier than *arrived,
+** unless the message is reordered. 'slow' is an additional delay. */
 raft_time sim_net_arrival (struct sim_net *net, struct sim_subject subject,
                            raft_time slow, raft_time *arrived);
 /* Returns how much later a copy of the message arrives; 0: no copy. */

@@ -67,8 +67,8 @@ static void fail (struct sim_member *member,
   }
 }
 
-/* Makes allocations of the member fail: 'more' of them, from the Nth after
-** now. N = 0 ends the fault. */
+/* Makes action->more consecutive allocations of the member fail, starting with
+** the Nth from now, where N is action->value. N = 0 ends the fault. */
 static void fail_memory (struct sim_member *member,
                          const struct sim_action *action) {
   member->arena.fail_at
@@ -298,8 +298,9 @@ const struct sim_action *sim_replay_due (const struct simulation *sim) {
            : NULL;
 }
 
-/* Makes the clients up to that number, as the recorded run did. A schedule has
-** no rows for making clients: they are made when the first of them acts. */
+/* Returns client 'number', after creating any missing clients up to that
+** number. A schedule does not record the creation of clients, so a replay
+** creates them on demand. */
 static struct sim_client *client_of (struct simulation *sim,
                                      uint32_t number) {
   if (number < 1 || number > SIM_CLIENTS_MAX) {

@@ -22,7 +22,7 @@ void sim_act (struct simulation *sim, const struct sim_action *action);
 /* Performs an action that needs nothing but the id of a member. */
 void sim_act_on (struct simulation *sim, enum sim_action_kind kind,
                  raft_id member);
-/* Damages a random place of a random log file of a member. */
+/* Damages a random position in a random log file of a member. */
 void sim_act_rot (struct simulation *sim, raft_id member);
 /* Records an action that the caller performs itself. */
 void sim_act_record (struct simulation *sim,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** decision.c - random outcomes, drawn or replayed. */
+** decision.c - random outcomes, generated or replayed. */
 
 #include "sim/schedule/decision.h"
 
@@ -50,8 +50,9 @@ struct sim_subject sim_next_subject (struct simulation *sim,
   return sim_subject_next (&sim->decisions, kind, scope);
 }
 
-/* Returns a number in [0, bound). Below 2^32 by a multiplication, which is
-** faster than a division; its bias of 2^-32 does not matter for faults. */
+/* Returns a number in [0, bound). Bounds below 2^32 use a multiplication, which
+** is faster than a division. The resulting bias of 2^-32 does not matter for
+** faults. */
 static uint64_t below (uint64_t bits, uint64_t bound) {
   raft_assert (bound > 0);
   return bound >> 32 != 0 ? bits % bound : (bits >> 32) * bound >> 32;
@@ -68,8 +69,8 @@ bool sim_decisions_are_replayed (const struct simulation *sim) {
   return sim->options.replay != NULL && sim->options.redraw == 0;
 }
 
-/* Reads a decision from the schedule, whatever the options are now. If it were
-** inline, every random decision would pay for saving its registers. */
+/* Reads a decision from the replayed schedule, ignoring the current options.
+** Inlining this function would add register saves to every random decision. */
 __attribute__ ((noinline))
 static uint64_t replayed (struct simulation *sim, enum sim_decision_kind kind,
                           struct sim_subject subject) {
@@ -93,8 +94,8 @@ uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
   return value;
 }
 
-/* An additional delay with a cut-off Pareto distribution: twice the delay is
-** half as likely. */
+/* Returns an additional delay from a truncated Pareto distribution, in which
+** doubling a delay halves its probability. */
 static raft_time tail_of (const struct simulation *sim, uint64_t bits) {
   const struct sim_options *options = &sim->options;
   if (options->tail == 0 || sim->is_settling

@@ -2,15 +2,16 @@
 **
 ** decision.h - random outcomes that do not depend on each other.
 **
-** A simulator that takes all random numbers from one sequence gives another
-** run after any change of the code: one number more, and all later ones
-** differ. Here each outcome (a decision) is a hash of the seed, its kind and
-** its subject. The subject says what the decision is about, for example the
-** 17th AppendEntries from member 1 to member 2. So a run with one lost message
-** less is the same run otherwise, as long as the members behave the same.
+** If all random numbers came from one sequence, any code change that consumed
+** an extra number would alter the whole rest of the run. Here each outcome (a
+** decision) is a hash of the seed, its kind and its subject. The subject says
+** what the decision is about, for example the 17th AppendEntries from member 1
+** to member 2. Removing one message loss therefore leaves all other decisions
+** unchanged, as long as the members behave the same.
 **
-** 0 is the ordinary outcome of every kind: the message is not lost, has the
-** shortest delay, and so on. Only other outcomes are recorded in a schedule. */
+** For every kind of decision, 0 means that nothing unusual happens: the message
+** is not lost, has the shortest delay, and so on. Only nonzero outcomes are
+** recorded in a schedule. */
 
 #ifndef RAFT_SIM_SCHEDULE_DECISION_H
 #define RAFT_SIM_SCHEDULE_DECISION_H
@@ -19,8 +20,7 @@
 #include "base/types.h"
 #include "sim/check/map.h"
 
-/* X(symbol, word in schedules, field with the value or "" when there is none,
-** meaning) */
+/* X(symbol, name in schedules, name of the value field or "", meaning) */
 #define SIM_DECISIONS(X)                                                   \
   X(DROP, "drop", "", "a message is lost")                                 \
   X(DELAY, "delay", "by", "microseconds above the shortest delay")         \
@@ -49,8 +49,8 @@ enum sim_decision_kind {
 
 struct simulation;
 
-/* What the counter of a subject belongs to: a pair of members, a client and a
-** member, or one member. */
+/* Subjects are numbered separately within each scope. A scope is a pair of
+** members, a client and a member, or a single member. */
 enum sim_scope_kind { SIM_SCOPE_PAIR, SIM_SCOPE_CLIENT, SIM_SCOPE_MEMBER };
 
 /* X(symbol, word in schedules, scope). The first six are the kinds of messages
@@ -91,8 +91,9 @@ enum sim_subject_kind {
   SIM_SUBJECT_KINDS
 };
 
-/* What a decision is about: a kind, a scope (see sim_scope_pair), and a number
-** that counts subjects of that kind and scope from 1. */
+/* A subject identifies what a decision is about, such as one message. It
+** consists of a kind, a scope (see sim_scope_pair) and a sequence number that
+** starts at 1 for each kind and scope. */
 struct sim_subject {
   uint64_t code; /* kind << 48 | scope << 32 | number */
 };
@@ -118,11 +119,12 @@ static inline uint32_t sim_scope_member (raft_id member) {
   return (uint32_t)member;
 }
 
-/* Counts and returns the next subject of that kind and scope. */
+/* Increments the counter for this kind and scope, and returns the new
+** subject. */
 struct sim_subject sim_subject_next (struct sim_decisions *decisions,
                                      enum sim_subject_kind kind,
                                      uint32_t scope);
-/* The subject with that number, without counting it. */
+/* Returns the subject with the given number, without changing any counter. */
 static inline struct sim_subject sim_subject_of (enum sim_subject_kind kind,
                                                  uint32_t scope,
                                                  uint32_t number) {
@@ -137,18 +139,19 @@ static inline uint64_t sim_decisions_bits (
   return raft_mix (raft_mix (subject.code ^ decisions->salt) + kind);
 }
 
-/* The next subject of that kind and scope. Each kind of decision may be made
-** about it once. */
+/* Returns a new subject of this kind and scope. Make at most one decision of
+** each kind per subject. */
 struct sim_subject sim_next_subject (struct simulation *sim,
                                      enum sim_subject_kind kind,
                                      uint32_t scope);
-/* Whether decisions are read from a schedule and not drawn. */
+/* Whether decisions are read from a schedule instead of made at random. */
 bool sim_decisions_are_replayed (const struct simulation *sim);
 /* Returns a number in [0, bound). */
 uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t bound);
-/* Returns how many microseconds a message takes longer than the shortest
-** delay: less than 'bound', or far more as options tail and tail_us say. */
+/* Returns the delay of a message beyond the minimum, in microseconds. It is
+** normally below 'bound', but the options 'tail' and 'tail_us' add occasional
+** much longer delays. */
 raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
                      raft_time bound);
 /* Returns 0, or with the given probability a number in [1, bound]. Always 0
@@ -166,8 +169,8 @@ uint64_t sim_bits (struct simulation *sim, enum sim_subject_kind kind,
 /* Records an outcome that the caller determined in another way. */
 void sim_record_decision (struct simulation *sim, enum sim_decision_kind kind,
                           struct sim_subject subject, uint64_t value);
-/* Returns a random number in [0, bound) that is not recorded, for faults and
-** operations: these are recorded as actions. */
+/* Returns a random number in [0, bound) without recording it. It is used to
+** choose faults and operations, which are recorded as actions instead. */
 uint64_t sim_draw (struct simulation *sim, enum sim_decision_kind kind,
                    uint32_t scope, uint64_t bound);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** schedule.h - a recorded run: actions in order of time, and random outcomes
-** that were not ordinary (0, see decision.h).
+** schedule.h - a recorded run: its actions in order of time, and all its
+** nonzero random decisions (see decision.h).
 **
 ** Invariant: replaying a schedule with the options and the seed of the
 **            recorded run gives the same trace hash. The seed is still needed
@@ -38,7 +38,8 @@ enum sim_rot { SIM_ROT_FLIP, SIM_ROT_SHORT, SIM_ROT_GONE };
 
 struct sim_action {
   raft_time time;      /* since the start of the run */
-  uint32_t after; /* number of events of that microsecond that come first */
+  /* number of events in the same microsecond that precede the action */
+  uint32_t after;
   enum sim_action_kind kind;
   /* member or client, from 1. For MEMBERS, TRANSFER and UPGRADE 0 stands for
   ** the current leader */
@@ -47,14 +48,17 @@ struct sim_action {
   ** has the voters and 'to' the learners */
   uint32_t from;
   uint32_t to;
-  /* by kind: enum sim_keep, sim_rot or sim_operation_kind. FAIL: 1 the state
-  ** machine, else the disk. JUMP: 1 backwards. DRIFT: 1 slower. LIE: 1 begins,
-  ** 0 ends. UPGRADE: 1 closes first. SHORT_MEMORY: enum sim_shortage */
+  /* The meaning depends on 'kind'. Some kinds store an enum sim_keep, sim_rot,
+  ** sim_operation_kind or sim_shortage. For others it is a flag, where 1 means:
+  ** fail the state machine instead of the disk (FAIL), jump backwards (JUMP),
+  ** run slower (DRIFT), start ignoring syncs (LIE), or close the old state
+  ** first (UPGRADE). */
   unsigned how;
-  /* by kind: microseconds, bytes, the Nth request, the number of a file, or
-  ** the value of an option */
+  /* depending on 'kind': microseconds, bytes, the Nth request, the number of a
+  ** file, or the value of an option */
   uint64_t value;
-  uint64_t more; /* by kind: a count, a position in a file, or a deadline */
+  /* depending on 'kind': a count, a position in a file, or a deadline */
+  uint64_t more;
   /* a command, code, or the name of an option; owned by the schedule */
   uint8_t *bytes;
   size_t size;

@@ -2,11 +2,11 @@
 **
 ** coverage.h - which rare situations and role changes runs have reached.
 **
-** Each situation is a coverage point with a name and a counter. The members
-** know nothing of them: points are derived from records, statuses, requests
-** and messages, so they cost nothing in production. They do not affect a run
-** or its trace hash. spec/sim/marks_spec.lua fails if the general profiles no
-** longer reach a point. */
+** Each situation is a coverage point with a name and a counter. Members are not
+** instrumented. The points are derived from records, statuses, requests and
+** messages, so they cost nothing in production. They do not affect a run or its
+** trace hash. spec/sim/marks_spec.lua fails if the general profiles no longer
+** reach a point. */
 
 #ifndef RAFT_SIM_TRACE_COVERAGE_H
 #define RAFT_SIM_TRACE_COVERAGE_H
@@ -128,7 +128,7 @@ struct sim_coverage {
   struct sim_coverage_peer peers[16][16];
   bool is_full[16];
   raft_index applied[16];
-  uint64_t query_event; /* number of the event that brought the last query */
+  uint64_t query_event; /* number of the event that delivered the last query */
 };
 
 RAFT_HIDDEN_BEGIN

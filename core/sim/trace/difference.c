@@ -44,7 +44,8 @@ static void step (struct walk *walk) {
   }
 }
 
-/* False: the value is not a table. */
+/* Starts to iterate over 'value'. Returns false if it is not an array or
+** map. */
 static bool enter (struct walk *walk, struct wire_view value) {
   *walk = (struct walk){ .cursor = { value.data, value.size, 0 } };
   if (value.size == 0
@@ -56,7 +57,8 @@ static bool enter (struct walk *walk, struct wire_view value) {
   return true;
 }
 
-/* Compares the current keys; a walk that has ended sorts last. */
+/* Compares the current keys of two iterators. An exhausted iterator sorts
+** last. */
 static int order_of (const struct walk *a, const struct walk *b) {
   bool a_text = a->key.type == WIRE_STRING, b_text = b->key.type == WIRE_STRING;
   if (a->value.size == 0 || b->value.size == 0) {
@@ -103,8 +105,8 @@ static void add_key (char path[PATH_BYTES], const struct walk *walk) {
   }
 }
 
-/* Replaces two tables by their first members that differ. False: there are
-** none. */
+/* Finds the first key at which two tables differ, and sets *own and *other to
+** the values at that key. Returns false if there is no such key. */
 static bool descend (struct wire_view *own, struct wire_view *other,
                      char path[PATH_BYTES]) {
   struct walk a, b;

@@ -5,7 +5,7 @@
 **
 ** Records of members and all handled events go into the trace hash. Records of
 ** the simulator itself (sim_trace_event, sim_trace_fields) and the kept
-** operations do not: a run is the same whether they are kept or not. They are
+** operations are not hashed, so keeping them does not change the hash. They are
 ** kept only if option keep_traces is above 0. */
 
 #ifndef RAFT_SIM_TRACE_TRACE_H
@@ -37,15 +37,16 @@ static inline void sim_hash (struct simulation *sim, uint64_t value) {
 }
 
 void sim_trace (struct simulation *sim, const struct raft_trace *trace);
-/* Returns the next record to fill in, all zero, which replaces the oldest one;
-** NULL when no traces are kept. */
+/* Returns a zeroed slot in the ring buffer, overwriting the oldest record if
+** the buffer is full. Returns NULL if traces are not kept. */
 struct raft_trace *sim_trace_next (struct simulation *sim);
 /* The record with that number, from 1; NULL when it was never made or is
 ** overwritten. */
 const struct raft_trace *sim_trace_at (const struct simulation *sim,
                                        size_t number);
 
-/* Adds a record about a member; 0: about none, or about all. */
+/* Adds a record about a member. Pass 0 if the event concerns no particular
+** member. */
 void sim_trace_event (struct simulation *sim, enum raft_trace_kind kind,
                       raft_id member);
 /* Like sim_trace_event, with fields, whose meaning is in the table of
