@@ -122,4 +122,16 @@ describe("raft.kv with a compact map", function()
     assert.same({ "ok", 10000 }, { compact:query { "size" } })
     assert.is_true(compact:status().peak - before < 90 * 10000)
   end)
+
+  it("restores a state that almost fills the memory limit", function()
+    local entries = {}
+    for n = 1, 40000 do
+      entries[n] = { bytes = ("\147\163set\166%06d\1"):format(n * n % 99991) }
+    end
+    assert(compact:restore { "v\144" } and compact:apply(entries))
+    local image, bytes = saved(compact)[1], compact:status().bytes
+    compact:close()
+    compact = assert(core.machine_open { machine = "raft.kv", memory = bytes })
+    assert(compact:restore { image })
+  end)
 end)

@@ -129,8 +129,8 @@ static void rotate (struct tree_node *parent, unsigned at,
                     other);
 }
 
-/* One of the children beside the record at 'at' has NODE_MIN records. It gets a
-** record from the other one, or both are merged. */
+/* The smaller of the children beside the record at 'at' gets a record from the
+** other one. Equal children must have NODE_MIN records each, and are merged. */
 static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   struct tree_node *left, *right;
   if (!tree_node_unshare (tree->memory, &parent->children[at])
@@ -149,6 +149,17 @@ static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   tree_node_move (right, 0, left);
   drop_node (tree, right);
   return true;
+}
+
+/* Makes room in the full child at 'at'. A restore puts keys in ascending order.
+** Splits alone would leave its nodes half empty, so that a state which fitted
+** the memory limit might no longer fit it. */
+static bool make_room (struct tree *tree, struct tree_node *parent,
+                       unsigned at) {
+  if (at == parent->count && parent->children[at - 1]->count < NODE_MAX - 1) {
+    return refill (tree, parent, at - 1);
+  }
+  return split (tree, parent, at);
 }
 
 /* ---- putting and removing ---------------------------------------------- */
@@ -178,7 +189,7 @@ static bool put_record (struct tree *tree, struct tree_record *record,
     tree_node_prefetch (node->children[at]);
     if (node->children[at]->count < NODE_MAX) {
       place = &node->children[at];
-    } else if (!split (tree, node, at)) {
+    } else if (!make_room (tree, node, at)) {
       break;
     }
   }
