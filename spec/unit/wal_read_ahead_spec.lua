@@ -80,6 +80,18 @@ describe("wal: reading ahead", function ()
     assert.equal(0, log:free())
   end)
 
+  it("removes old segments once it has read ahead", function ()
+    local log, disk = desk.fresh { read_ahead = 4096, segment_bytes = 16384 }
+    for i = 2, 40 do
+      desk.write(log, disk, i, 2, { i, i, 300 })
+    end
+    begin_reading(log, disk)
+    log:compact(40)
+    assert.is_string(disk:contents(desk.segment(1)))
+    disk:drain()
+    assert.is_nil((disk:contents(desk.segment(1))))
+  end)
+
   it("returns no entry that was replaced since it was read", function ()
     helper.check(10, function (random)
       local log, disk = desk.fresh { read_ahead = random:integer(512, 8192) }
