@@ -240,6 +240,7 @@ static void body_save (lua_State *L, struct machine_job *job) {
   if (machine_push_method (L, "restore")
       && machine_push_method (L, "snapshot")) {
     body_export (L, job);
+    machine_compact_check_migrated (L, job->self);
   }
 }
 

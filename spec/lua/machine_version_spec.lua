@@ -192,6 +192,18 @@ describe("a version", function()
     assert.equal(3, apply(machine, ("c"):rep(1e5)))
   end)
 
+  it("refuses a migration that replaces a compact map by a table", function()
+    local machine, more = running(), [[
+      local compact = require("raft.ordered").compact
+      function M.new() return setmetatable({ list = { {}, compact() } }, M) end
+      function M:migrate(image) self.list[2] = %s end]]
+    local ok, message = upgrade(machine, code_of(more:format "image"))
+    assert.is_nil(ok)
+    assert.matches("leaves a plain table", message)
+    assert(upgrade(machine, code_of(more:format "compact(image)")))
+    assert.same({ {}, { "a" } }, query(machine))
+  end)
+
   it("gets the same state in a trial and in a replay", function()
     local machine = running()
     assert(upgrade(machine, code_of [[

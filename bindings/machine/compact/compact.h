@@ -56,6 +56,10 @@ bool machine_compact_is_exact (struct wire_view bytes);
 /* Like machine_push_image, but the image has a compact map wherever the
 ** snapshot of the new instance has one. */
 void machine_compact_push_image (lua_State *L, struct lua_machine *self);
+/* Raises an error if a restore would turn a plain table of the snapshot on top
+** of the stack into a compact map. The two behave differently, so members that
+** restart would diverge from those that ran migrate(). */
+void machine_compact_check_migrated (lua_State *L, struct lua_machine *self);
 
 /* ---- kv.c -------------------------------------------------------------- */
 

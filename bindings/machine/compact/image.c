@@ -70,6 +70,16 @@ static void decode (lua_State *L, struct machine_compact *shared,
   lua_replace (L, pattern);
 }
 
+/* Replaces a new instance on top of the stack by its snapshot. It may be unable
+** to take one. The text of its error is then a pattern without maps. */
+static void take_pattern (lua_State *L, struct lua_machine *self) {
+  lua_getfield (L, -1, "snapshot");
+  lua_insert (L, -2);
+  if (lua_pcall (L, 1, 1, 0) == LUA_ERRMEM) {
+    machine_halt_memory (self);
+  }
+}
+
 void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   struct wire_view bytes = { self->image.data + 1, self->image.size - 1 };
   if (self->compact.bytes > 0) {
@@ -77,15 +87,48 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   }
   if (!self->compact.starts_with_maps
       || self->image.data[0] != MACHINE_IMAGE_VALUE
-      || !machine_compact_is_exact (bytes)
-      || !machine_push_method (L, "snapshot")) {
+      || !machine_compact_is_exact (bytes)) {
     machine_push_image (L, self);
     return;
   }
-  /* A new instance may be unable to take a snapshot. The text of its error is
-  ** then a pattern without maps. */
-  if (lua_pcall (L, 1, 1, 0) == LUA_ERRMEM) {
-    machine_halt_memory (self);
-  }
+  lua_pushvalue (L, MACHINE_SLOT_INSTANCE);
+  take_pattern (L, self);
   decode (L, &self->compact, bytes);
+}
+
+/* Whether a value has a plain table where the pattern has a compact map. The
+** value can be encoded, which limits the depth. */
+static bool lacks_map (lua_State *L, int value, int pattern) {
+  int top = lua_gettop (L);
+  bool is_lacking = false;
+  luaL_checkstack (L, 8, "value");
+  if (!lua_istable (L, value)) {
+    return false;
+  } else if (!lua_istable (L, pattern)) {
+    return machine_compact_test (L, pattern) != NULL;
+  }
+  lua_pushnil (L);
+  while (!is_lacking && lua_next (L, pattern) != 0) {
+    lua_pushvalue (L, top + 1);
+    lua_rawget (L, value);
+    is_lacking = lacks_map (L, top + 3, top + 2);
+    lua_pop (L, 2);
+  }
+  lua_settop (L, top);
+  return is_lacking;
+}
+
+void machine_compact_check_migrated (lua_State *L, struct lua_machine *self) {
+  int snapshot = lua_gettop (L);
+  if (!self->has_migrate || !self->compact.starts_with_maps) {
+    return;
+  }
+  lua_pushvalue (L, MACHINE_SLOT_NEW);
+  lua_call (L, 0, 1);
+  take_pattern (L, self);
+  if (lacks_map (L, snapshot, snapshot + 1)) {
+    (void)luaL_error (L, "migrate() leaves a plain table where new() has a "
+                         "compact map (use ordered.compact)");
+  }
+  lua_settop (L, snapshot);
 }
