@@ -74,8 +74,11 @@ local FAULTS = {
   each(function(id) cluster:kill(id) end)
   each(function(id) cluster:restart(id) end)
   cluster:sleep "200ms"
-  local passed = cluster:now() - from -- an entry is later than those before
-  assert(client:propose "x" - jumped >= passed * 0.9)]] },
+  -- With clocks that went back, the time of entries would run at 15/16.
+  assert(cluster:wait_until(function()
+    local passed = cluster:now() - from
+    return client:propose "x" - jumped >= passed * 0.99
+  end))]] },
   { "connections end", [[
   cluster:reset(1, 2)
   cluster:await("replica.link_down", 1)]] },
