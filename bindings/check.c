@@ -2,17 +2,17 @@
 **
 ** check.c - the userdata raft.check: the linearizability check of a history.
 **
-** Each call into core/check runs under a guard, where a failed assertion jumps
-** out. No Lua function is called there; a model in Lua is called between two
-** such calls. 'check' is NULL until the history was read, after close(), and
-** after a failed assertion.
+** Each call into core/check runs under a guard that catches failed assertions
+** (base/panic.h). Lua must not be called inside the guard, so a model written
+** in Lua runs between the guarded calls. 'check' is NULL until the history was
+** read, after close(), and after a failed assertion.
 **
 **   core.check {
 **     actions = { "write", "read" },      what each operation does
-**     firsts = { "\1", "\1" },            bytes; for look and step a number
+**     firsts = { "\1", "\1" },            bytes; a number for "look" and "step"
 **     seconds = { false, false },         bytes, for swap
 **     components = { 0, 0 },
-**     events = { 1, -1, 2, -2 },          calls; negative: returns
+**     events = { 1, -1, 2, -2 },          n: operation n starts; -n: it returns
 **     initial = "", states = 1e6, bytes = 2^28,
 **     exact = false, fail_at = 0 } */
 
@@ -27,7 +27,7 @@
 #include "check/check.h"
 
 #define CHECK "raft.check"
-#define PANICKED 1 /* no error code is positive */
+#define PANICKED 1 /* distinct from all error codes, which are negative */
 #define BUDGET_MOST ((lua_Number)1e15)
 
 static const char *const action_words[] = {
@@ -53,7 +53,7 @@ struct call {
   bool exact;
   uint64_t budget;
   enum check_verdict verdict;
-  uint32_t *order; /* followed by the states */
+  uint32_t *order; /* the order of the operations, followed by the states */
   uint32_t reported, blocked;
   const uint8_t *state;
   binding_check_fill *fill;
@@ -154,8 +154,8 @@ static int fail (lua_State *L, struct handle *handle, int status) {
 
 /* ---- reading a history ------------------------------------------------- */
 
-/* Reads the value on top of the stack as the number of a state, and pops it.
-** Bytes get a number; a number is used as it is. */
+/* Reads the value on top of the stack as the number of a state, and pops it. A
+** string is interned to obtain its number. */
 static int read_number (lua_State *L, struct handle *handle,
                         const char *where, uint32_t *number) {
   struct call call = { .bytes = NULL };
@@ -247,8 +247,8 @@ static int read_events (lua_State *L, struct handle *handle) {
   return RAFT_OK;
 }
 
-/* Pushes the lists to positions 3 to 7 of the stack, and the initial state to
-** 8. */
+/* Pushes the five lists of the history, which end up at stack indexes 3 to 7,
+** and then the initial state at index 8. */
 static void push_parts (lua_State *L) {
   static const char *const lists[] = { "actions", "firsts", "seconds",
                                        "components", "events" };
@@ -263,8 +263,8 @@ static void push_parts (lua_State *L) {
   lua_getfield (L, 1, "initial");
 }
 
-/* Creates a search without operations, with the limits of a table of options.
-** Pushes its userdata. */
+/* Creates an empty search with the limits from 'options', and pushes its
+** userdata. */
 static struct handle *new_handle (lua_State *L,
                                   const struct field_table *options,
                                   struct call *call) {

@@ -21,14 +21,15 @@ void binding_check_open (lua_State *L);
 struct check;
 typedef int binding_check_fill (struct check *check, const void *context);
 
-/* Pushes a search over 'count' operations, which 'fill' adds to it under a
-** guard, or nil, message and code; returns the number of values. The table at
-** 'options' has the fields initial, states, bytes, fail_at and exact of
-** check(). */
+/* Creates a search over 'count' operations and pushes it. The callback 'fill'
+** adds the operations, and runs under an assertion guard. On failure, pushes
+** nil, message and code instead. Returns the number of values pushed. The table
+** at stack index 'options' holds the fields initial, states, bytes, fail_at and
+** exact (see check.c). */
 int binding_check_push (lua_State *L, int options, uint32_t count,
                         binding_check_fill *fill, const void *context);
 
-/* Returns the action that the string at 'index' of the stack names. */
+/* Returns the enum check_action named by the string at stack index 'index'. */
 int binding_check_action (lua_State *L, int index);
 
 RAFT_HIDDEN_END

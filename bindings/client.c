@@ -16,9 +16,9 @@
 **   handle:wait () -> microseconds until the next deadline, or nil: none
 **   handle:close ()   handle:is_closed ()
 **
-** The first three return nil, message, code when a call is refused. Error
-** messages for arguments are short, because lua/raft/client.lua checks them
-** first. */
+** The methods propose, query and ask return nil, message, code when a call is
+** refused. Error messages for arguments are short, because lua/raft/client.lua
+** checks them first. */
 
 #include "bindings/client.h"
 
@@ -37,14 +37,14 @@
 struct client_box {
   struct real_client caller;
   struct raft_buffer bytes;  /* the value that is being encoded */
-  /* The calls that were taken last. The next 'take' or 'take_batch' releases
-  ** them; until then no new call gets one of their numbers. */
+  /* The calls that the last 'take' or 'take_batch' returned to Lua. They are
+  ** released by the next take, so their numbers are not reused before then. */
   struct real_call *taken;
   bool is_open;
 };
 
-/* Each method has the metatable as its upvalue. Comparing with that is faster
-** than luaL_checkudata, which looks it up by name. */
+/* Each method has the metatable as its upvalue. Comparing with the upvalue is
+** faster than luaL_checkudata, which looks the metatable up by name. */
 static struct client_box *check_box (lua_State *L) {
   struct client_box *box = lua_touserdata (L, 1);
   if (box == NULL || !lua_getmetatable (L, 1)
@@ -191,8 +191,9 @@ static void push_or_nil (lua_State *L, uint64_t number) {
   }
 }
 
-/* Pushes nil, message, code, leader, retry_ms. The message of a state machine
-** is in the result, because a detail has limited space. */
+/* Pushes nil, message, code, leader, retry_ms. An error message from the state
+** machine is read from the call's result, because it may be too long for struct
+** raft_detail. */
 static int push_failed (lua_State *L, const struct real_call *call) {
   const struct client_call *inner = &call->call;
   lua_pushnil (L);
@@ -209,7 +210,8 @@ static int push_failed (lua_State *L, const struct real_call *call) {
   return 5;
 }
 
-/* If this Lua cannot represent the result, the command was still applied. */
+/* Pushes the result of a successful call. Decoding fails if this Lua version
+** cannot represent the result, even though the command was applied. */
 static int push_result (lua_State *L, const struct real_call *call) {
   struct raft_detail detail = { "" };
   int status = RAFT_OK;
@@ -242,8 +244,8 @@ static int client_handle_take (lua_State *L) {
                                            : push_failed (L, call));
 }
 
-/* The calls are taken after all results are decoded, so that none is lost if
-** Lua runs out of memory. */
+/* The calls are removed from the queue only after all results are decoded, so
+** that no result is lost if Lua runs out of memory. */
 static int client_handle_take_batch (lua_State *L) {
   struct client_box *box = check_box (L);
   const struct real_call *call = box->caller.done;
@@ -285,7 +287,8 @@ static int client_handle_wait (lua_State *L) {
 
 /* ---- closing ----------------------------------------------------------- */
 
-/* Pending calls fail, and can still be taken. */
+/* Closes the client. Pending calls fail, and take() still returns their
+** errors. */
 static int client_handle_close (lua_State *L) {
   struct client_box *box = check_box (L);
   if (box->is_open) {
@@ -335,7 +338,8 @@ static struct client_box *push_box (lua_State *L) {
   return box;
 }
 
-/* A state machine that called its own member would wait for itself. */
+/* Raises an error inside a state machine, because a machine that called its own
+** member would deadlock. */
 static void refuse_machine (lua_State *L) {
   machine_push_slots (L);
   if (!lua_isnil (L, -1)) {

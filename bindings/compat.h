@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** compat.h - the Lua C API of 5.1, 5.3, 5.4 and LuaJIT in one form.
+** compat.h - hides the differences between the C APIs of Lua 5.1, 5.3, 5.4 and
+** LuaJIT.
 **
 ** Defines the names of Lua 5.3 that bindings/ uses and older versions lack.
 ** Each definition has an #ifndef, because LuaJIT has some of them. */
@@ -28,7 +29,7 @@
                                                : lua_gettop (L) + (index) + 1)
 #endif
 
-/* LuaJIT has these three functions, and then defines this macro. */
+/* LuaJIT versions that provide these three functions also define this macro. */
 #ifndef luaL_newlib
 
 static inline void luaL_setfuncs (lua_State *L, const luaL_Reg *list,

@@ -2,12 +2,12 @@
 **
 ** history.c - the userdata raft.history: a history that was read from a file.
 **
-** It holds a history of a million operations in about 100 MB; Lua tables would
-** need ten times as much. lua/raft/history/file.lua makes tables of it when a
-** program asks for them. Operations and events count from 1 here.
+** The userdata holds a history of a million operations in about 100 MB; Lua
+** tables would need ten times as much. lua/raft/history/file.lua converts the
+** history to tables on demand. Operations and events count from 1 here.
 **
-** Each call into core/history runs under a guard, where a failed assertion
-** jumps out; no Lua function is called there. */
+** Each call into core/history runs under a guard that catches failed assertions
+** (base/panic.h). Lua must not be called inside the guard. */
 
 #include "bindings/history.h"
 
@@ -21,7 +21,7 @@
 #include "wire/value.h"
 
 #define HISTORY "raft.history"
-#define PANICKED 1 /* no error code is positive */
+#define PANICKED 1 /* distinct from all error codes, which are negative */
 
 #if LUA_VERSION_NUM >= 503
 #define INTEGER_MOST INT64_MAX
@@ -33,7 +33,7 @@ struct handle {
   struct raft_arena arena;
   struct history history;
   struct reader reader;
-  uint64_t bytes_most; /* limit of memory */
+  uint64_t bytes_most; /* memory limit */
   bool is_open;
   bool is_complete;
   bool is_sorted;
@@ -74,8 +74,8 @@ static int feed (struct handle *handle, const char *data, size_t size,
   return status;
 }
 
-/* feed (text or nil) -> true | nil, message, code, line: reads the next part of
-** the file; nil: the end. */
+/* feed (text or nil) -> true | nil, message, code, line. Parses the next part
+** of the file. Pass nil at the end of the file. */
 static int method_feed (lua_State *L) {
   struct handle *handle = history_handle (L, 1);
   struct raft_detail detail = { "" };
@@ -106,7 +106,7 @@ static int method_feed (lua_State *L) {
 
 /* ---- operations and events --------------------------------------------- */
 
-/* Pushes a string of a pool as the value that it encodes. */
+/* Decodes string 'number' of the pool and pushes the resulting Lua value. */
 static void push_value (lua_State *L, const struct raft_pool *pool,
                         uint32_t number) {
   struct raft_detail detail = { "" };
@@ -130,7 +130,8 @@ static void push_position (lua_State *L, uint32_t position) {
   }
 }
 
-/* Pushes a time; an integer where Lua has integers and it is whole. */
+/* Pushes a time, as an integer if it is a whole number. Pushes nil for a
+** negative time. */
 static void push_time (lua_State *L, double time) {
   if (time < 0) {
     lua_pushnil (L);
@@ -150,7 +151,8 @@ static const struct history_operation *check_operation (
   return &handle->history.operations[(size_t)number - 1];
 }
 
-/* Whether a value is a map. In Lua, a map with the keys 1, 2, … is a list. */
+/* Returns whether the encoded value is a map. Lua cannot tell after decoding,
+** because a map with the keys 1, 2, … looks like a list. */
 static bool is_map (const struct raft_pool *values, uint32_t number) {
   uint8_t head
     = number == HISTORY_NONE ? 0 : values->entries[number].data[0];
@@ -189,7 +191,8 @@ static int method_times (lua_State *L) {
   return 6;
 }
 
-/* event (position) -> number of its operation, whether it is the end */
+/* event (position) -> the number of the event's operation, and whether the
+** event completes that operation */
 static int method_event (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   lua_Number position = luaL_checknumber (L, 2);
@@ -203,8 +206,9 @@ static int method_event (lua_State *L) {
   return 2;
 }
 
-/* words () -> { { f = "read", count = 12, first = 7 }, … }: the names of the
-** operations, how many there are, and the first that has a value. */
+/* words () -> { { f = "read", count = 12, first = 7 }, … }. For each operation
+** name 'f', gives the number of such operations and the first of them that has
+** a value. */
 static int method_words (lua_State *L) {
   const struct history *history = &history_handle (L, 1)->history;
   size_t count = history->words.count;
@@ -236,7 +240,7 @@ static int method_words (lua_State *L) {
   return 1;
 }
 
-/* begins_with_zero () -> boolean: whether registers began with 0. */
+/* begins_with_zero () -> boolean: whether the registers' initial value is 0. */
 static int method_begins_with_zero (lua_State *L) {
   struct handle *handle = history_handle (L, 1);
   bool begins = false;
@@ -248,8 +252,9 @@ static int method_begins_with_zero (lua_State *L) {
 }
 
 /* counts () -> { operations, events, bytes, has_ages, back_us, back_line,
-** is_sorted }. back_us: how far the times go back, and where; nil: they do
-** not, or only a little. */
+** is_sorted }. If the timestamps jump backwards significantly, back_us is the
+** size of the jump and back_line is its line in the file. Otherwise both are
+** nil. */
 static int method_counts (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history *history = &handle->history;
@@ -269,7 +274,7 @@ static int method_counts (lua_State *L) {
 
 /* ---- single values ----------------------------------------------------- */
 
-/* Reads a text that is one value, surrounded by white space. */
+/* Parses exactly one value, with optional white space around it. */
 static int parse_one (struct parse *parse, bool is_json) {
   int status
     = is_json ? parse_json_space (parse) : parse_edn_space (parse, 0);
@@ -320,7 +325,7 @@ static int method_close (lua_State *L) {
   return 0;
 }
 
-/* history (bytes) -> record. 'bytes' is a limit of memory. */
+/* history (bytes) -> record. 'bytes' is the memory limit. */
 static int history_new (lua_State *L) {
   lua_Number bytes = luaL_checknumber (L, 1);
   struct handle *handle = lua_newuserdata (L, sizeof *handle);

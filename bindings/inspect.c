@@ -17,9 +17,10 @@
 **       or nil
 **   survey:snapshot(index, with_blocks, with_contents) -> { index = , … }
 **
-** Takes no lock and changes nothing, so a member may use the directory
-** meanwhile. Then the end of its log may be newer than the part that was read
-** before; raft.inspect reads again before it reports damage. */
+** A survey takes no lock and changes nothing, so a member may be running in the
+** directory. The log can then change while it is being read, which may look
+** like damage. raft.inspect therefore reads it again before reporting
+** damage. */
 
 #include "bindings/inspect.h"
 
@@ -37,7 +38,7 @@
 #define SURVEY "raft.survey"
 
 struct inspection {
-  struct port_fs port;        /* first member */
+  struct port_fs port;        /* must be the first field */
   struct real_disk disk;
   struct fs_request *request; /* submitted, but not performed yet */
   struct wal_survey survey;
@@ -248,8 +249,8 @@ static int inspect_segment (lua_State *L) {
   return 1;
 }
 
-/* Reads a segment again for its batches. Which entries are valid is known from
-** the first reading. */
+/* Reads a segment again so that its batches can be listed. The first pass has
+** already determined which entries are valid. */
 static int inspect_reread (lua_State *L) {
   struct inspection *box = check (L);
   struct wal_segment_head head;

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** parts.c - the userdata raft.parts: the operations of a history, with the
-** actions that a model gives them, divided by keys.
+** parts.c - the userdata raft.parts, which partitions the operations of a
+** history by key. Each operation carries the action that the model assigned to
+** it.
 **
 ** Operations, parts and positions count from 1 here. Each call into core/check
-** runs under a guard, where a failed assertion jumps out; no Lua function is
-** called there. */
+** runs under a guard that catches failed assertions (base/panic.h). Lua must
+** not be called inside the guard. */
 
 #include "bindings/parts.h"
 
@@ -21,7 +22,7 @@
 #include "history/history.h"
 
 #define PARTS "raft.parts"
-#define PANICKED 1 /* no error code is positive */
+#define PANICKED 1 /* distinct from all error codes, which are negative */
 
 struct handle {
   struct raft_arena arena;
@@ -100,8 +101,8 @@ static int body_add (struct handle *handle, struct call *call) {
 }
 
 /* add (number, key, action, first, second) -> true; or nil, message, code.
-** 'first' and 'second' are strings, or for the actions look and step numbers.
-** Operations come in rising order. */
+** 'first' and 'second' are numbers for the actions "look" and "step", and
+** strings otherwise. Operations must be added in ascending order. */
 static int method_add (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .number = 0 };
@@ -202,8 +203,8 @@ static int method_operation (lua_State *L) {
   return 2;
 }
 
-/* list (part, first, last) -> events { 1, 2, -1, … }: the positions of the
-** operations; negative: returns */
+/* list (part, first, last) -> events { 1, 2, -1, … }, where n is the start of
+** the part's nth operation and -n is its return */
 static int method_list (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   uint32_t part, first, i;
@@ -222,8 +223,8 @@ static int method_list (lua_State *L) {
   return 1;
 }
 
-/* place (part, event) -> number of events, place of the event in the list; nil:
-** it is not there */
+/* place (part, event) -> the number of events in the part, and the position of
+** 'event' among them (nil if it is absent) */
 static int method_place (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   uint32_t part, i;

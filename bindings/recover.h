@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** recover.h - going on after a lost majority, from Lua. */
+** recover.h - Lua bindings for recovery after the loss of a majority. */
 
 #ifndef RAFT_BINDINGS_RECOVER_H
 #define RAFT_BINDINGS_RECOVER_H
@@ -10,12 +10,15 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds to the table on top of the stack: directory_look { dir, limits } and
-** directory_recover { dir, into, limits } -> a survivor; else nil, message,
-** code; and directory_is_within (path, outer). For backups: backup_read
-** (directory, name [, options of node_init]) -> a survivor; backup_create
-** (path) -> the name of a new, private file beside it; backup_publish (that
-** name, path). */
+/* Adds these functions to the table on top of the stack:
+**   directory_look { dir, limits } -> survivor
+**   directory_recover { dir, into, limits } -> survivor
+**   directory_is_within (path, outer) -> boolean
+**   backup_read (directory, name [, options of node_init]) -> survivor
+**   backup_create (path) -> name of a new, private file next to 'path'
+**   backup_publish (name from backup_create, path)
+** A survivor is the table that binding_survivor_push builds. On failure, the
+** functions return nil, message, code. */
 void binding_recover_open (lua_State *L);
 
 /* Pushes { member = 1, cluster = "…", incarnation = "…", term = , last = ,

@@ -64,7 +64,7 @@ static int await (struct exchange *exchange, short events) {
 /* ---- connecting -------------------------------------------------------- */
 
 /* "Unreachable" means that no process listens. Missing permission and a full
-** queue have errors of their own. */
+** listen backlog have errors of their own. */
 static int connect_error (int number) {
   switch (number) {
     case EACCES:
@@ -197,7 +197,7 @@ static int put_plain (struct exchange *exchange, struct raft_slice bytes) {
                                                       : RAFT_ENOMEM;
 }
 
-/* Fills the chunk from the socket, and passes it to the session if there is
+/* Fills the chunk from the socket, and passes it to the TLS session if there is
 ** one. Errors: RAFT_ECLOSED, RAFT_ETIMEOUT. */
 static int get_chunk (struct exchange *exchange) {
   ssize_t count;
@@ -216,7 +216,7 @@ static int get_chunk (struct exchange *exchange) {
   return RAFT_OK;
 }
 
-/* Fills the chunk with plain bytes. */
+/* Reads the next bytes into exchange->chunk, decrypting them if TLS is used. */
 static int get_plain (struct exchange *exchange) {
   int status = exchange->tls == NULL ? get_chunk (exchange) : RAFT_OK;
   while (exchange->tls != NULL && status == RAFT_OK) {

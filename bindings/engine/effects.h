@@ -13,14 +13,15 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* { { kind = "persist", ticket = 1, term = 2, vote = 1, … }, … } */
+/* Pushes { { kind = "persist", ticket = 1, term = 2, vote = 1, … }, … } */
 void raft_effects_push (lua_State *L, const struct raft_effect *effects,
                         size_t count);
 
-/* { role = "leader", term = 2, commit = 7, members = { … }, … } */
+/* Pushes { role = "leader", term = 2, commit = 7, members = { … }, … } */
 void raft_status_push (lua_State *L, const struct raft_status *status);
 
-/* { voters = { 1, 2, 3 }, outgoing = {}, learners = {}, lease_us = 0 } */
+/* Pushes { voters = { 1, 2, 3 }, outgoing = {}, learners = {}, lease_us = 0
+** } */
 void raft_configuration_push (lua_State *L,
                               const struct raft_configuration *value);
 

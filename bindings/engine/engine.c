@@ -3,9 +3,9 @@
 ** engine.c - the userdata raft.engine: the consensus engine alone.
 **
 ** Each engine has its own memory arena. Each call into core/raft runs under a
-** guard, where a failed assertion jumps out; no Lua function is called there.
-** 'raft' is NULL until the engine was made, after close(), and after a failed
-** assertion. */
+** guard that catches failed assertions (base/panic.h). Lua must not be called
+** inside the guard. 'raft' is NULL until the engine was made, after close(),
+** and after a failed assertion. */
 
 #include "bindings/engine/engine.h"
 
@@ -18,7 +18,7 @@
 #include "bindings/engine/names.h"
 
 #define ENGINE "raft.engine"
-#define PANICKED 1 /* no error code is positive */
+#define PANICKED 1 /* distinct from all error codes, which are negative */
 
 struct engine {
   struct raft_arena arena;
@@ -89,7 +89,7 @@ static int body_broken (struct engine *engine, struct call *call) {
 
 /* ---- handles ----------------------------------------------------------- */
 
-/* Pushes a closed handle. */
+/* Pushes a new handle that has no engine yet. */
 static struct engine *push_engine (lua_State *L) {
   struct engine *engine = lua_newuserdata (L, sizeof *engine);
   memset (engine, 0, sizeof *engine);
@@ -239,8 +239,9 @@ static int engine_broken (lua_State *L) {
   return 1;
 }
 
-/* fail_allocation (n, count): lets 'count' allocations fail, from the nth
-** after now; n = 0 ends that. For tests of code that uses an engine. */
+/* fail_allocation (n, count) makes 'count' allocations fail, starting with the
+** nth from now. n = 0 cancels the failures. It is meant for testing code that
+** uses an engine. */
 static int engine_fail_allocation (lua_State *L) {
   struct engine *engine = check_engine (L);
   lua_Number nth = luaL_checknumber (L, 2);
@@ -263,8 +264,7 @@ static int engine_memory (lua_State *L) {
   return 1;
 }
 
-/* close (); also for garbage collection and <close> variables. May be called
-** twice. */
+/* Implements close (), __gc and __close. Closing twice is harmless. */
 static int engine_close (lua_State *L) {
   struct engine *engine = luaL_checkudata (L, 1, ENGINE);
   engine->raft = NULL;

@@ -58,7 +58,7 @@ static void read_id_set (const struct field_table *table, const char *name,
   lua_pop (table->L, 2);
 }
 
-/* { { id = 2, value = 200 }, … } */
+/* Reads a list such as { { id = 2, value = 200 }, … } */
 static void read_priorities (const struct field_table *table,
                              struct raft_configuration *value) {
   struct field_table list = field_list (table, "priorities",
@@ -367,7 +367,7 @@ static void read_body (const struct field_table *table,
       event->as.transfer.member
         = field_number (table, "member", 0, NUMBER_MAX);
       break;
-    case RAFT_EVENT_WAKE: /* these engines are never idle */
+    case RAFT_EVENT_WAKE: /* engines created from Lua never enter idle mode */
     case RAFT_EVENT_TIME:
     case RAFT_EVENT_STEP_DOWN: break;
   }

@@ -9,7 +9,7 @@
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
-/* bytes that restore() gets at a time */
+/* size of the pieces that are passed to restore() */
 #define RESTORE_PIECE ((size_t)64 * 1024)
 
 /* ---- slots ------------------------------------------------------------- */
@@ -105,14 +105,15 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
   set_number (L, "time", entry->time);
   lua_pushvalue (L, MACHINE_SLOT_RANDOM);
   lua_setfield (L, -2, "random");
-  /* Version 1 may apply entries that were written before versions existed. */
+  /* Omit entry.version for version 1, which may apply entries that were written
+  ** before versions existed. */
   if (self->has_files && self->number > 1) {
     set_number (L, "version", self->number);
   }
 }
 
-/* The function that restore() gets for a snapshot in pieces: returns the next
-** 64 KiB, and nil at the end. */
+/* The reader function that is passed to restore() for a streamed snapshot. It
+** returns the next 64 KiB, or nil at the end. */
 static int next_piece (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   size_t left = self->image.size - self->image_at;

@@ -14,14 +14,14 @@
 enum entries_stack {
   STACK_REFUSED = MACHINE_SLOT_COUNT + 1, /* see machine_push_refused */
   STACK_NAME = STACK_REFUSED + MACHINE_REFUSED_COUNT, /* "apply" or "query" */
-  STACK_APPLY, /* the function that 'takes_entry' describes */
+  STACK_APPLY, /* the apply() for which 'takes_entry' was computed */
   STACK_TOP = STACK_APPLY
 };
 
 struct entries_job {
   struct machine_job job;
   bool is_guarded;  /* the machine runs in the sandbox */
-  bool takes_entry; /* apply() can see its argument 'entry' */
+  bool takes_entry; /* apply() may use its argument 'entry' */
   bool is_checking; /* the check of metatables has begun for this entry */
 };
 
@@ -63,8 +63,9 @@ static void finish_entry (struct machine_job *job, int status) {
   result->size = job->request->bytes.size - job->offset;
 }
 
-/* Whether the value on top of the stack can see a third argument when it is
-** called. The C interface of Lua 5.1 does not count parameters. */
+/* Returns whether the function on top of the stack may use a third argument.
+** Always true on Lua 5.1, whose C API does not report the number of
+** parameters. */
 static bool takes_third_argument (lua_State *L) {
 #if LUA_VERSION_NUM >= 502
   if (lua_isfunction (L, -1)) {
@@ -81,8 +82,9 @@ static bool takes_third_argument (lua_State *L) {
 
 /* ---- in the protected call --------------------------------------------- */
 
-/* Replaces the method on top of the stack with its result. The table 'entry'
-** costs as much as a short command, so it is made only if it can be seen. */
+/* Calls the apply method on top of the stack and replaces it with its result.
+** Building the 'entry' table costs as much as a short command, so it is skipped
+** if the method has no parameter for it. */
 static void call_apply (lua_State *L, struct entries_job *entries,
                         const struct machine_entry *entry) {
   struct lua_machine *self = entries->job.self;
@@ -107,7 +109,8 @@ static void call_apply (lua_State *L, struct entries_job *entries,
   self->in_apply = false;
 }
 
-/* Replaces the method on top of the stack with its result. */
+/* Calls the query method on top of the stack and replaces it with its
+** result. */
 static void call_query (lua_State *L, const struct machine_entry *entry) {
   if (lua_isnil (L, -1)) {
     (void)luaL_error (L, "the machine answers no questions: it has no method "
@@ -124,7 +127,7 @@ static void run_entry (lua_State *L, struct entries_job *entries,
   struct machine_job *job = &entries->job;
   machine_begin_call (job->self);
   if (entries->is_guarded) {
-    /* Ends traversals with next() that an earlier entry has begun. */
+    /* Discard the state of any next() traversals left by an earlier entry. */
     lua_pushvalue (L, MACHINE_SLOT_BEGIN);
     lua_call (L, 0, 0);
   }
@@ -151,7 +154,8 @@ static void run_entries (lua_State *L, struct machine_job *job) {
   machine_push_refused (L);
   lua_pushstring (L, request->operation == MACHINE_APPLY ? "apply" : "query");
   lua_pushnil (L);
-  /* Without the sandbox, a machine can catch the error that halts it. */
+  /* Check 'halted' on every iteration, because without the sandbox a machine
+  ** can catch the error that halts it. */
   while (job->position < request->entry_count
          && job->self->halted == RAFT_OK) {
     const struct machine_entry *entry = &request->entries[job->position];
@@ -181,7 +185,8 @@ static void fail_entry (struct entries_job *entries) {
       machine_halt (job->self, status, raft_error_text (status));
     }
   }
-  /* Refused fields are removed, but the first error stays the result. */
+  /* Remove forbidden metatable fields even after a failure. The entry's
+  ** original error remains its result. */
   if (status == RAFT_OK && entries->is_guarded && !entries->is_checking) {
     (void)machine_protected_call (job, machine_body_check_metatables);
   }

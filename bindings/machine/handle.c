@@ -11,19 +11,21 @@
 **   machine:view ("state" or "fields") -> encoded value, place in the code
 **   core.machine_difference (view, view) -> where they differ, or nil
 **   machine:snapshot (as_member) -> true; machine:pull () -> piece, "" at the
-**     end. With as_member both do what they do in a real member, and return
-**     more: whether it forked; progress, hash and evidence (port/state.h)
+**     end. With as_member, both behave as in a real member. snapshot then also
+**     returns whether it forked, and pull also returns progress, hash and
+**     evidence (port/state.h)
 **   machine:restore (pieces) -> true; all three: or nil, message, code
 **   machine:status () -> { hash, vm, held_index, bytes, peak, instructions }
 **   machine:close (); machine:reopen (), as machine_open
-**   core.machine_open (options, code, number): with a version, not the file
+**   core.machine_open (options, code, number): runs 'code', not the file
 **   machine:code () -> the encoded code that it runs; core.machine_hash (code)
 **   machine:prepare { code, number, index, time, random, closes_first, trial }
 **     -> hash of the old state; then machine:switch () or machine:discard ()
-**   core.machine_null () -> the same for the null machine, open
+**   core.machine_null () -> an open handle for the null machine
 **
-** 'instructions' is the number for the longest call since the last status, in
-** steps of 1000. It is 0 when the machine has no limit for instructions. */
+** 'instructions' is the instruction count of the longest call since the
+** previous status(), in steps of 1000. It is 0 when the machine has no limit
+** for instructions. */
 
 #include <string.h>
 
@@ -72,7 +74,8 @@ static struct machine_handle *push_closed (lua_State *L) {
   return self;
 }
 
-/* Reads code and number from 'index' on. The code stays on the stack. */
+/* Reads a version's code from stack index 'index' and its number from the next
+** index. The result points into the Lua string on the stack. */
 static struct machine_version read_version (lua_State *L, int index) {
   struct machine_version version = { 0 };
   if (!lua_isnoneornil (L, index)) {

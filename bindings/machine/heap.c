@@ -19,7 +19,8 @@
 #define HEAP_PAGE_BYTES ((size_t)8192) /* also the alignment of a page */
 #define HEAP_CHUNK_BYTES ((size_t)512 * 1024)
 #define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
-/* A heap of this size grows by chunks of this size, in huge pages. */
+/* Once the heap reaches this size, each new chunk has this size and uses huge
+** pages. */
 #define HEAP_LARGE_BYTES (4 * HUGE_PAGE_BYTES)
 
 struct heap_page {
@@ -31,7 +32,7 @@ struct heap_page {
   void *freed;     /* a list of blocks, linked through their first bytes */
   uint32_t fresh;  /* offset of the first block that was never used */
   uint32_t size;   /* size of each block */
-  uint32_t used;   /* number of blocks */
+  uint32_t used;   /* number of allocated blocks */
   uint32_t capacity;
 };
 
@@ -51,10 +52,11 @@ static void remove_page (struct heap_page **list, struct heap_page *page) {
   }
 }
 
-/* Commands wait while Lua grows or marks a table, and during a fork. Huge pages
-** shorten all three: they save page faults, TLB misses and page table entries.
-** The range is widened to whole pages, because realloc cannot move a mapping
-** that was split. Returns 'block'. */
+/* Asks the kernel to back a large block with huge pages. This shortens the
+** pauses for resizing a table, garbage collection and fork, by saving page
+** faults, TLB misses and page table entries. The range is widened to whole
+** pages, because realloc cannot move a mapping that was split. Returns
+** 'block'. */
 static void *prefer_huge_pages (void *block, size_t size) {
 #ifdef MADV_HUGEPAGE
   if (block != NULL && size >= 2 * HUGE_PAGE_BYTES) {

@@ -2,7 +2,7 @@
 **
 ** heap.h - the memory of one machine's Lua state.
 **
-** A command creates several small objects that die soon. Lua passes the size of
+** A command creates several small, short-lived objects. Lua passes the size of
 ** a block when it frees it, and one thread uses a state at a time. So small
 ** blocks need no header and no lock, unlike those of malloc:
 **
@@ -20,14 +20,15 @@
 #define HEAP_STEP 8        /* sizes and addresses are multiples of this */
 #define HEAP_SMALL_MAX 512 /* in bytes; larger blocks come from malloc */
 
-/* All zeros is an empty heap. */
+/* A zeroed struct is a valid, empty heap. */
 struct machine_heap {
-  /* Pages with a free block, by size / HEAP_STEP. 0: empty pages. */
+  /* Lists of pages that have a free block, indexed by block size / HEAP_STEP.
+  ** List 0 holds the empty pages. */
   struct heap_page *pages[HEAP_SMALL_MAX / HEAP_STEP + 1];
   struct heap_page *chunks; /* the first page of each chunk, newest first */
   size_t bytes;             /* total size of all chunks */
-  size_t unused;            /* pages at the end of the newest chunk */
-  size_t strays;            /* blocks of malloc that shrank to a small size */
+  size_t unused; /* never-used pages at the end of the newest chunk */
+  size_t strays; /* blocks from malloc that were shrunk to a small size */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -2,9 +2,9 @@
 **
 ** host.c - functions in C for the sandbox.
 **
-** These are the random numbers of an entry, and the functions with which
-** machine/guard.lua separates errors of the machine from errors that it must
-** not catch:
+** This file provides the deterministic random numbers of a log entry. It also
+** provides the functions that machine/guard.lua uses to tell ordinary errors
+** from fatal errors, which a machine must not catch:
 **
 **   handler (message)      called for each error, where it is raised
 **   caught (message)       called after a protected call has failed
@@ -15,9 +15,9 @@
 **   xpcall (fn, handler, ...)
 **
 ** Lua calls no message handler when memory runs out or when the handler itself
-** fails. So an error that the handler has not seen is one of these. An error
-** counts as a stack overflow if its text says so and it was not raised by the
-** functions error or assert.
+** fails. So an error that the handler has not seen must have one of these two
+** causes. An error counts as a stack overflow if its text says so and it was
+** not raised by the functions error or assert.
 **
 ** Limit: Lua 5.4 does not distinguish error ("not enough memory", 0) from a
 ** real lack of memory. */
@@ -64,7 +64,7 @@ static uint64_t draw (lua_State *L, struct lua_machine *self) {
   return raft_mix (self->random + self->drawn * RANDOM_STEP);
 }
 
-/* Returns 0 … count - 1 with equal probabilities. */
+/* Returns a uniformly distributed number from 0 to count - 1. */
 static uint64_t draw_below (lua_State *L, struct lua_machine *self,
                             uint64_t count) {
   uint64_t limit = UINT64_MAX - UINT64_MAX % count;
@@ -125,8 +125,9 @@ static bool ends_with (lua_State *L, int index, const char *words) {
   return size >= length && strcmp (message + size - length, words) == 0;
 }
 
-/* With a reason in brackets, as in "stack overflow (string slice too long)",
-** the error is about arguments, and equal on all members. */
+/* Matches only a plain "stack overflow". A message such as "stack overflow
+** (string slice too long)" is caused by a function's arguments, so it occurs on
+** all members alike. */
 static bool is_overflow (lua_State *L, int index) {
   return ends_with (L, index, "stack overflow");
 }
@@ -137,7 +138,8 @@ static bool is_lack_of_memory (lua_State *L, int index) {
          || ends_with (L, index, "not enough memory for buffer allocation");
 }
 
-/* Whether the function at 'level' of the stack of 'of' is error or assert. */
+/* Returns whether the function at stack level 'level' of the thread 'of' is
+** error() or assert(). */
 static bool raised_by_machine (lua_State *L, lua_State *of, int level) {
   lua_Debug debug;
   bool same = false;
@@ -228,8 +230,8 @@ static int host_exhausted (lua_State *L) {
 }
 
 /* Called by a machine that stores its state itself and cannot continue, for
-** example because its disk is full. Other members may continue, so this is not
-** the result of a command. */
+** example because its disk is full. The failure is local to this member, so it
+** must not become the result of a command. */
 static int host_halt (lua_State *L) {
   struct lua_machine *self = self_of (L);
   machine_halt (self, RAFT_EMACHINE, luaL_checkstring (L, 1));
@@ -263,7 +265,7 @@ static void set_function (lua_State *L, struct lua_machine *self,
 
 void machine_host_push (lua_State *L, struct lua_machine *self) {
   lua_newtable (L);
-  binding_value_open (L); /* null and map */
+  binding_value_open (L); /* adds raft.null and raft.map */
   set_function (L, self, "random", host_random);
   set_function (L, self, "handler", host_handler);
   set_function (L, self, "caught", host_caught);

@@ -41,7 +41,8 @@ static void on_count (lua_State *L, lua_Debug *debug) {
   binding_time_limit_check (L);
   if (self->cancelled != NULL && *self->cancelled) {
     machine_halt (self, RAFT_ECANCELLED, "the conversion was cancelled");
-    /* without the sandbox pcall catches the error, so it is raised again */
+    /* Without the sandbox, pcall can catch this error, so raise it again at
+    ** every instruction. */
     lua_sethook (L, on_count, LUA_MASKCOUNT, 1);
     lua_pushstring (L, self->why);
     (void)lua_error (L);
@@ -78,8 +79,8 @@ void machine_begin_call (struct lua_machine *self) {
   }
 }
 
-/* The function of each protected call. Its arguments are the slots; upvalue 1
-** is the machine. */
+/* The entry point of every protected call. Its arguments are the slots; upvalue
+** 1 is the machine. */
 static int run (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   struct machine_job *job = self->job;
@@ -103,8 +104,8 @@ int machine_protected_call (struct machine_job *job,
   for (slot = 1; slot <= MACHINE_SLOT_COUNT; slot++) {
     lua_pushvalue (L, slot);
   }
-  /* not passed as light userdata, because LuaJIT may allocate memory for
-  ** that */
+  /* The job is not passed as light userdata, because LuaJIT may allocate memory
+  ** to push one. */
   self->job = job;
   status = lua_pcall (L, MACHINE_SLOT_COUNT, 0, MACHINE_SLOT_HANDLER);
   self->in_apply = false;
@@ -160,7 +161,8 @@ static int prepare (lua_State *L) {
   return 0;
 }
 
-/* lua_pushcfunction of Lua 5.1 allocates memory; lua_cpcall does not. */
+/* On Lua 5.1, lua_pushcfunction could raise a memory error outside any
+** protected call, so lua_cpcall is used instead. */
 static int call_prepare (struct lua_machine *self) {
 #if LUA_VERSION_NUM < 502
   return lua_cpcall (self->L, prepare, self);
@@ -175,7 +177,8 @@ static int call_prepare (struct lua_machine *self) {
 static void fetch_slots (struct lua_machine *self) {
   lua_State *L = self->L;
   int slot;
-  self->limit = UINT64_MAX; /* an error could not be caught here */
+  /* Lift the limit, because a memory error could not be caught here. */
+  self->limit = UINT64_MAX;
   lua_settop (L, 0);
   machine_push_slots (L);
   for (slot = 1; slot <= MACHINE_SLOT_COUNT; slot++) {
@@ -196,7 +199,8 @@ static void close_state (struct lua_machine *self) {
   machine_heap_clear (&self->heap);
 }
 
-/* require() wraps a lack of memory in an ordinary error. */
+/* Detects an out-of-memory error by its text, because require() rethrows it as
+** an ordinary error. */
 static bool is_lack_of_memory (lua_State *L) {
   static const char words[] = "not enough memory";
   size_t size;
@@ -242,9 +246,9 @@ static void perform_open (struct lua_machine *self,
   close_state (self);
   self->halted = RAFT_OK;
   self->checks_to_skip = 0;
-  /* The memory limit does not apply to the libraries. LuaJIT crashes when
-  ** lua_newstate runs out of memory, and Lua 5.1 closes the stdout of this
-  ** process when that happens while it creates io.stdout. */
+  /* The memory limit does not apply while the standard libraries are opened.
+  ** LuaJIT crashes when lua_newstate runs out of memory, and Lua 5.1 closes the
+  ** stdout of this process when that happens while it creates io.stdout. */
   self->limit = UINT64_MAX;
   self->L = lua_newstate (allocate, self);
   ready = self->L != NULL && call_prepare (self) == LUA_OK
@@ -293,7 +297,7 @@ static void perform_opened (struct lua_machine *self,
     case MACHINE_RESTORED: machine_perform_snapshot (self, request); break;
     case MACHINE_PREPARE:
     case MACHINE_SWITCH:
-    case MACHINE_DISCARD: break; /* versions.c */
+    case MACHINE_DISCARD: break; /* handled in versions.c */
     case MACHINE_CLOSE:
       (void)machine_protected_call (&job, machine_body_close);
       close_state (self);

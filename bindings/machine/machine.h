@@ -6,8 +6,8 @@
 ** until MACHINE_CLOSE. lua/raft/machine.lua loads the code, and
 ** lua/raft/machine/sandbox.lua restricts it.
 **
-** An error that the machine raises is a result of the command. Errors that may
-** differ between members (lack of memory, stack overflow, too many
+** An error that the machine raises becomes the result of the command. Errors
+** that may differ between members (lack of memory, stack overflow, too many
 ** instructions) halt the machine: every later request then fails with the same
 ** status.
 **
@@ -25,7 +25,8 @@
 #define BINDING_MACHINE_MEMORY ((size_t)1024 * 1024 * 1024)
 
 struct binding_machine_options {
-  /* a module name, or the path of a Lua file; NULL: only versions can run */
+  /* a module name, or the path of a Lua file; if NULL, the machine can run only
+  ** code from the log */
   const char *machine;
   const char *package_path;   /* package.path for luaraft and other modules */
   const char *package_cpath;
@@ -37,14 +38,17 @@ struct binding_machine_options {
   /* the code is not a machine, but generates commands for one: apply() returns
   ** the next command (lua/raft/lint.lua) */
   bool commands;
-  /* without the sandbox: if not 0, the seed for everything that may differ
-  ** between two members (machine/nondeterminism.lua); below 2^53 */
+  /* For machines without the sandbox: a seed below 2^53 for simulating
+  ** everything that may differ between members (machine/nondeterminism.lua). 0
+  ** disables the simulation. */
   uint64_t unsteady;
-  /* The file may have to apply a log without a version, so it gets the first
-  ** raft.kv and the first semantics. Otherwise it gets the newest raft.kv. */
+  /* Set if the machine may have to apply a log that records no machine version.
+  ** The machine then runs with the original raft.kv and the original sandbox
+  ** semantics. Otherwise it uses the newest raft.kv. */
   bool unversioned;
-  uint64_t semantics; /* semantics that the file gets; 0: the newest */
-  uint64_t repairs;   /* the file runs in place of this version; 0: none */
+  uint64_t semantics; /* version of the sandbox semantics; 0: the newest */
+  /* number of the version whose code the local file replaces; 0: none */
+  uint64_t repairs;
   bool describes;     /* OPEN loads the file, but does not call new() */
 };
 
@@ -67,17 +71,17 @@ int binding_machine_from_lua (lua_State *L, int index,
 int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
                           struct machine **again);
 
-/* The number of bytes that the machine's state uses now, and the largest so
-** far. */
+/* Reports the current and the peak memory use of the machine, in bytes. */
 void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
                              uint64_t *peak);
 
-/* The largest number of instructions of a call since the last query, in steps
-** of 1000; 0 when the machine has no limit for instructions. */
+/* Returns the instruction count of the longest Lua call since this function was
+** last called, in steps of 1000. Returns 0 if the machine has no instruction
+** limit. */
 uint64_t binding_machine_instructions (struct machine *machine);
 
-/* Points to the machine's state, which is NULL while the machine is not
-** open. */
+/* Returns the address of the machine's lua_State pointer. That pointer is NULL
+** while the machine is closed. */
 lua_State *const *binding_machine_state (const struct machine *machine);
 
 /* Adds machine_open and machine_null to the table on top of the stack

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** metatables.c - finds fields that the sandbox refuses in metatables.
+** metatables.c - finds metatable fields that the sandbox forbids.
 **
 ** A machine can add such a field after it has called setmetatable. So its
 ** metatables are searched after every command. The search is in C because in
 ** Lua it costs more than most commands. If it finds a field, host.late in
-** lua/raft/machine/guard.lua removes the field and words the error. */
+** lua/raft/machine/guard.lua removes the field and builds the error message. */
 
 #include "bindings/machine/state.h"
 
-#define METATABLES_PER_COMMAND 1024 /* searched on average, at most */
+/* limit on the average number of metatables that are searched per command */
+#define METATABLES_PER_COMMAND 1024
 
 void machine_push_refused (lua_State *L) {
   lua_pushliteral (L, "__gc");

@@ -9,7 +9,7 @@
 #include "bindings/value/value.h"
 
 struct upgrade_job {
-  struct machine_job job; /* first member */
+  struct machine_job job; /* must be the first field */
   struct machine_upgrade *upgrade;
 };
 
@@ -35,8 +35,8 @@ static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
 
 /* ---- the old state ----------------------------------------------------- */
 
-/* snapshot() and digest() only read. So the old state can continue even if they
-** ran out of memory or were cancelled. */
+/* snapshot() and digest() do not change the state, so the old version can keep
+** running even if they ran out of memory or were cancelled. */
 static bool read_old (struct machine_upgrade *upgrade,
                       void (*body) (lua_State *, struct machine_job *)) {
   bool ok = call (upgrade, upgrade->from, body);
@@ -51,7 +51,8 @@ static void check_memory (lua_State *L, struct machine_job *job, int status) {
   }
 }
 
-/* Appends the strings of the function on top of the stack. */
+/* Calls the function on top of the stack until it returns nil, and appends each
+** string that it returns. */
 static void export_pieces (lua_State *L, struct machine_job *job) {
   for (;;) {
     size_t size = 0;
@@ -161,9 +162,9 @@ static void migrate (lua_State *L, struct machine_job *job) {
   self->in_apply = false;
 }
 
-/* After a crash, only the result of opened() says which version the files
-** belong to. So an upgrade is refused unless opened() reports the right
-** version. */
+/* Upgrades a machine that keeps its state in its own files. After a crash, only
+** its opened() method can tell which version wrote the files. So an upgrade is
+** refused unless opened() reports the right version. */
 static void import_files (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   const struct lua_machine *from = upgrade_of (job)->from;
@@ -191,7 +192,8 @@ static void import_files (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* LuaJIT compiled nothing so far, because compiled code calls no hook. */
+/* Turns on LuaJIT's compiler. It was off during the conversion, because
+** compiled code does not call the hook that cancels a conversion. */
 static void start_compiler (lua_State *L) {
   lua_getglobal (L, "package");
   lua_getfield (L, -1, "loaded");

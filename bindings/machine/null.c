@@ -15,7 +15,7 @@
 #include "wire/value.h"
 
 struct null_machine {
-  struct machine machine; /* first member */
+  struct machine machine; /* must be the first field */
   uint64_t hash;
   uint64_t image;
   bool has_image;

@@ -113,7 +113,8 @@ static bool read_flag (lua_State *L, const char *name) {
   return flag;
 }
 
-/* Notes which version runs. The member's own file can only become version 1. */
+/* Records which version is running. Code that was loaded from the member's
+** local file counts as version 1. */
 static void keep_version (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   struct machine_request *request = job->request;

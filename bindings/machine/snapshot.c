@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** snapshot.c - the requests for snapshots of a Lua state machine, and restoring
-** one. freeze/ takes them.
+** snapshot.c - dispatches the snapshot requests of a Lua state machine, and
+** restores snapshots. The code that takes snapshots is in freeze/.
 **
 ** If a snapshot fails, the machine continues without one. If restoring fails,
 ** the machine halts. */
@@ -37,7 +37,8 @@ void machine_snapshot_status (struct lua_machine *self,
 
 void machine_fetch_slot (struct lua_machine *self, int slot) {
   lua_State *L = self->L;
-  self->limit = UINT64_MAX; /* an error could not be caught here */
+  /* Lift the limit, because a memory error could not be caught here. */
+  self->limit = UINT64_MAX;
   machine_push_slots (L);
   lua_rawgeti (L, -1, slot);
   lua_replace (L, slot);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** state.h - the struct of a Lua state machine, and what its files share. */
+** state.h - internal declarations that the files of bindings/machine share. */
 
 #ifndef RAFT_BINDINGS_MACHINE_STATE_H
 #define RAFT_BINDINGS_MACHINE_STATE_H
@@ -15,13 +15,14 @@
 ** positions on the stack of each protected function. */
 enum machine_slot {
   MACHINE_SLOT_HANDLER = 1, /* the message handler of protected calls */
-  MACHINE_SLOT_RUN,         /* the function of every protected call */
-  MACHINE_SLOT_RANDOM,      /* the function random of an entry */
+  MACHINE_SLOT_RUN,         /* the entry point of every protected call */
+  MACHINE_SLOT_RANDOM,      /* the function entry.random */
   MACHINE_SLOT_INSTANCE,    /* the result of new() */
-  MACHINE_SLOT_TEXT,        /* tostring, as the machine has it */
+  MACHINE_SLOT_TEXT,        /* the tostring function that the machine sees */
   MACHINE_SLOT_BEGIN,       /* called before each command, or nil */
-  MACHINE_SLOT_CHECK,       /* removes refused fields of metatables, or nil */
-  MACHINE_SLOT_METATABLES,  /* has the machine's metatables as keys, or nil */
+  /* function that removes forbidden metatable fields, or nil */
+  MACHINE_SLOT_CHECK,
+  MACHINE_SLOT_METATABLES,  /* the set of the machine's metatables, or nil */
   MACHINE_SLOT_NEW,         /* makes a new instance */
   /* the function that the last snapshot() returned, or nil */
   MACHINE_SLOT_IMAGE,
@@ -31,14 +32,14 @@ enum machine_slot {
 
 struct machine_job;
 
-/* The number of fields that the sandbox refuses in a metatable. */
+/* The number of fields that the sandbox forbids in a metatable. */
 #define MACHINE_REFUSED_COUNT 3
 
 /* The first byte of a snapshot says what follows. */
 enum machine_image {
-  MACHINE_IMAGE_VALUE = 'v', /* one encoded value, which restore() gets */
-  /* the strings of a function, one after another; restore() gets a function
-  ** that returns them */
+  MACHINE_IMAGE_VALUE = 'v', /* one encoded value, passed to restore() */
+  /* the concatenated pieces of a streamed snapshot; restore() receives a
+  ** function that reads them */
   MACHINE_IMAGE_PIECES = 'p'
 };
 
@@ -49,12 +50,14 @@ struct lua_machine {
   struct raft_buffer code; /* the version's code (wire/machine_version.h) */
   struct raft_buffer label; /* the machine's field 'version', encoded */
   uint64_t number;        /* version number */
-  uint64_t source_hash;   /* the hash that older builds compare */
+  uint64_t source_hash;   /* hash of the source, which older builds compare */
   bool has_files;         /* the machine stores its own state: see opened() */
   bool has_migrate;
-  bool has_raised;        /* OPEN failed with an error of the code */
-  _Atomic bool *cancelled; /* while true, calls halt the machine */
-  lua_State **active;     /* gets 'L' before each call, for the time limit */
+  bool has_raised;        /* OPEN failed because the Lua code raised an error */
+  /* if *cancelled is true, a running call halts the machine */
+  _Atomic bool *cancelled;
+  /* *active is set to 'L' before each call, for system/time_limit.c */
+  lua_State **active;
   lua_State *L;           /* NULL before OPEN and after CLOSE */
   /* the locale "C", so that setlocale in the program changes no result */
   locale_t locale;
@@ -67,15 +70,16 @@ struct lua_machine {
   char why[256];
   struct machine_job *job; /* the current protected call */
   bool handled;           /* the handler has seen the current error */
-  uint64_t instructions;  /* run in this request, approximately */
+  uint64_t instructions;  /* approximate count for the current request */
   /* most instructions in one request since this field was last read */
   uint64_t spent;
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;        /* bytes read so far */
   struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
   bool has_pieces;        /* snapshot() has returned a function */
-  bool has_lost_child;    /* the next snapshot does not fork */
-  size_t checks_to_skip;  /* before the next search of all metatables */
+  /* a snapshot child failed, so the next snapshot does not fork */
+  bool has_lost_child;
+  size_t checks_to_skip;  /* commands until the next search of all metatables */
   bool in_apply;          /* random numbers may be drawn */
   uint64_t random;        /* random seed of the current entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */
@@ -100,7 +104,7 @@ struct machine_held {
   uint64_t version;
 };
 
-/* One MACHINE_PREPARE. */
+/* The working data of one MACHINE_PREPARE request. */
 struct machine_upgrade {
   struct machine_request *request;
   struct lua_machine *from;
@@ -113,14 +117,15 @@ struct machine_upgrade {
 
 RAFT_HIDDEN_BEGIN
 
-/* Makes a closed state; NULL without memory. Both arguments must outlive it. */
+/* Creates a machine state that is not open yet, or returns NULL if out of
+** memory. Both arguments must outlive the state. */
 struct lua_machine *machine_state_new (
   const struct binding_machine_options *options, lua_State **active);
 void machine_state_free (struct lua_machine *self); /* accepts NULL */
-/* Performs any request except those of upgrades. */
+/* Performs any request that is not part of an upgrade. */
 void machine_state_perform (struct lua_machine *self,
                             struct machine_request *request);
-/* Makes later calls end as soon as *cancelled is true. Passing NULL switches
+/* Makes later calls abort as soon as *cancelled is true. Passing NULL switches
 ** this off. */
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
 /* The version that was opened last. */
@@ -133,7 +138,7 @@ struct lua_machine *machine_running (const struct machine *machine);
 ** store the error in the request. */
 /* Encodes the old state into 'image'. */
 bool machine_upgrade_export (struct machine_upgrade *upgrade);
-/* Sets the hash of the request, and 'held_index'. */
+/* Stores the hash of the old state in the request, and sets 'held_index'. */
 bool machine_upgrade_hash (struct machine_upgrade *upgrade);
 /* Calls migrate() or restore() of the new state, and frees 'image'. */
 bool machine_upgrade_import (struct machine_upgrade *upgrade);
@@ -145,7 +150,7 @@ bool machine_upgrade_restore (struct machine_upgrade *upgrade);
 
 /* Calls opened(), in a protected call. */
 struct machine_held machine_read_held (lua_State *L);
-/* Makes the next random numbers those of this entry. */
+/* Seeds the machine's random number generator from this entry. */
 void machine_seed_random (struct lua_machine *self,
                           const struct machine_entry *entry);
 /* Pushes the argument 'entry' of apply(), and seeds its random numbers. */
@@ -176,7 +181,8 @@ void machine_halt_memory (struct lua_machine *self);
 void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
                              int index);
 
-/* The functions of protected calls (body.c, open.c). */
+/* The following functions are run through machine_protected_call (body.c,
+** open.c). */
 void machine_body_open (lua_State *L, struct machine_job *job);
 void machine_body_close (lua_State *L, struct machine_job *job);
 /* Stores a new instance in the table of slots. */
@@ -186,13 +192,16 @@ void machine_body_restore (lua_State *L, struct machine_job *job);
 /* Appends the last error as an encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job);
 
-/* Pushes the MACHINE_REFUSED_COUNT names of refused fields (metatables.c). */
+/* Pushes the names of the MACHINE_REFUSED_COUNT forbidden metatable fields
+** (metatables.c). */
 void machine_push_refused (lua_State *L);
-/* Raises an error if a metatable has a refused field, and removes the field.
-** 'names' is the stack index of the first value of machine_push_refused. */
+/* Raises an error if a metatable has a forbidden field, and removes the field.
+** 'names' is the stack index of the first name pushed by
+** machine_push_refused. */
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
                                int names);
-/* Does both, as the function of a protected call. */
+/* Calls machine_push_refused and machine_check_metatables. To be run through
+** machine_protected_call. */
 void machine_body_check_metatables (lua_State *L, struct machine_job *job);
 
 /* Performs APPLY and QUERY (entries.c). */
@@ -217,7 +226,8 @@ void machine_perform_snapshot (struct lua_machine *self,
 int machine_protected_call (struct machine_job *job,
                             void (*body) (lua_State *,
                                           struct machine_job *));
-/* Gives the next Lua code in a protected call a new count of instructions. */
+/* Resets the instruction count, so that the next Lua call has the full
+** budget. */
 void machine_begin_call (struct lua_machine *self);
 /* Writes the error in slot ERROR as one line into the request. Allocates no
 ** memory. */

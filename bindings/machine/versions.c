@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: MIT
 **
-** versions.c - a Lua machine as a member sees it: the state that runs, and
-** during an upgrade a second one with the next version of the code.
+** versions.c - the Lua machine that a member uses. It holds the running Lua
+** state and, during an upgrade, a second state with the new code.
 **
 **   running ── snapshot() ── encode ── decode ── migrate() ──► next
 **
-** The two share no Lua value. So a refused upgrade leaves the running state as
-** it was, and a member that converts has the same state as one that restarts.
-** A machine with files of its own has one state only: the next version opens
-** the same files. */
+** The two states share no Lua value. So a refused upgrade leaves the running
+** state as it was, and a member that converts has the same state as one that
+** restarts. A machine that stores its data in its own files has only one copy
+** of that data, because the next version opens the same files. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,12 +16,13 @@
 
 #include "bindings/machine/state.h"
 
-/* An image up to this size is saved and restored within milliseconds. */
+/* An encoded state up to this size is saved and restored within
+** milliseconds. */
 #define SMALL_IMAGE_BYTES ((size_t)256 * 1024)
 
 struct versioned_machine {
-  struct machine machine; /* first member */
-  /* has its own copies of the strings, which the states borrow */
+  struct machine machine; /* must be the first field */
+  /* owns copies of the option strings, which the states borrow */
   struct binding_machine_options options;
   struct lua_machine *running;
   struct lua_machine *next; /* from PREPARE until SWITCH or DISCARD, or NULL */
@@ -50,7 +51,7 @@ static bool refuse (struct machine_request *request, int status,
   return false;
 }
 
-/* Opens a state with a version. An error is stored in 'request'. */
+/* Loads the code of 'version' into a state. An error is stored in 'request'. */
 static bool open_state (struct lua_machine *state,
                         struct machine_version version,
                         struct machine_request *request) {
@@ -78,8 +79,10 @@ static bool export_files (struct machine_upgrade *upgrade) {
   return ok;
 }
 
-/* Without migrate(), the conversion itself calls restore(), so a large state is
-** spared the longer pause. Restoring would overwrite a machine's own files. */
+/* Returns whether to run check_restart. It is skipped for a large state without
+** migrate(), because the conversion already exercises restore() and the check
+** would lengthen the pause. It is also skipped for a machine with its own
+** files, which a restore would overwrite. */
 static bool needs_check (const struct machine_upgrade *upgrade) {
   return upgrade->request->is_trial && !upgrade->to->has_files
          && (upgrade->to->has_migrate
@@ -106,8 +109,9 @@ static bool restores_itself (struct machine_upgrade *check) {
 }
 
 /* Checks that a member could restart with the new version: converts a copy of
-** the image, takes a snapshot, and restores it in a new Lua state. That state
-** is dropped, because members that replay the upgrade make no check. */
+** the image, takes a snapshot, and restores it in a new Lua state. The restored
+** state is discarded, so that this member ends up with the same state as
+** members that replay the upgrade without the check. */
 static bool check_restart (const struct machine_upgrade *upgrade) {
   struct machine_upgrade check = *upgrade;
   bool ok;
@@ -145,7 +149,8 @@ static bool convert (struct machine_upgrade *upgrade) {
          && machine_upgrade_import (upgrade);
 }
 
-/* The member's message already says that this is about the machine. */
+/* Strips the prefix "machine: ", because the member embeds the text in a
+** message that already mentions the machine. */
 static void remove_prefix (char *message) {
   static const char prefix[] = "machine: ";
   size_t size = sizeof prefix - 1;
@@ -213,7 +218,8 @@ static void perform (struct machine *machine,
     }
     machine_state_perform (self->running, request);
   }
-  /* Without the sandbox, a machine may use a library that needs one thread. */
+  /* Without the sandbox, a machine may use a library that must always be called
+  ** from the same thread. */
   machine->runs_on_any_thread = self->running->options.sandbox;
 }
 

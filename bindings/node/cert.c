@@ -7,8 +7,8 @@
 **   cert_issue (authority, order)          -> certificate, serial, expires
 **   cert_revoke (authority, certificates)  -> lists, count
 **
-** The tables are the structs of uv/tls/authority.h. After a failure all return
-** nil, message, code. */
+** The tables mirror the structs in uv/tls/authority.h. On failure, all
+** functions return nil, message, code. */
 
 #include "bindings/node/cert.h"
 

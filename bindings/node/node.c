@@ -3,9 +3,9 @@
 ** node.c - the userdata raft.node: a member that runs in this process.
 **
 ** The member has its own threads; the Lua functions here only query, control
-** and stop it. The handle is pushed, closed, before anything can fail. Garbage
-** collection stops the member and joins its threads, but calls no Lua
-** function: records that were not taken are dropped. */
+** and stop it. The userdata is created before anything can fail, so that an
+** error leaks nothing. Garbage collection stops the member and joins its
+** threads, but calls no Lua function: unread trace records are dropped. */
 
 #include "bindings/node/node.h"
 
@@ -27,7 +27,7 @@ struct node_box {
   struct real_server *server; /* NULL: closed */
   struct real_pages *pages;   /* used by the server */
   bool has_signals;
-  int signals; /* descriptor that becomes readable with a signal */
+  int signals; /* descriptor that becomes readable on a signal */
 };
 
 static struct node_box *check_box (lua_State *L) {
@@ -165,8 +165,8 @@ static void set_printed (lua_State *L, const char *name,
   lua_pop (L, 1);
 }
 
-/* take () -> a record as binding_trace_push makes it, with wall = , group = ,
-** text = and json = ; or nil */
+/* take () -> the next trace record, or nil. The table has the fields of
+** binding_trace_push plus wall, group, text and json. */
 static int node_take (lua_State *L) {
   struct real_server *server = check_node (L);
   struct real_record record;
@@ -264,9 +264,9 @@ static int node_admin_request (lua_State *L) {
 
 /* ---- waiting and stopping ---------------------------------------------- */
 
-/* signals (true): SIGINT, SIGTERM and SIGHUP now end 'wait' once, instead of
-** the process; signals (false) restores the handlers -> whether signals are
-** handled here */
+/* After signals (true), the first SIGINT, SIGTERM or SIGHUP interrupts wait()
+** instead of ending the process. signals (false) restores the old handlers.
+** Returns whether this node now handles signals. */
 static int node_signals (lua_State *L) {
   struct node_box *box = check_box (L);
   bool wanted = lua_toboolean (L, 2);
@@ -281,7 +281,7 @@ static int node_signals (lua_State *L) {
   return 1;
 }
 
-/* wait ([microseconds]) -> "ready", "signal", or nil after that time */
+/* wait ([microseconds]) -> "ready", "signal", or nil on timeout */
 static int node_wait (lua_State *L) {
   struct real_server *server = check_node (L);
   struct node_box *box = check_box (L);
@@ -314,7 +314,7 @@ static int node_wait (lua_State *L) {
   return 1;
 }
 
-/* stop (): begins to stop the member; phase () reports the end */
+/* stop () begins the shutdown; phase () returns "ended" once it is complete. */
 static int node_stop (lua_State *L) {
   real_server_stop (check_node (L));
   return 0;

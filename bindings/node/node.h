@@ -50,7 +50,7 @@ void binding_node_read_limits (lua_State *L, int index,
 ** available, or when another node handles signals. */
 int binding_signals_take (void);
 void binding_signals_restore (void);
-/* The signal that has come; 0: none. */
+/* Returns the signal that was received, or 0. */
 int binding_signals_seen (void);
 
 /* Reads the field 'http' of the table at 'index'. The caller frees *pages, also
@@ -58,8 +58,8 @@ int binding_signals_seen (void);
 void binding_node_read_http (lua_State *L, int index,
                              struct real_http_options *http,
                              struct real_pages **pages);
-/* pages.c: makes the pages from the settings at 'index'. The caller frees
-** *pages, also after an error. */
+/* Creates the HTTP page renderer (pages.c) from the settings at 'index'. The
+** caller frees *pages, even after an error. */
 void binding_node_pages (lua_State *L, int index, struct real_pages **pages);
 
 RAFT_HIDDEN_END

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** pages.c - the pages that a member serves over HTTP, made by the module
-** raft.node.pages in a Lua state of their own. So they need neither the host's
-** thread nor the machine's. The state is created for the first page. */
+** pages.c - renders the pages that a member serves over HTTP. The module
+** raft.node.pages runs in a separate Lua state, so rendering needs neither the
+** host program's thread nor the machine's thread. That Lua state is created on
+** the first request. */
 
 #include <lualib.h>
 #include <stdlib.h>

@@ -6,9 +6,10 @@
 ** stop; a second signal ends the process at once. SIGPIPE is ignored: if the
 ** reader of the log output ends, the output is lost, but the member continues.
 **
-** A signal handler has no argument; therefore this file has state outside a
-** struct. It is used between binding_signals_take and binding_signals_restore,
-** by one node at a time. The former handlers are restored afterwards. */
+** This file uses static variables, because a signal handler has no context
+** argument. They are used between binding_signals_take and
+** binding_signals_restore, by one node at a time. The former handlers are
+** restored afterwards. */
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,8 +3,8 @@
 ** replay.c - decides which entries of a log reach the machine.
 **
 ** A log also contains commands that clients repeated, and commands of expired
-** sessions. This file asks the session table as a member does
-** (session/admit.h), with one entry per batch. */
+** sessions. This file filters them through the session table just as a member
+** does (session/admit.h), with one entry per batch. */
 
 #include "bindings/replay/replay.h"
 
@@ -25,7 +25,7 @@ struct replay {
   struct replica_meta meta; /* owns the session table */
   struct replica_digest digest;
   raft_index index;              /* index of the last entry */
-  struct session_record *record; /* waits for its result, or NULL */
+  struct session_record *record; /* record awaiting a result, or NULL */
 };
 
 static struct replay *check (lua_State *L) {

@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT
 **
-** replay.h - the userdata raft.replay: the sessions and the result hash of a
-** member, for applying its log without it.
+** replay.h - the userdata raft.replay, which tracks client sessions and the
+** result hash so that a log can be applied offline.
 **
 **   local replay = core.replay { cluster = "16 digits" }
 **   replay:read (contents of a snapshot) -> the machine's state, and { current
 **       = { index, payload }, proposed = { index, payload, time, random } }:
 **       VERSION entries; or nil, message, code
 **   replay:limit { sessions = , session_bytes = , session_expire_us = }
-**   replay:admit (encoded entry) -> whether the machine gets it, and the name
-**       of its client. After true, 'keep' must follow.
+**   replay:admit (encoded entry) -> whether to apply the entry, and the name
+**       of its client. If it returns true, call 'keep' with the result.
 **   replay:keep (is_ok, encoded result)
-**   replay:hash () -> of all results; nil: some are unknown */
+**   replay:hash () -> hash of all results, or nil if some are unknown */
 
 #ifndef RAFT_BINDINGS_REPLAY_REPLAY_H
 #define RAFT_BINDINGS_REPLAY_REPLAY_H

@@ -15,16 +15,20 @@
 #include "sim/member/member.h"
 #include "sim/schedule/action.h"
 
-/* The arguments of an action. 'letters' has one letter for each:
-**   m member or client   a b sets of members      h one of 'words'
-**   v value  w more      j value, negative: backwards   t a name
-**   u value + 1; 0 when absent
-**   i a command; the field "bytes" holds its encoding
-** and for fields of the row: F file (value), P place (more), D deadline
-** (more),
-** A max_age (value). The first 'least' arguments are required. The defaults
-** are
-** the first word, the first request, or 0. */
+/* The arguments of an action. Each character of 'letters' describes one
+** argument, and where struct sim_action stores it:
+**   m     a member or client
+**   a, b  sets of members
+**   h     one of 'words'
+**   v, w  numbers, stored in 'value' and 'more'
+**   j     a signed 'value'; negative means backwards
+**   u     an optional number, stored in 'value' plus 1, or as 0 if absent
+**   t     a name
+**   i     a command, whose encoding is in the row's field "bytes"
+** Capital letters are named fields of the row. F (file) and A (max_age) are
+** stored in 'value'; P (place) and D (deadline) are stored in 'more'.
+** The first 'least' arguments are required. The others default to the first
+** of 'words', to the first request, or to 0. */
 struct signature {
   const char *word;
   const char *letters;
@@ -89,7 +93,7 @@ uint64_t action_read_number (lua_State *L, int index, const char *what,
   return (uint64_t)number;
 }
 
-/* A member, or a list of members. */
+/* Reads a member id or a list of ids, and returns them as a bit set. */
 static uint32_t read_set (lua_State *L, int index, const char *what) {
   uint32_t set = 0;
   if (lua_type (L, index) != LUA_TTABLE) {
@@ -145,7 +149,7 @@ uint64_t action_read_field (lua_State *L, int row, const char *name) {
   return value;
 }
 
-/* The bytes stay owned by the row. */
+/* action->bytes points into a Lua string that the row keeps alive. */
 static void read_bytes (lua_State *L, int row, struct sim_action *action) {
   lua_getfield (L, row, "bytes");
   action->bytes
@@ -216,8 +220,8 @@ static void read_letter (lua_State *L, char letter, int index, int row,
   }
 }
 
-/* Reads the arguments from 'index' on, and fields from the row at 'row' (0:
-** none). */
+/* Reads an action's arguments, starting at stack index 'index'. Named fields
+** come from the schedule row at stack index 'row', unless 'row' is 0. */
 void action_read (lua_State *L, enum sim_action_kind kind, int index,
                   int row, struct sim_action *action) {
   const struct signature *signature = &SIGNATURES[kind];
@@ -234,7 +238,7 @@ void action_read (lua_State *L, enum sim_action_kind kind, int index,
 
 struct act_call {
   struct sim_action action;
-  bool is_drawn; /* a random place is damaged */
+  bool is_drawn; /* damage a random position */
 };
 
 static void call_act (struct simulation *sim, void *argument) {
@@ -269,8 +273,9 @@ static void check_action (lua_State *L, const struct simulation *sim,
   }
 }
 
-/* A method for an action; upvalue 1 is its kind. The file and place for "rot"
-** are given as in a row: world:rot(2, "flip", { file = 1, place = 77 }). */
+/* Implements all action methods. Upvalue 1 is the kind of action. The file and
+** place for "rot" are given as in a row: world:rot(2, "flip", { file = 1, place
+** = 77 }). */
 static int method_act (lua_State *L) {
   struct simulation *sim = binding_simulation (L);
   enum sim_action_kind kind

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** faults.c - methods of raft.world that limit lost data.
+** faults.c - methods of raft.world that limit how much data faults may destroy.
 **
-** Faults themselves are actions: see schedule.c. */
+** Faults themselves are actions: see action.c. */
 
 #include "bindings/sim/sim.h"
 

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** interrupt.c - Ctrl-C while the command luaraft simulates.
+** interrupt.c - handles Ctrl-C while the luaraft command runs a simulation.
 **
 ** The lua interpreter handles SIGINT with a hook on one thread, which the
 ** coroutines of scenarios replace. So here a signal sets a flag, and the
-** command reads it between events. A signal handler has no argument; therefore
-** this file has state outside a struct.
+** command reads it between events. The flag is a static variable, because a
+** signal handler has no context argument.
 **
 ** Programs that end a process group often send two signals, so only the third
 ** one ends the process at once. The former signal handlers are restored
@@ -32,8 +32,8 @@ static void on_interrupt (int number) {
   }
 }
 
-/* Without SA_RESTART, so that a signal also ends a read from another
-** process. */
+/* The handler is installed without SA_RESTART, so that a signal also interrupts
+** a blocking read from another process. */
 int binding_sim_interrupt (lua_State *L) {
   struct sigaction action;
   if (!lua_toboolean (L, 1)) {

@@ -6,11 +6,12 @@
 ** is freed when the process ends. A state machine that fails ends the run with
 ** the violation "machine", since no simulated fault explains it.
 **
-** Members exchange the name of their VM in greetings. Here it is the same on
-** every VM, so that trace hashes are equal too.
+** Members exchange the name of their Lua VM in greetings. Simulated members
+** report a fixed name, so that trace hashes do not depend on the Lua version.
 **
-** A failed assertion inside a state machine leaves only stack frames of its
-** own lua_State. This state is then neither used nor closed. */
+** If an assertion fails inside a state machine, the longjmp skips only frames
+** of that machine's lua_State. That state is never used again, not even to
+** close it. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,15 +22,15 @@
 #include "bindings/system/time_limit.h"
 
 struct lua_provider {
-  struct sim_provider provider; /* first member */
-  /* never opened; has the options for new state machines */
+  struct sim_provider provider; /* must be the first field */
+  /* a template that holds the options for new machines; never opened */
   struct machine *pattern;
   struct simulation *sim;
   uint64_t processes; /* number of processes started so far, of all members */
 };
 
 struct checked_machine {
-  struct machine machine; /* first member */
+  struct machine machine; /* must be the first field */
   struct machine *inner;
   struct lua_provider *provider;
   raft_id member;
@@ -63,10 +64,10 @@ static void release (struct machine *machine) {
   free (self);
 }
 
-/* A seed for everything that may differ between two real processes, for
-** machines without a sandbox: their results then differ if they depend on it.
-** Derived from the seed; a number that Lua can represent (below 2^53), and not
-** 0. */
+/* Returns a per-process seed for simulating whatever may differ between real
+** processes. An unsandboxed machine that depends on such things then gives
+** different results on different members. The value is derived from the run's
+** seed, is never 0, and is below 2^53 so that Lua can represent it. */
 static uint64_t process_salt (struct lua_provider *own, raft_id member) {
   uint64_t mixed = raft_mix (own->sim->options.seed ^ ++own->processes << 8
                              ^ member);

@@ -2,9 +2,9 @@
 **
 ** sim.c - the userdata raft.world: a simulation.
 **
-** Calls into members run inside sim_guarded, where a failed assertion jumps
-** out. No Lua function is called there: arguments are read before, and results
-** are pushed after. */
+** Calls into members run inside sim_guarded, which catches failed assertions
+** with longjmp. Lua must not be called inside the guard, so arguments are read
+** before it and results are pushed after it. */
 
 #include "bindings/sim/sim.h"
 
@@ -63,8 +63,8 @@ static raft_time check_time (lua_State *L, int index) {
 
 /* ---- making and closing ------------------------------------------------ */
 
-/* sim_new (options [, machine options]); without machine options: the register
-** machine */
+/* sim_new (options [, machine options]). Without machine options, the members
+** run the built-in register machine. */
 static int method_new (lua_State *L) {
   struct sim_options options;
   struct simulation_box *box;
@@ -116,8 +116,8 @@ static int method_run_for (lua_State *L) {
   return 1;
 }
 
-/* advance (time): runs until that time, or until a client has a result to take
-** -> whether the run continues */
+/* advance (time) runs until that time, or until a client has a result ready.
+** Returns false if the run has ended. */
 static int method_advance (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   raft_time end = (raft_time)check_number (L, 2, 0, RAFT_TIME_MAX);
@@ -262,9 +262,8 @@ static int method_take (lua_State *L) {
     lua_pushnil (L);
     return 1;
   }
-  /* The operation is given back before its fields are pushed, because pushing
-  ** may raise an error. The bytes stay valid until the next operation
-  ** begins. */
+  /* The operation is released before its fields are pushed, because pushing may
+  ** raise an error. The bytes stay valid until the next operation begins. */
   sim_client_give_back (client, operation);
   binding_sim_push_operation (L, operation);
   return 1;

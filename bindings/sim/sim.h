@@ -44,14 +44,14 @@ void binding_sim_push_operation (lua_State *L,
 void binding_sim_push_records (lua_State *L, const struct simulation *sim,
                                size_t first, size_t last);
 /* Pushes { { number, client, kind, from, to, code, bytes, result_bytes }, … }.
-** Operations that have not completed have no to, code and result_bytes. */
+** Operations that have not completed lack the fields 'to', 'code' and
+** 'result_bytes'. */
 void binding_sim_push_operations (lua_State *L,
                                   const struct simulation *sim);
-/* Pushes { { member, first, last, terms, commit, down }, … }: the terms of the
-** latest 'most' entries, for the same indexes of all members. 'first' is higher
-** if the log begins later, because a snapshot covers the earlier entries; the
-** log of a member that lags behind may end before these indexes. Empty when the
-** run has no checks. */
+/* Pushes { { member, first, last, terms, commit, down }, … }. 'terms' covers a
+** window of the latest 'most' log indexes, which is the same for all members. A
+** member's log may start inside the window because of a snapshot, or end before
+** it because the member lags. The list is empty if checks are disabled. */
 void binding_sim_push_logs (lua_State *L, const struct simulation *sim,
                             raft_index most);
 /* Returns the simulation of the first argument. Raises an error when it is
@@ -64,7 +64,7 @@ raft_id binding_sim_id (lua_State *L, int index);
 /* Reads the options of binding_machine_from_lua. Raises an error for an
 ** invalid one. */
 struct sim_provider *binding_sim_provider_new (lua_State *L, int index);
-/* Sets the simulation that a failing state machine ends. */
+/* Sets the simulation to which failures of state machines are reported. */
 void binding_sim_provider_join (struct sim_provider *provider,
                                 struct simulation *sim);
 void binding_sim_provider_free (struct sim_provider *provider);
@@ -80,22 +80,23 @@ void binding_sim_fault_open (lua_State *L);
 ** 'others' also SIGTERM and SIGHUP. sim_interrupt (false) restores the
 ** handlers. */
 int binding_sim_interrupt (lua_State *L);
-/* sim_interrupted () -> whether a signal has come */
+/* sim_interrupted () -> whether a signal was received */
 int binding_sim_interrupted (lua_State *L);
-/* Whether a signal has come. Always false outside sim_interrupt (true) …
-** (false). */
+/* Returns whether a signal was received. Always false unless sim_interrupt
+** (true) is in effect. */
 bool binding_sim_is_interrupted (void);
 
 /* ---- turn_limit.c: limits for one turn of a user's coroutine ----------- */
 
 /* sim_watch (thread, prefix, { instructions, bytes, patience } [, source]):
-** begins a turn of 'thread' with these limits. If it exceeds one, an error is
-** raised in it, with the innermost line in a file whose name does not begin
-** with 'prefix'. With 'source' the current line in that file is recorded. */
+** sets limits for one turn of 'thread', which lasts until the coroutine next
+** waits. Exceeding a limit raises an error in the coroutine. The error names
+** the innermost line in a file whose name does not begin with 'prefix'. If
+** 'source' is given, the current line in that file is tracked. */
 int binding_sim_begin_turn (lua_State *L);
 /* sim_unwatch (): ends the turn -> whether it has exceeded a limit */
 int binding_sim_end_turn (lua_State *L);
-/* sim_watch_step (): starts counting anew within the turn */
+/* sim_watch_step () resets the instruction count and timer of the turn. */
 int binding_sim_restart_turn (lua_State *L);
 /* sim_followed () -> the recorded line as "file:line: ", or nil */
 int binding_sim_current_line (lua_State *L);
@@ -106,13 +107,15 @@ int binding_sim_current_line (lua_State *L);
 void binding_sim_open_actions (lua_State *L);
 /* The kind of action with that name; 0: none. */
 unsigned action_find (const char *word);
-/* Reads the arguments from 'index' on, and fields from the row at 'row' (0:
-** none). Raises an error for an invalid one. */
+/* Reads an action's arguments, starting at stack index 'index'. Named fields
+** come from the schedule row at stack index 'row', unless 'row' is 0. Raises an
+** error for an invalid argument. */
 void action_read (lua_State *L, enum sim_action_kind kind,
                   int index, int row, struct sim_action *action);
 /* Pushes the row of an action. */
 void action_push (lua_State *L, const struct sim_action *action);
-/* The whole number at 'index', from 0 to 'most'. 'what' is for the error. */
+/* Returns the integer at 'index', which must be between 0 and 'most'. 'what'
+** names the value in the error message. */
 uint64_t action_read_number (lua_State *L, int index, const char *what,
                              uint64_t most);
 /* A field of the row at 'row'. Returns 0 when the field or the row is

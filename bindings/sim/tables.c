@@ -46,7 +46,8 @@ static void read_option (lua_State *L, const char *name,
   } else if (strcmp (name, "bug") == 0) {
     /* read by lua/raft/support/bug.lua */
   } else if (strcmp (name, "schedule") == 0) {
-    /* the caller reads the schedule last, because it must be freed */
+    /* The caller reads the schedule last, so that an error in another option
+    ** cannot leak it. */
   } else if (sim_options_set (options, name,
                               read_number (L, "options", name))
              != RAFT_OK) {

@@ -65,7 +65,8 @@ void binding_sim_push_operations (lua_State *L,
 
 /* ---- logs -------------------------------------------------------------- */
 
-/* For a member that is down: the last index that is certainly on its disk. */
+/* Returns the member's last log index, or its last durable index if the member
+** is down. */
 static raft_index last_of (const struct check_member *own) {
   return own->is_open ? own->last : own->stable;
 }

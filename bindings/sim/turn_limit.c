@@ -7,8 +7,8 @@
 ** creates inherit such a hook, but not one that was set from Lua. A replaced
 ** allocator limits the memory of the turn.
 **
-** After the limit an error is raised at every instruction: a pcall inside the
-** loop can catch one, but the loop still ends. Turns cannot be nested. */
+** Once the limit is exceeded, every instruction raises an error, so even a loop
+** that contains a pcall ends. Turns cannot be nested. */
 
 #include <stdio.h>
 #include <string.h>
@@ -21,8 +21,8 @@
 #define SOURCE_MAX 4096
 
 struct turn {
-  /* the thread that resumes the coroutine. On LuaJIT hooks apply to all
-  ** threads, so it is excluded here */
+  /* The thread that resumes the coroutine. The hook must ignore it, because
+  ** LuaJIT applies hooks to all threads. */
   lua_State *driver;
   lua_State *thread; /* NULL: no turn */
   int patience;      /* factor for the time limit of the turn */
@@ -31,13 +31,13 @@ struct turn {
   char text[LUA_IDSIZE + 200]; /* error message; empty: not raised yet */
   lua_Alloc allocate; /* the allocator of the state before the turn */
   void *context;
-  double bytes; /* in use */
+  double bytes; /* memory in use */
   double bytes_max;
   /* an allocation was refused, though Lua may have freed memory since */
   bool is_full;
   int line; /* last line that ran in 'source'; 0: none */
   char short_source[LUA_IDSIZE];
-  /* name of the file of which the current line is recorded; empty: none */
+  /* name of the file whose current line is recorded; empty: none */
   char source[SOURCE_MAX];
   char prefix[PREFIX_MAX];
 };
@@ -66,8 +66,8 @@ static struct turn *get_turn (lua_State *L) {
 
 /* ---- instructions ------------------------------------------------------ */
 
-/* Repeats the first message, because the code that catches the error is not
-** the cause. */
+/* Raises the limit error. Later calls reuse the first message, so that it keeps
+** pointing at the runaway code and not at the code that caught the error. */
 static void raise_limit_error (lua_State *L, struct turn *turn) {
   if (turn->text[0] == '\0') {
     char place[LUA_IDSIZE + 16] = "";

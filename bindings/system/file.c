@@ -4,13 +4,13 @@
 **
 **   file_create (path) -> true when an empty file was created; or nil, message,
 **                         code: exists or io
-**   file_store (path, text, is_secret) -> the same, for a file with a text that
-**                         is synced; a secret one has the mode 0600
+**   file_store (path, text, is_secret) -> the same, but also writes and syncs
+**                         'text'; a secret file gets mode 0600
 **   file_directory (path) -> true if it was made or exists; or as above
 **   file_look (path)   -> "file" | "directory" | "other", and a string that is
 **                         equal for two paths of the same file; nil: not found
 **   file_list (path)   -> the names in a directory; nil: it cannot be read
-** */
+**  */
 
 #include "bindings/system/file.h"
 

@@ -13,9 +13,9 @@ RAFT_HIDDEN_BEGIN
 
 /* Adds file_create and file_look to the table on top of the stack. */
 void binding_file_open (lua_State *L);
-/* Opens /dev/null for standard input, output or error where a process was
-** started without it. Otherwise the first sockets and files would get these
-** numbers: texts for people would be written into them, and libuv aborts. */
+/* Opens /dev/null on any of descriptors 0, 1 and 2 that are closed. Otherwise
+** the first sockets and files would get these numbers, log output would be
+** written into them, and libuv would abort. */
 void binding_open_standard_files (void);
 
 RAFT_HIDDEN_END

@@ -6,20 +6,21 @@
 **                          -> process; or nil, message, code
 **   process:write (text)   -> whether its standard input took all of it
 **   process:signal ("KILL" | "STOP" | "CONT" | "TERM")
-**   process:ended (wait_us) -> nil: it runs; or "exit" | "signal", a number
+**   process:ended (wait_us) -> nil if running; or "exit" | "signal", a number
 **   process:pid ()   process:close ()
 **   poll (fds, ready, wait_us) -> how many descriptors are readable; their
 **                          positions in 'fds' are ready[1], ready[2] …
 **
 ** The standard input of the child is a socket that this process holds open. If
 ** this process ends in any way, the child reads an end of file. On Linux the
-** kernel also kills the child then, because a stopped process reads nothing.
-** With 'outlives' the child continues when this process ends.
+** kernel also kills the child then, because a child suspended by SIGSTOP would
+** never see the end of file. With 'outlives' the child continues when this
+** process ends.
 **
-** The child has its own process group. So Ctrl-C does not reach it, and
-** signals from here also reach the processes that it has started. When the
-** child ends, its group is killed. 'close' and garbage collection kill it and
-** wait for its end, except with 'outlives'. */
+** The child has its own process group. So Ctrl-C does not reach it, and signals
+** from here also reach the processes that it has started. When the child ends,
+** its group is killed. 'close' and garbage collection kill and reap the child,
+** unless 'outlives' is set. */
 
 #include "bindings/system/process.h"
 
@@ -52,7 +53,7 @@
 #endif
 
 struct process_box {
-  pid_t pid;       /* 0: not started, or waitpid has returned it */
+  pid_t pid;       /* 0: not started, or already reaped */
   int input;       /* descriptor; -1: closed */
   bool outlives;   /* the child survives this process */
   int status;      /* from waitpid */
@@ -63,8 +64,8 @@ struct process_plan {
   char *words[WORDS_MAX + 1];
   const char *log; /* file for its output; NULL: the output of this process */
   bool outlives;
-  int input[2];    /* two sockets: of this process, and of the child */
-  int failure[2];  /* from the child: errno if it could not start */
+  int input[2];    /* socket pair: the parent's end, then the child's end */
+  int failure[2];  /* pipe on which the child sends errno if it cannot start */
   pid_t parent;
 };
 

@@ -7,13 +7,13 @@
 ** and ends it if one turn of a coroutine, or one call of a state machine in
 ** the simulator, has used too much time.
 **
-** There is no safe way to leave a C function from a signal handler. Therefore
-** the process ends, and only the command luaraft uses this. The timer counts
-** processor time, so that neither a busy computer nor a waiting call is
-** mistaken for a loop.
+** There is no safe way to leave a C function from a signal handler. The only
+** option is to exit the process, so only the luaraft command enables this
+** limit. The timer counts processor time, so that neither a busy computer nor a
+** waiting call is mistaken for a loop.
 **
-** A signal handler has no argument; therefore this file has state outside a
-** struct, as has bindings/sim/interrupt.c. */
+** This file uses static variables, because a signal handler has no context
+** argument. */
 
 #include <signal.h>
 #include <stdio.h>
@@ -47,8 +47,8 @@ bool binding_find_user_line (lua_State *L, const char *prefix,
   return false;
 }
 
-/* Writes the message with a single call, and exits. Removes characters that
-** are not allowed in a JSON string. */
+/* Writes the message with a single call, and exits. Quotes and backslashes in
+** 'place' are replaced, because the message may be part of a JSON string. */
 static void exit_with (char *place) {
   char text[2 * WORDS_MAX + 512];
   int size;
@@ -80,15 +80,16 @@ static void end_process (lua_State *L) {
   exit_with (place);
 }
 
-/* Lets the count hook run at every instruction, so that code outside of C
-** functions ends there. */
+/* Makes the count hook run at every instruction, so that the hook stops the
+** code unless it is stuck inside a C function. */
 static void hook_every_instruction (lua_State *L) {
   lua_sethook (L, lua_gethook (L), lua_gethookmask (L), 1);
 }
 
-/* One tick after hook_every_instruction() the turn must be inside a C
-** function, so its stack can be read here. If reading it fails, the message
-** has no line. */
+/* Handles the timer signal. If the code still runs one tick after
+** hook_every_instruction(), it must be stuck in a C function, so its Lua stack
+** can be read here. If reading the stack fails, the message omits the line
+** number. */
 static void on_tick (int number) {
   lua_State *L = turn.state != NULL ? *turn.state : NULL;
   int ticks_max = turn.patience * TICKS;

@@ -13,9 +13,9 @@
 #include "base/types.h"
 
 struct timed_turn {
-  lua_State *const *state; /* the thread that runs; NULL: no turn */
-  /* prefix of file names that are not a user's; must stay valid during the
-  ** turn */
+  /* points to the running Lua thread; NULL: nothing is being timed */
+  lua_State *const *state;
+  /* path prefix of luaraft's own Lua files; must stay valid during the turn */
   const char *ours;
   int patience; /* factor for the time limit */
 };
@@ -28,7 +28,8 @@ RAFT_HIDDEN_BEGIN
 **                       written around the message when the limit is exceeded
 ** */
 void binding_time_limit_open (lua_State *L);
-/* Begins a turn, or continues one. Returns the previous turn. */
+/* Starts or resumes timing a turn, which is one uninterrupted run of user code.
+** Returns the previous turn. */
 struct timed_turn binding_time_limit_begin (struct timed_turn next);
 /* Ends the process if the turn has exceeded its limit. */
 void binding_time_limit_check (lua_State *L);

@@ -7,7 +7,7 @@
 ** traversal collects its keys into a userdata, which is then sorted. The keys
 ** are also stored in a Lua table, so that they stay alive if a finalizer
 ** changes the map meanwhile. No memory leaks if Lua raises an error. The
-** recursion is limited by the depth of values, 64. */
+** recursion depth is bounded, because values may nest at most 64 levels. */
 
 #include <stdlib.h>
 #include <string.h>
@@ -105,7 +105,8 @@ static int encode_fail (struct encoder *encoder, const char *what,
                     what, how);
 }
 
-/* Reports the value at 'index' by its type: "a table", "an integer". */
+/* Reports that the value at 'index' cannot be encoded, naming its type, as in
+** "a function". */
 static int encode_refuse (struct encoder *encoder, int index,
                           const char *how) {
   const char *type = luaL_typename (encoder->L, index);
@@ -116,7 +117,8 @@ static int encode_refuse (struct encoder *encoder, int index,
 
 /* ---- keys -------------------------------------------------------------- */
 
-/* Whether the number at 'index' can be a key, and its value. */
+/* Returns whether the number at 'index' is a valid key, and if so stores it in
+** *integer. */
 static bool integer_key (lua_State *L, int index, int64_t *integer) {
   double real;
 #if LUA_VERSION_NUM >= 503
@@ -221,8 +223,8 @@ static int encode_array (struct encoder *encoder, int table, uint32_t count) {
 }
 
 /* Fills 'keys' and the Lua table at 'holder'. No memory is allocated in the
-** loop, so no finalizer runs; but one may have changed the table since the
-** keys were counted. */
+** loop, so no finalizer runs during it. However, a finalizer may have changed
+** the table since the keys were counted. */
 static int collect_keys (struct encoder *encoder, int table, int holder,
                          struct encode_key *keys, uint32_t count) {
   lua_State *L = encoder->L;
@@ -299,8 +301,9 @@ static bool is_scalar_at (lua_State *L, size_t position) {
          && lua_tonumber (L, -2) == (lua_Number)position;
 }
 
-/* Encodes a table if lua_next yields the keys 1 … n with scalars, and sets
-** *status. Otherwise returns false, and appends nothing. */
+/* Fast path for an array of scalars whose keys lua_next yields in order.
+** Encodes it, sets *status and returns true. For any other table, returns false
+** and appends nothing. */
 static bool encode_scalars (struct encoder *encoder, int table, int *status) {
   lua_State *L = encoder->L;
   size_t count = (size_t)lua_rawlen (L, table);
@@ -390,7 +393,7 @@ static int encode_userdata (struct encoder *encoder, int index) {
            ? encode_fail (encoder, "deeper than 64 tables", "") : status;
 }
 
-/* 'index' is absolute. */
+/* 'index' must be an absolute stack index. */
 static int encode_value (struct encoder *encoder, int index) {
   lua_State *L = encoder->L;
   const char *text;

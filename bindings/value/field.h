@@ -3,9 +3,9 @@
 ** field.h - strict access to the fields of Lua tables.
 **
 ** Reading an unknown field or an invalid value raises an error at the caller's
-** line that names the field, what was expected, and the value. The functions
-** leave the stack unchanged unless their comment says otherwise. Paths are Lua
-** strings on the stack, so no C memory has to be freed. */
+** line. The message names the field, what was expected, and the value. The
+** functions leave the stack unchanged unless their comment says otherwise.
+** Paths are Lua strings on the stack, so no C memory has to be freed. */
 
 #ifndef RAFT_BINDINGS_VALUE_FIELD_H
 #define RAFT_BINDINGS_VALUE_FIELD_H
@@ -19,7 +19,7 @@ struct field_table {
   const char *path; /* for error messages, such as "event.message" */
 };
 
-/* Words for the numbers first, first + 1, … */
+/* The names of consecutive enum values, starting with the value 'first'. */
 struct field_words {
   const char *const *words;
   int count;
@@ -28,39 +28,40 @@ struct field_words {
 
 RAFT_HIDDEN_BEGIN
 
-/* The table at 'index'. 'keys' has the allowed fields, each followed by a
-** space ("kind now wall "). */
+/* Opens the table at 'index' for reading. 'keys' lists the allowed fields, each
+** followed by a space ("kind now wall "). */
 struct field_table field_open (lua_State *L, int index, const char *path,
                                const char *keys);
 
-/* The table in a field. Pushes two values, which the caller pops after use. If
-** the field is absent, .index is 0. */
+/* Opens the table in field 'name'. Pushes two values, which the caller pops
+** after use. If the field is absent, .index is 0. */
 struct field_table field_child (const struct field_table *table,
                                 const char *name, const char *keys);
 
-/* The list in a field, without checking its keys. Sets *count to its
+/* Opens the list in field 'name', without checking its keys. Sets *count to its
 ** length. */
 struct field_table field_list (const struct field_table *table,
                                const char *name, uint32_t *count);
-/* The table at 'position' of a list, from 1. Pushes two values. */
+/* Opens the table at 'position' of a list, from 1. Pushes two values. */
 struct field_table field_element (const struct field_table *list,
                                   uint32_t position, const char *keys);
 
 bool field_is_present (const struct field_table *table, const char *name);
 
-/* A whole number from 0 to 'max'; 'fallback' when absent. */
+/* Reads an integer field from 0 to 'max'. Returns 'fallback' if it is
+** absent. */
 uint64_t field_number (const struct field_table *table, const char *name,
                        uint64_t fallback, uint64_t max);
 /* Like field_number, for a required field. */
 uint64_t field_required (const struct field_table *table, const char *name,
                          uint64_t max);
-/* The whole number at 'position' of a list. */
+/* Reads the integer at 'position' of a list. */
 uint64_t field_item (const struct field_table *list, uint32_t position,
                      uint64_t max);
-/* 64 bits: a whole number, or a string of 16 hexadecimal digits. */
+/* Reads a 64-bit value, given as an integer or as 16 hexadecimal digits. */
 uint64_t field_bits (const struct field_table *table, const char *name);
 uint64_t field_bits_item (const struct field_table *list, uint32_t position);
-/* A string, or NULL when absent. Pushes the string. */
+/* Pushes a string field and returns it. Returns NULL if the field is absent. */
 const char *field_string (const struct field_table *table, const char *name);
 bool field_boolean (const struct field_table *table, const char *name);
 /* Reads a field that must be one of 'words', and returns that word's number.
@@ -68,7 +69,7 @@ bool field_boolean (const struct field_table *table, const char *name);
 int field_word (const struct field_table *table, const char *name,
                 const struct field_words *words, int fallback);
 
-/* Pushes the word for a number, or the number when it has no word. */
+/* Pushes the name of an enum value, or the number itself if it has no name. */
 void field_push_word (lua_State *L, const struct field_words *words,
                       int number);
 
@@ -80,9 +81,9 @@ void field_set_string (lua_State *L, const char *name, const char *value);
 void field_set_word (lua_State *L, const char *name,
                      const struct field_words *words, int number);
 /* Pushes 64 bits as a number if it is below 2^53, otherwise as a string of 16
-** digits. */
+** hexadecimal digits. */
 void field_push_bits (lua_State *L, uint64_t value);
-/* Pushes 64 bits as a string of 16 digits. */
+/* Pushes 64 bits as a string of 16 hexadecimal digits. */
 void field_push_hex (lua_State *L, uint64_t value);
 
 RAFT_HIDDEN_END

@@ -2,10 +2,10 @@
 **
 ** value.c - raft.null, raft.map, and decoding values.
 **
-** The decoder rejects what wire_value_check_valid rejects, so a small value
-** takes one pass. Tables are created with their final size. A value with many
-** elements is therefore validated first: false counts must not reserve much
-** memory. The recursion is at most 64 deep. */
+** The decoder applies the same rules as wire_value_check_valid, so a small
+** value needs no separate validation pass. A value with many elements is
+** validated first, because tables are preallocated and a forged element count
+** could otherwise reserve a lot of memory. The recursion is at most 64 deep. */
 
 #include "bindings/value/value.h"
 
@@ -17,7 +17,8 @@
 #define BUFFER_NAME "raft.buffer"
 #define NULL_VALUE "raft.null.value" /* key in the registry */
 #define LEVEL_SLOTS 3 /* stack slots for a table, a key and a value */
-#define UNCHECKED_ELEMENTS 256 /* most that are created before validation */
+/* a value with more elements than this is validated before it is decoded */
+#define UNCHECKED_ELEMENTS 256
 
 /* ---- raft.null and raft.map -------------------------------------------- */
 
@@ -62,11 +63,11 @@ bool binding_value_is_null (lua_State *L, int index) {
   return same;
 }
 
-/* The first key removes the metatable: see value.h. */
+/* Adding the first key removes the raft.map metatable; see value.h. */
 static int map_newindex (lua_State *L) {
   if (!lua_isnil (L, 3)) {
     lua_settop (L, 3);
-    /* raises an error for a nil key; then the metatable stays */
+    /* A nil key raises an error here, before the metatable is removed. */
     lua_rawset (L, 1);
     lua_pushnil (L);
     lua_setmetatable (L, 1);
@@ -124,8 +125,8 @@ struct decoder {
   lua_State *L;
   struct wire_cursor cursor;
   struct raft_detail *detail;
-  uint64_t elements; /* keys and values that all containers have announced */
-  enum wire_value_type type; /* of the value that was decoded last */
+  uint64_t elements; /* total element count declared by the containers so far */
+  enum wire_value_type type; /* type of the value decoded last */
 };
 
 static int decode_value (struct decoder *decoder, unsigned depth);

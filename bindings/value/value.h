@@ -3,14 +3,14 @@
 ** value.h - converting between Lua values and canonical MessagePack.
 **
 ** A value has the same encoding on every Lua version (wire/value.h), and a
-** decoded value encodes to the same bytes. Two things need a mark in Lua:
-** raft.null stands for nil inside a table, and raft.map {} is an empty map,
-** not an empty array.
+** decoded value encodes to the same bytes. Two values need a special marker in
+** Lua: raft.null stands for nil inside a table, and raft.map {} is an empty
+** map, not an empty array.
 **
-** The first key that is added to a table removes the mark of raft.map.
-** Otherwise a table that was filled, saved, restored and emptied would differ
-** from one that was only filled and emptied, and so would members that
-** restored a snapshot from others.
+** Adding the first key to a table removes its raft.map marker, because a
+** non-empty table does not keep the marker through a snapshot. Otherwise, once
+** the table was emptied again, members that had restored a snapshot would
+** encode it differently from the other members.
 **
 ** These functions may raise the Lua error "not enough memory". So the caller's
 ** buffer must belong to a userdata (binding_buffer_push), or to the caller of
@@ -26,10 +26,10 @@
 
 #define BINDING_COMPACT "raft.compact" /* the metatable of compact maps */
 
-/* The beginning of the userdata of a compact map (machine/compact). */
+/* The first field of the userdata of a compact map (machine/compact). */
 struct binding_compact {
-  /* Appends the map as a table inside 'depth' others.
-  ** Errors: RAFT_EINVALID (too many levels), RAFT_ENOMEM. */
+  /* Appends the map encoded as a table at nesting depth 'depth'. Errors:
+  ** RAFT_EINVALID (too many levels), RAFT_ENOMEM. */
   int (*encode) (const struct binding_compact *map, unsigned depth,
                  struct raft_buffer *out);
 };
@@ -48,7 +48,7 @@ void binding_value_push_null (lua_State *L);
 ** and others use. */
 bool binding_value_is_null (lua_State *L, int index);
 
-/* Whether the table at 'index' has the mark of raft.map. */
+/* Whether the table at 'index' was marked with raft.map. */
 bool binding_value_is_map (lua_State *L, int index);
 
 /* Returns NULL if the value at 'index' is not a compact map. */

@@ -2,10 +2,10 @@
 **
 ** compact.h - compact maps (map.h) in the Lua state of a machine.
 **
-** Their memory comes from the machine's heap and counts towards its limit. Old
-** pairs that only a snapshot still holds do not count, because a snapshot must
-** not halt the machine. Functions with an argument L run in a protected call
-** and may raise errors. */
+** The memory of the maps comes from the machine's heap and counts towards its
+** limit. Old pairs that only a snapshot still holds do not count, because a
+** snapshot must never push the machine over its limit. Functions with an
+** argument L run in a protected call and may raise errors. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
@@ -18,29 +18,31 @@ struct lua_machine;
 
 /* What the compact maps of one Lua state share. */
 struct machine_compact {
-  struct raft_memory memory; /* first member */
+  struct raft_memory memory; /* must be the first field */
   struct lua_machine *machine;
   struct raft_buffer *scratch; /* for encoding a value; Lua owns it */
-  uint64_t bytes;              /* of all maps */
-  size_t unreported; /* growth that Lua's garbage collector does not know of */
+  uint64_t bytes;              /* total size of all maps */
+  size_t unreported; /* growth not yet reported to Lua's garbage collector */
   bool has_maps;     /* a map has been made */
-  bool starts_with_maps; /* the file or the first new() has made one */
-  bool is_kv;            /* the machine is the newest raft.kv itself */
+  /* a map was created while loading the code or in the first new() */
+  bool starts_with_maps;
+  bool is_kv;            /* the machine is the current, unmodified raft.kv */
 };
 
 RAFT_HIDDEN_BEGIN
 
 /* ---- userdata.c -------------------------------------------------------- */
 
-/* Provides the functions that raft.ordered uses, before that is loaded. */
+/* Registers the C functions that raft.ordered uses. Must be called before that
+** module is loaded. */
 void machine_compact_open (lua_State *L, struct lua_machine *self);
 /* Returns NULL if the value at 'index' is not a compact map. */
 struct compact_map *machine_compact_test (lua_State *L, int index);
 /* Pushes a map with the pairs of a canonically encoded table. */
 void machine_compact_push (lua_State *L, struct machine_compact *shared,
                            struct wire_view table);
-/* Like compact_map_set, and appends the old value, or nil, to 'answer' unless
-** that is NULL. Halts the machine if memory runs out. */
+/* Like compact_map_set. If 'answer' is not NULL, also appends the old value (or
+** nil) to it. Halts the machine if memory runs out. */
 void machine_compact_set (lua_State *L, struct compact_map *map,
                           const struct compact_key *key, struct wire_view value,
                           struct raft_buffer *answer);
@@ -50,11 +52,12 @@ int machine_compact_answer (const struct tree_record *record,
 
 /* ---- image.c ----------------------------------------------------------- */
 
-/* Whether this Lua decodes the bytes to a value that it encodes to the same
-** bytes. Only such bytes may enter a map without passing through Lua. */
+/* Returns whether decoding and re-encoding the bytes in this Lua version would
+** reproduce them exactly. Only such bytes may enter a map without passing
+** through Lua. */
 bool machine_compact_is_exact (struct wire_view bytes);
-/* Like machine_push_image, but the image has a compact map wherever the
-** snapshot of the new instance has one. */
+/* Like machine_push_image, but decodes a table as a compact map if snapshot()
+** of a new instance returns a compact map at the same position. */
 void machine_compact_push_image (lua_State *L, struct lua_machine *self);
 /* Raises an error if a restore would turn a plain table of the snapshot on top
 ** of the stack into a compact map. The two behave differently, so members that
@@ -63,13 +66,16 @@ void machine_compact_check_migrated (lua_State *L, struct lua_machine *self);
 
 /* ---- kv.c -------------------------------------------------------------- */
 
-/* Makes the instances of the machine compact if it is raft.kv itself. The
-** result of machine.open (lua/raft/machine.lua) is on top of the stack. */
+/* If the machine is the unmodified raft.kv, makes its instances store their
+** data in a compact map. The result of machine.open (lua/raft/machine.lua) is
+** on top of the stack. */
 void machine_compact_opened (lua_State *L, struct lua_machine *self);
-/* Returns the map of such an instance, or NULL. Only restore() replaces it. */
+/* Returns the compact map of a raft.kv instance, or NULL if there is none. The
+** instance keeps the same map until restore() is called. */
 struct compact_map *machine_kv_map (lua_State *L, struct lua_machine *self);
-/* Performs a plain get, set or delete, and appends the answer of kv.lua.
-** Returns false, and changes nothing, for all that kv.lua must do itself. */
+/* Fast path for a plain get, set or delete. Appends the same answer that kv.lua
+** would give. Returns false without changing anything if the command must be
+** handled by kv.lua. */
 bool machine_kv_perform (lua_State *L, struct compact_map *map, bool is_query,
                          const struct machine_entry *entry,
                          struct raft_buffer *answer);

@@ -2,9 +2,10 @@
 **
 ** image.c - decodes a snapshot directly into compact maps.
 **
-** As Lua tables, a state that fits the memory limit might not fit it during a
-** restore. The bytes do not say which tables were compact, so the snapshot of
-** the new, empty instance serves as a pattern. */
+** A state that fits the memory limit as compact maps might exceed it if it were
+** first decoded into Lua tables. The encoding does not record which tables were
+** compact, so the snapshot of a new, empty instance serves as a pattern that
+** shows where compact maps belong. */
 
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
@@ -36,7 +37,8 @@ static struct wire_view next_value (struct wire_cursor *cursor) {
   return bytes;
 }
 
-/* Replaces the pattern on top of the stack by the value of exact bytes. */
+/* Decodes 'bytes' and replaces the pattern on top of the stack with the result.
+** The bytes must satisfy machine_compact_is_exact. */
 static void decode (lua_State *L, struct machine_compact *shared,
                     struct wire_view bytes) {
   struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
@@ -83,7 +85,7 @@ static void take_pattern (lua_State *L, struct lua_machine *self) {
 void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   struct wire_view bytes = { self->image.data + 1, self->image.size - 1 };
   if (self->compact.bytes > 0) {
-    (void)lua_gc (L, LUA_GCCOLLECT, 0); /* the maps of the old instance */
+    (void)lua_gc (L, LUA_GCCOLLECT, 0); /* frees the old instance's maps */
   }
   if (!self->compact.starts_with_maps
       || self->image.data[0] != MACHINE_IMAGE_VALUE

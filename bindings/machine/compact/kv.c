@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** kv.c - get, set and delete of raft.kv, from bytes to bytes.
+** kv.c - a fast path for get, set and delete of raft.kv that works directly on
+** encoded commands.
 **
-** lua/raft/kv.lua defines the results, and spec/lua/kv_twin_spec.lua compares
-** both. A machine that requires or copies that file may change its methods or
-** read its table, so only the unchanged text is recognised. */
+** lua/raft/kv.lua defines the results, and spec/lua/kv_twin_spec.lua checks
+** that this file gives the same results. A machine that requires or copies
+** kv.lua may change its methods or read its table, so the fast path is used
+** only if the machine's source is exactly kv.lua. */
 
 #include "bindings/machine/state.h"
 
@@ -18,7 +20,8 @@ static void make_compact (lua_State *L) {
   lua_call (L, 1, 0);
 }
 
-/* Its upvalue is the function that makes a plain instance. */
+/* Creates an instance with the original constructor (upvalue 1) and makes it
+** compact. */
 static int new_compact (lua_State *L) {
   lua_pushvalue (L, lua_upvalueindex (1));
   lua_call (L, 0, 1);
@@ -75,8 +78,9 @@ static bool read_key (struct wire_cursor *cursor, struct compact_key *key) {
   return false;
 }
 
-/* Whether the rest of a command is one value that can be stored as it is. The
-** depth of a table is checked together with the command around it. */
+/* Whether the rest of a command is one value that can be stored as it is. For a
+** table the whole command is checked, because the enclosing array counts
+** towards the nesting limit. */
 static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
   struct wire_value head;
   if (wire_cursor_next (&cursor, &head) != RAFT_OK || head.type == WIRE_NIL) {
@@ -87,7 +91,8 @@ static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
   return machine_compact_is_exact (rest);
 }
 
-/* An answer beyond the limit becomes an error. */
+/* Returns whether the key's current value fits into an answer. If not, the
+** command takes the Lua path, which reports the error. */
 static bool answer_fits (const struct compact_map *map,
                          const struct compact_key *key) {
   const struct tree_record *old
@@ -99,7 +104,8 @@ bool machine_kv_perform (lua_State *L, struct compact_map *map, bool is_query,
                          const struct machine_entry *entry,
                          struct raft_buffer *answer) {
   struct wire_cursor cursor = { entry->payload, entry->payload_size, 0 };
-  /* Each begins with the heads of an array and of a string. */
+  /* The two escaped bytes are the MessagePack headers of the command array and
+  ** of the operation name. */
   bool is_get = begins_with (&cursor, "\x92\xa3" "get");
   bool is_set = !is_query && begins_with (&cursor, "\x93\xa3" "set");
   bool is_delete = !is_query && begins_with (&cursor, "\x92\xa6" "delete");

@@ -12,8 +12,8 @@
 
 /* ---- keys -------------------------------------------------------------- */
 
-/* An integer is stored big-endian with its sign inverted, so that the order of
-** the bytes is that of the numbers. */
+/* An integer is stored big-endian with its sign bit inverted, so that memcmp
+** sorts the keys in numeric order. */
 static struct wire_view integer_bytes (int64_t integer,
                                        uint8_t space[INTEGER_BYTES]) {
   for (int at = 0; at < INTEGER_BYTES; at++) {
@@ -33,7 +33,8 @@ static int64_t integer_of (const struct tree_record *record) {
 /* ---- the hash ---------------------------------------------------------- */
 
 static uint64_t hash_integer (int64_t integer) {
-  uint8_t space[2 * INTEGER_BYTES]; /* so the buffer never grows */
+  /* large enough that the buffer never allocates */
+  uint8_t space[2 * INTEGER_BYTES];
   struct raft_buffer out = { .data = space, .capacity = sizeof space };
   (void)wire_value_integer (&out, integer);
   return value_hash_scalar (space, out.size);

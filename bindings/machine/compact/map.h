@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** map.h - a compact map: keys of Lua with encoded values, outside of Lua.
+** map.h - a compact map, which stores integer or string keys with encoded
+** values outside Lua's tables.
 **
-** A map has the encoding (wire/value.h) and the hash (freeze/hash.h) of a table
-** with the same pairs. Its keys are in the order of that encoding, and each
-** change updates the hash. So a snapshot begins in constant time. */
+** A map has the same encoding (wire/value.h) and hash (freeze/hash.h) as a Lua
+** table with the same contents. Its keys are in the order of that encoding, and
+** each change updates the hash. So a snapshot begins in constant time. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_MAP_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_MAP_H
@@ -18,19 +19,19 @@ struct compact_key {
 
 /* The pairs of a map, or a copy of them that later changes do not affect. */
 struct compact_pairs {
-  struct tree integers, strings; /* by the type of the key */
+  struct tree integers, strings; /* one tree for each key type */
 };
 
 struct compact_map {
   struct compact_pairs pairs;
-  uint64_t sum;   /* of the hashes of all pairs */
-  size_t largest; /* no value has ever had more bytes */
-  /* the number of values of each type, and with each depth of tables */
+  uint64_t sum;   /* sum of the hashes of all pairs */
+  size_t largest; /* size of the largest value ever stored */
+  /* number of values, by type and by nesting depth */
   uint32_t types[WIRE_MAP + 1];
   uint32_t depths[WIRE_VALUE_DEPTH + 1];
 };
 
-/* Encodes pairs, one at a time. All zeros is a closed encoder. */
+/* Encodes pairs, one at a time. A zeroed struct is a valid, closed encoder. */
 struct compact_encoder {
   struct tree_reader integers, strings;
   uint32_t left; /* number of pairs that are not encoded yet */
@@ -50,31 +51,35 @@ RAFT_HIDDEN_BEGIN
 void compact_map_init (struct compact_map *map, struct raft_memory *memory);
 void compact_map_clear (struct compact_map *map);
 
-/* Returns NULL if the key is missing. Records are valid until a change. */
+/* Returns NULL if the key is missing. Records are valid until the map
+** changes. */
 const struct tree_record *compact_map_find (const struct compact_map *map,
                                             const struct compact_key *key);
-/* Returns the first record after *after, or the first of all if 'after' is
-** NULL, and sets *key, which may be *after. Returns NULL at the end. */
+/* Returns the first record after *after, or the very first record if 'after' is
+** NULL. Returns NULL at the end. The record's key is stored in *key; 'key' and
+** 'after' may be the same pointer. */
 const struct tree_record *compact_map_next (const struct compact_map *map,
                                             const struct compact_key *after,
                                             struct compact_key *key);
-/* Stores a canonical value; a value of 0 bytes removes the key. *old and
-** errors: as tree_put. */
+/* Stores a canonical value; a value of 0 bytes removes the key. See tree_put
+** for *old and the errors. */
 int compact_map_set (struct compact_map *map, const struct compact_key *key,
                      struct wire_view value, struct tree_record **old);
 
 uint64_t compact_map_hash (const struct compact_map *map);
-/* The number of nested tables in its encoding, its own included. */
+/* Returns the nesting depth of the encoded map, counting the map itself. */
 unsigned compact_map_depth (const struct compact_map *map);
 /* Appends the whole encoding. Errors: RAFT_ENOMEM. */
 int compact_map_encode (const struct compact_map *map, struct raft_buffer *out);
 
-/* Returns a copy of the pairs, which the caller clears or encodes. */
+/* Returns a copy-on-write copy of the pairs. The caller must pass it to
+** compact_pairs_clear or compact_encoder_open. */
 struct compact_pairs compact_map_freeze (const struct compact_map *map);
 void compact_pairs_clear (struct compact_pairs *pairs);
 
-/* Moves the pairs to the encoder, and appends the head of their table. Each
-** step then appends one pair. Errors of both: RAFT_ENOMEM. */
+/* compact_encoder_open takes ownership of the pairs and appends the MessagePack
+** header of the table. Each compact_encoder_step then appends one pair. Both
+** can fail with RAFT_ENOMEM. */
 int compact_encoder_open (struct compact_encoder *encoder,
                           struct compact_pairs *pairs, struct raft_buffer *out);
 int compact_encoder_step (struct compact_encoder *encoder,

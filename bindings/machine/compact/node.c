@@ -79,7 +79,7 @@ static inline uint32_t hint_of (struct wire_view key, size_t prefix) {
   return hint;
 }
 
-/* Returns the number of equal bytes with which both keys begin. */
+/* Returns the length of the common prefix of two keys. */
 static inline size_t shared_size (struct wire_view a, struct wire_view b) {
   size_t size = a.size < b.size ? a.size : b.size, at = 0;
   while (at + 8 <= size && memcmp (a.data + at, b.data + at, 8) == 0) {
@@ -134,7 +134,8 @@ bool tree_node_search (const struct tree_node *node, struct wire_view key,
   struct wire_view near = key_at (node, node->hints[low] == hint
                                           && low < node->count ? low : 0);
   size_t shared = shared_size (key, near);
-  if (shared < node->prefix) { /* hints say nothing about such a key */
+  /* The key lacks the node's common prefix, so the hints do not apply. */
+  if (shared < node->prefix) {
     *at = shared == key.size || key.data[shared] < near.data[shared]
             ? 0 : node->count;
     return false;
@@ -165,7 +166,8 @@ bool tree_node_search (const struct tree_node *node, struct wire_view key,
 
 /* ---- changes ----------------------------------------------------------- */
 
-/* Shifts the records from 'from' on, each with its child on one side. */
+/* Shifts the records that start at position 'from' to position 'to'. Each
+** record's child on the given side moves with it. */
 static void shift (struct tree_node *node, unsigned from, unsigned to,
                    enum node_side side) {
   size_t count = node->count - from;

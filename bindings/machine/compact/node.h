@@ -16,15 +16,17 @@
 
 struct tree_node {
   uint32_t references;
-  uint32_t prefix; /* all keys begin with this many equal bytes */
+  uint32_t prefix; /* length of the prefix that all keys share */
   uint32_t count;
   bool is_leaf;
-  uint32_t hints[TREE_WIDTH]; /* UINT32_MAX from 'count' on */
+  uint32_t hints[TREE_WIDTH]; /* unused slots hold UINT32_MAX */
   struct tree_record *records[NODE_MAX];
-  struct tree_node *children[]; /* count + 1; a leaf has no space for them */
+  /* count + 1 children; not allocated in a leaf */
+  struct tree_node *children[];
 };
 
-/* A side of a record; also the offset from its position to that of a child. */
+/* The children of the record at position i are at i + NODE_LEFT and i +
+** NODE_RIGHT. */
 enum node_side { NODE_LEFT, NODE_RIGHT };
 
 static inline size_t tree_node_size (bool is_leaf) {
@@ -37,7 +39,7 @@ static inline struct tree_node *tree_node_child (const struct tree_node *node,
   return node->is_leaf ? NULL : node->children[at];
 }
 
-/* Loads the cache lines of a node together, not one miss after another. */
+/* Prefetches all cache lines of a node, so that the cache misses overlap. */
 static inline void tree_node_prefetch (const struct tree_node *node) {
   for (size_t at = 0; node != NULL && at < sizeof *node; at += 64) {
     __builtin_prefetch ((const char *)node + at);
@@ -46,22 +48,22 @@ static inline void tree_node_prefetch (const struct tree_node *node) {
 
 RAFT_HIDDEN_BEGIN
 
-/* Returns a node without records, or NULL. 'first' is its only child, or NULL
-** for a leaf. */
+/* Returns a new node without records, or NULL if out of memory. 'first' is its
+** only child, or NULL for a leaf. */
 struct tree_node *tree_node_new (struct raft_memory *memory,
                                  struct tree_node *first);
 /* Adds one reference, and returns 'node'. Both functions accept NULL. */
 struct tree_node *tree_node_retain (struct tree_node *node);
 void tree_node_release (struct raft_memory *memory, struct tree_node *node);
-/* Replaces *place by a copy if it is shared. Returns false without memory. */
+/* Replaces *place by a copy if it is shared. Returns false if out of memory. */
 bool tree_node_unshare (struct raft_memory *memory, struct tree_node **place);
 
 /* Sets *at to the number of smaller keys. Returns whether the key is there. */
 bool tree_node_search (const struct tree_node *node, struct wire_view key,
                        unsigned *at);
 
-/* The following functions need nodes that are not shared. References move with
-** the records and children. */
+/* The following functions need nodes that are not shared. Inserting or removing
+** a record or child transfers ownership of its reference. */
 void tree_node_insert (struct tree_node *node, unsigned at,
                        struct tree_record *record, struct tree_node *child,
                        enum node_side side);

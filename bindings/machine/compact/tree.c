@@ -2,9 +2,9 @@
 **
 ** tree.c - searches, changes and reads a B-tree.
 **
-** A change splits or refills nodes on its way down, before it is known whether
-** that is needed. Each such step leaves a valid tree with the same records, so
-** nothing has to be undone when memory runs out. */
+** Insertion and removal preemptively split or refill nodes on the way down.
+** Each such step leaves a valid tree with the same records, so nothing has to
+** be undone when memory runs out. */
 
 #include "bindings/machine/compact/tree.h"
 
@@ -232,7 +232,8 @@ static bool remove_record (struct tree *tree, struct tree_node **place,
     } else if (!is_here) {
       place = &node->children[at];
     } else if (remove_record (tree, &node->children[at], NULL, old)) {
-      *old = tree_node_replace (node, at, *old); /* by its predecessor */
+      /* Replace the record with its predecessor. */
+      *old = tree_node_replace (node, at, *old);
       return true;
     } else {
       break;
@@ -263,8 +264,8 @@ void tree_clear (struct tree *tree) {
   *tree = (struct tree){ .memory = tree->memory };
 }
 
-/* Exchanges the reference to a node for references to its contents, and does
-** the same with its first child. */
+/* Descends to the leftmost leaf. At each level, the reader retains the node's
+** records and children, and releases the node itself. */
 static void descend (struct tree_reader *reader, struct tree_node *node) {
   while (node != NULL) {
     struct tree_node *first = tree_node_retain (tree_node_child (node, 0));

@@ -2,7 +2,7 @@
 **
 ** tree.h - a copy-on-write B-tree of byte strings, in the order of memcmp.
 **
-** Nodes and records count their references. A copy of a tree shares the root,
+** Nodes and records are reference-counted. A copy of a tree shares the root,
 ** and a change first copies the shared nodes on its path. So copying takes
 ** constant time, and no change takes more than logarithmic time, whichever keys
 ** clients choose. A tree and its copies are used by one thread at a time. */
@@ -32,8 +32,9 @@ struct tree {
   size_t bytes; /* size of its nodes and records, whether shared or not */
 };
 
-/* Reads a tree in order, and releases what it has passed. So no single step
-** frees all the nodes that the original has replaced since it was copied. */
+/* Iterates over a copy of a tree in key order, releasing nodes as it goes. This
+** spreads out the cost of freeing the nodes that only the copy still
+** references. */
 struct tree_reader {
   struct raft_memory *memory;
   unsigned height;
@@ -68,14 +69,16 @@ const struct tree_record *tree_find (const struct tree *tree,
 const struct tree_record *tree_after (const struct tree *tree,
                                       const struct wire_view *key);
 
-/* Both set *old to the previous record of the key, which the caller releases,
-** or to NULL. Errors: RAFT_ENOMEM; the tree then has the same records. */
+/* Both functions set *old to the key's previous record, or to NULL. The caller
+** must release that record. On RAFT_ENOMEM the contents of the tree are
+** unchanged. */
 int tree_put (struct tree *tree, struct wire_view key, struct wire_view value,
               struct tree_record **old);
 int tree_remove (struct tree *tree, struct wire_view key,
                  struct tree_record **old);
 
-/* Returns a copy, which the caller clears or reads. */
+/* Returns a copy-on-write copy. The caller must pass it to tree_clear or
+** tree_reader_open. */
 struct tree tree_copy (const struct tree *tree);
 void tree_clear (struct tree *tree);
 

@@ -9,12 +9,12 @@
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
-/* Maps grow by this much between two steps of the garbage collector. */
+/* A garbage collection step runs whenever the maps have grown by this much. */
 #define REPORT_BYTES ((size_t)64 * 1024)
 #define TWO_TO_63 9223372036854775808.0
 
 struct map_userdata {
-  struct binding_compact head; /* first member */
+  struct binding_compact head; /* must be the first field */
   struct compact_map map;
 };
 
@@ -30,7 +30,8 @@ static struct machine_compact *shared_of (const struct compact_map *map) {
   return (struct machine_compact *)map->pairs.strings.memory;
 }
 
-/* Counts the change of a map that had 'before' bytes. */
+/* Updates the machine's memory accounting after a map has changed. 'before' is
+** the map's previous size in bytes. */
 static void count_bytes (const struct compact_map *map, size_t before) {
   struct machine_compact *shared = shared_of (map);
   struct lua_machine *self = shared->machine;
@@ -46,8 +47,9 @@ static void raise_no_memory (lua_State *L, struct lua_machine *self) {
   (void)luaL_error (L, "%s", self->why);
 }
 
-/* To Lua a map is a small object. Without the steps, maps that are garbage
-** would fill the memory before it collects them. */
+/* Runs the garbage collector as the maps grow. Lua sees a map only as a small
+** userdata, so unreachable maps would otherwise exhaust the memory before being
+** collected. */
 static void collect_garbage (lua_State *L, struct machine_compact *shared) {
   struct lua_machine *self = shared->machine;
   if (self->bytes > self->limit) {
@@ -144,8 +146,9 @@ static void push_value (lua_State *L, const struct tree_record *record) {
   }
 }
 
-/* The result is valid until the next call. If the value cannot be encoded, the
-** result has 0 bytes and a message is pushed. */
+/* Encodes the value at 'index' into a scratch buffer. The result is valid until
+** the next call. If the value cannot be encoded, the result has 0 bytes and a
+** message is pushed. */
 static struct wire_view encode (lua_State *L, struct machine_compact *shared,
                                 int index) {
   struct raft_detail detail;
@@ -255,7 +258,9 @@ static int map_newindex (lua_State *L) {
   return 0;
 }
 
-/* Any number has a place among the keys; other types come after all keys. */
+/* Implements next (map, key), where nil starts the traversal. The key need not
+** be in the map. Any number is ordered among the integer keys, and values such
+** as booleans and tables sort after all keys. */
 static int map_next (lua_State *L) {
   struct compact_map *map = check_map (L);
   struct compact_key after, key;

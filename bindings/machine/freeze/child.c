@@ -2,8 +2,8 @@
 **
 ** child.c - a forked process that sends bytes to its parent.
 **
-** The result is passed in a page that both share. The exit status is not used,
-** because a host program may collect all children itself. */
+** The result is passed in a shared memory page. The exit status is not used,
+** because a host program may reap all children itself. */
 
 #include "bindings/machine/freeze/child.h"
 
@@ -25,9 +25,9 @@
 #define CHILD_PIPE 0 /* the child's only descriptor */
 #define CHILD_NICE 5 /* the parent's commands have priority */
 /* A lock that another thread held during the fork stays locked in the child. So
-** a child that uses no processor time counts as hung. The parent counts its
-** reads as well as the seconds, because both processes may have been
-** suspended. */
+** a child that uses no processor time counts as hung. The parent requires both
+** HANG_SECONDS and HANG_READS without progress, because time also passes while
+** both processes are suspended. */
 #define HANG_SECONDS 20
 #define HANG_READS 100
 

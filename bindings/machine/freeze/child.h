@@ -34,17 +34,18 @@ struct machine_child *machine_child_start (machine_child_body *body,
 /* In the child: sends bytes, and waits while the pipe is full. */
 void machine_child_write (struct machine_child *child,
                           const struct raft_buffer *bytes);
-/* Appends up to 'most' bytes that have arrived. Never waits. Returns RAFT_OK
-** if the child has ended and all is read: then *result is set. RAFT_EBUSY: ask
-** again. Errors: RAFT_ECLOSED (the child was killed, or hangs), RAFT_ENOMEM. */
+/* Appends up to 'most' bytes that have arrived. Never waits. Returns RAFT_OK if
+** the child has ended and all is read: then *result is set. Returns RAFT_EBUSY
+** if the caller must call again. Errors: RAFT_ECLOSED (the child was killed, or
+** hangs), RAFT_ENOMEM. */
 int machine_child_read (struct machine_child *child, struct raft_buffer *out,
                         size_t most, struct child_result *result);
 /* Kills the child if it still runs. Accepts NULL. */
 void machine_child_free (struct machine_child *child);
 
-/* How many more bytes this process may use, by what the system and its control
-** groups report; UINT64_MAX if unknown (memory.c). 'root' is the directory
-** that contains proc/ and sys/. */
+/* Returns how many more bytes this process may use according to the kernel and
+** its cgroup limits, or UINT64_MAX if unknown (memory.c). 'root' is the
+** directory that contains proc/ and sys/. */
 uint64_t machine_spare_memory (const char *root);
 
 RAFT_HIDDEN_END

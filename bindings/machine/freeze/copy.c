@@ -96,7 +96,7 @@ static int copy_key (struct copier *copier, uint64_t *hash, int64_t *last) {
   return RAFT_OK;
 }
 
-/* A table that contains itself fails at the limit of the depth. */
+/* Cycles need no separate check, because they exceed the depth limit. */
 static int copy_table (struct copier *copier, uint64_t *hash) {
   static const uint8_t blank[1 + sizeof (struct copy_table)] = { COPY_TABLE };
   lua_State *L = copier->L;
@@ -115,7 +115,7 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
   for (lua_pushnil (L); lua_next (L, -2) != 0; lua_pop (L, 1)) {
     uint64_t key = 0, value = 0;
     int status;
-    /* The cache misses of key and value then overlap. */
+    /* Prefetch the value, so that its cache miss overlaps with the key's. */
     __builtin_prefetch (lua_topointer (L, -1));
     status = copy_key (copier, &key, &last);
     if (status == RAFT_OK) {
@@ -168,7 +168,8 @@ int machine_copy_value (lua_State *L, struct machine_copy *out, uint64_t *hash,
   }
   status = copy_top (&copier, hash);
   if (status == RAFT_EINVALID && detail != NULL) {
-    /* The encoder fails too, and writes the path of the value to *detail. */
+    /* Run the ordinary encoder just for its error message, which names the path
+    ** of the invalid value. */
     (void)binding_value_encode (L, top, copier.out, detail);
   }
   lua_settop (L, top);

@@ -2,8 +2,8 @@
 **
 ** encoder.c - encodes a copy (copy.h) as canonical MessagePack, in steps.
 **
-** The keys of a table first enter a heap, one in each step, and then leave it
-** in order, one in each step. So no step sorts a whole table. */
+** Keys are sorted with an incremental heapsort. Each step pushes one key onto
+** the heap or pops one from it, so no step has to sort a whole table. */
 
 #include <stdlib.h>
 
@@ -28,7 +28,7 @@ struct level {
 struct copy_encoder {
   const struct raft_buffer *copy;
   struct compact_pairs *maps;
-  struct compact_encoder compact; /* of the map that is being encoded */
+  struct compact_encoder compact; /* encodes the current compact map */
   bool has_begun;
   unsigned depth;
   struct level levels[WIRE_VALUE_DEPTH];
@@ -44,7 +44,7 @@ static bool is_before (const struct pair *a, const struct pair *b) {
   return a->text == b->text ? a->number < b->number : a->text == NULL;
 }
 
-/* Fills the hole at 'at' with a pair, which rises to its place. */
+/* Inserts a pair at the free position 'at' and sifts it up. */
 static void rise (struct pair *heap, size_t at, struct pair pair) {
   while (at > 0 && is_before (&pair, &heap[(at - 1) / 2])) {
     heap[at] = heap[(at - 1) / 2];
@@ -102,7 +102,7 @@ static void add_pair (const struct raft_buffer *copy, struct level *level) {
 
 /* ---- writing ----------------------------------------------------------- */
 
-/* Writes a scalar, or the head of a table. */
+/* Writes a scalar, or the MessagePack header of a table. */
 static int begin_value (struct copy_encoder *encoder, size_t at,
                         struct raft_buffer *out) {
   struct level level = { .at = at + 1 + sizeof level.table };

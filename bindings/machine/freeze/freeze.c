@@ -2,13 +2,14 @@
 **
 ** freeze.c - takes a snapshot of a Lua machine, and hashes its state.
 **
-** The hash is that of digest(). Without that method it is that of the value
-** from snapshot(), which is weak evidence: a machine may save equal states in
-** different ways, for example if restore() drops deleted items. A child
-** process can test that, since it may destroy its state: if it restores the
-** snapshot and then saves the same value again, the evidence is strong. If it
-** saves another value, which a second restore keeps, members can compare the
-** hashes of these values. */
+** Members compare state hashes to detect divergence. If the machine has
+** digest(), its result is hashed. Otherwise the result of snapshot() is hashed.
+** A mismatch is then only weak evidence, because equal states may be saved
+** differently, for example if restore() drops deleted items. A forked child can
+** test for this with a round trip, in which it restores the snapshot and saves
+** it again. If the value is unchanged, the hash is strong evidence. If the
+** value changes once and a second round trip preserves it, members can compare
+** the hashes of the restored values instead. */
 
 #include "bindings/machine/freeze/freeze.h"
 
@@ -19,7 +20,7 @@
 #include "bindings/machine/freeze/copy.h"
 #include "bindings/value/value.h"
 
-/* A smaller Lua state is copied in about the time that a fork takes. */
+/* Below this size, copying the Lua state takes no longer than forking. */
 #define FORK_BYTES ((uint64_t)1024 * 1024)
 #define PART_STEPS 2048 /* keys encoded between two commands: about 1 ms */
 
@@ -54,8 +55,8 @@ static int lacks_memory (struct lua_machine *self) {
 
 /* ---- protected calls --------------------------------------------------- */
 
-/* Sets the strength of the hash as evidence, from the methods that the machine
-** defines. */
+/* Determines from the machine's methods how reliably a hash mismatch would
+** indicate divergence. */
 static void body_methods (lua_State *L, struct machine_job *job) {
   struct machine_frozen *frozen = job->self->frozen;
   if (!machine_push_method (L, "restore")
@@ -70,7 +71,8 @@ static void body_methods (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Stores the result of snapshot() for slot IMAGE, and copies a value. */
+/* Calls snapshot() and stores the result for MACHINE_SLOT_IMAGE. A result that
+** is not a function is copied immediately. */
 static void body_snapshot (lua_State *L, struct machine_job *job) {
   struct machine_frozen *frozen = job->self->frozen;
   struct raft_detail detail = { "" };
@@ -119,7 +121,7 @@ static void body_round_trip (lua_State *L, struct machine_job *job) {
   }
   lua_call (L, 1, 1);
   hash_top (L, job);
-  self->image.size = 1; /* keeps MACHINE_IMAGE_VALUE */
+  self->image.size = 1; /* keeps the leading MACHINE_IMAGE_VALUE byte */
   if (self->frozen->hash != before
       && binding_value_encode (L, lua_gettop (L), &self->image, &detail)
            != RAFT_OK) {
@@ -132,7 +134,8 @@ static void body_second_round_trip (lua_State *L, struct machine_job *job) {
   body_round_trip (L, job);
 }
 
-/* Appends the next string of the function that snapshot() returned. */
+/* Calls the function that snapshot() returned and appends the resulting
+** string. */
 static void body_piece (lua_State *L, struct machine_job *job) {
   size_t size;
   const char *piece;
@@ -236,7 +239,8 @@ static int pull_here (struct machine_job *job) {
 
 /* ---- in a child process ------------------------------------------------ */
 
-/* Sends all pieces. Those that a round trip needs are kept in self->image. */
+/* Sends all pieces of the snapshot to the parent. If the child will test
+** restoring the snapshot, the pieces are also kept in self->image. */
 static int send_pieces (struct machine_child *child, struct machine_job *job) {
   struct lua_machine *self = job->self;
   struct raft_buffer *bytes = &job->request->bytes;
@@ -270,8 +274,9 @@ static void try_restoring (struct machine_job *job,
   }
 }
 
-/* The parent's garbage collector writes to every object, and so copies each
-** page that the child still shares. Most children need only their flat copy. */
+/* Releases the child's Lua heap if the child needs only its flat copy of the
+** state. Otherwise the parent's garbage collector, which writes to every
+** object, would force the kernel to duplicate every shared page. */
 static void maybe_abandon_state (struct lua_machine *self) {
   if (!self->has_pieces && self->frozen->copy.map_count == 0
       && self->frozen->evidence != MACHINE_EVIDENCE_WEAK) {
@@ -305,10 +310,12 @@ static void in_child (struct machine_child *child, void *argument,
   }
 }
 
-/* Code without a sandbox may use files, threads and locks, which a child
-** lacks. Every page of the state may be copied while the child runs, the flat
-** copy may be as large, and a round trip builds the state once more. Compact
-** maps are no reason to fork, because they need no copy. */
+/* Returns whether to take the snapshot in a forked child. Unsandboxed code is
+** never forked, because it may use files, threads and locks that the child
+** lacks. Spare memory must be twice the state's size, for copy-on-write pages
+** and the flat copy. A test restore in the child raises that to three times.
+** Compact maps do not count towards FORK_BYTES, because they are never
+** copied. */
 static bool should_fork (const struct lua_machine *self) {
   bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
   return self->options.sandbox && !self->has_lost_child

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** freeze.h - the state of a Lua machine at one index, while commands continue.
+** freeze.h - captures the state of a Lua machine at one log index, while the
+** machine continues to apply commands.
 **
 **   snapshot() returns   sandboxed, large, on Linux   otherwise
 **   a value              a child process encodes it   it is copied at once and
 **                                                     encoded in parts
 **   a function           a child process calls it     it is called in parts
 **
-** Compact maps in a value are never copied, and do not make a state large. */
+** Compact maps are never copied, so their size is ignored when deciding whether
+** a state is large. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_FREEZE_H
@@ -25,13 +27,13 @@ void machine_frozen_free (struct lua_machine *self);
 
 /* Performs MACHINE_DIGEST (view.c). */
 void machine_view (struct lua_machine *self, struct machine_request *request);
-/* Like machine_protected_call, for a call that only reads the state and that
-** the member can do without: whatever happens, the machine does not halt.
-** Returns whether it succeeded; if not, the request has a message. */
+/* Like machine_protected_call, but a failure never halts the machine. Use it
+** only for nonessential calls that do not change the state. On failure, returns
+** false and stores a message in the request. */
 bool machine_optional_call (struct machine_job *job,
                             void (*body) (lua_State *, struct machine_job *));
 
-/* These are in ../snapshot.c. */
+/* The following functions are defined in ../snapshot.c. */
 /* Releases the snapshot that is being taken or restored. */
 void machine_snapshot_drop (struct lua_machine *self);
 /* Sets the status of a request from the result of a protected call, and drops

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** hash.h - the hash of a value. Members compare it, so it must never change.
+** hash.h - the hash of a value. Members compare these hashes, so the algorithm
+** must never change.
 **
 ** The hash of a table is made of a sum over its pairs. So it does not depend on
 ** their order, and it can be updated when one pair changes. */
@@ -10,7 +11,7 @@
 
 #include "base/checksum.h"
 
-/* For the canonical encoding of nil, a boolean or a number. */
+/* Hashes the canonical encoding of nil, a boolean or a number. */
 static inline uint64_t value_hash_scalar (const void *encoded, size_t size) {
   return raft_checksum (encoded, size, 0);
 }

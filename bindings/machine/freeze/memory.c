@@ -2,8 +2,8 @@
 **
 ** memory.c - how much memory is left for a child process.
 **
-** A fork succeeds although memory is short: pages are copied later, and then
-** the system kills a process. In a container it may kill all of them.
+** fork() succeeds even if memory is short, because pages are copied lazily. The
+** OOM killer then kills a process, or possibly every process in the container.
 ** Sources: proc(5), cgroups(7). */
 
 #include <stdio.h>
@@ -47,7 +47,8 @@ static uint64_t number (const char *directory, const char *name,
   return end != text ? value : otherwise;
 }
 
-/* Cached files count as used, but the system can drop them. */
+/* Returns the memory left in one cgroup. Inactive page cache is treated as
+** free, because the kernel can reclaim it. */
 static uint64_t spare_in (const char *group, const struct hierarchy *names) {
   uint64_t limit = number (group, names->limit, "", UINT64_MAX);
   uint64_t used, cache;

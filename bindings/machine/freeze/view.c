@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** view.c - shows the state of a Lua machine to the status, the simulator and
-** luaraft lint (enum machine_view). */
+** view.c - exposes the state of a Lua machine to status requests, the simulator
+** and luaraft lint (enum machine_view). */
 
 #include <stdio.h>
 
@@ -14,8 +14,9 @@ static void body_collect (lua_State *L, struct machine_job *job) {
   (void)lua_gc (L, LUA_GCCOLLECT, 0);
 }
 
-/* Lua 5.1 and LuaJIT do not collect garbage when an allocation fails. The next
-** command would then lack the memory that the failed call has used. */
+/* Lua 5.1 and LuaJIT do not collect garbage when an allocation fails. So
+** collect it here, or the garbage of the failed call could make the next
+** command run out of memory. */
 void machine_resume (struct lua_machine *self) {
   struct machine_job job = { .self = self };
   uint64_t limit = self->limit;
@@ -81,7 +82,8 @@ static void body_state (lua_State *L, struct machine_job *job) {
   name_place (L, job->request, "apply");
 }
 
-/* Leaves out fields that are not values, such as functions. */
+/* Collects the instance's fields, except those that cannot be encoded, such as
+** functions. */
 static void body_fields (lua_State *L, struct machine_job *job) {
   lua_newtable (L);
   lua_pushnil (L);
