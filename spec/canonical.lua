@@ -13,7 +13,7 @@ local canonical = {}
 
 local LIMIT = 2 ^ 53
 
--- Lua 5.3 and later:
+-- These functions exist only in Lua 5.3 and later.
 local number_type = rawget(math, "type")
 local to_integer = rawget(math, "tointeger")
 local pack = rawget(string, "pack")
@@ -31,7 +31,7 @@ local function big_endian(number, width)
   return table.concat(bytes)
 end
 
--- 64 bits of two's complement, as two halves of 32.
+-- Encodes a 64-bit two's complement integer as two 32-bit halves.
 local function signed_64(number)
   local high = math.floor(number / 2 ^ 32)
   local low = number - high * 2 ^ 32
@@ -66,7 +66,7 @@ local function integer(number)
   return "\211" .. signed_64(number)
 end
 
--- IEEE 754 by hand: sign, eleven bits of exponent, 52 of fraction.
+-- Encodes an IEEE 754 double: sign, 11 exponent bits and 52 fraction bits.
 local function float(number)
   local sign, exponent, fraction = 0, 0, 0
   if number ~= number then
@@ -97,7 +97,7 @@ local function float(number)
     .. big_endian(low, 4)
 end
 
--- The code points of a text; nil when it is not UTF-8.
+-- Returns the code points of a text, or nil if it is not valid UTF-8.
 local function code_points(text)
   local points, at = {}, 1
   while at <= #text do
@@ -156,7 +156,7 @@ local function container(small, wide, count)
   return string.char(wide + 1) .. big_endian(count, 4)
 end
 
--- Whether key a stands before key b.
+-- Returns whether key a sorts before key b.
 function canonical.key_less(a, b)
   if type(a) ~= type(b) then
     return type(a) == "number"
@@ -222,7 +222,7 @@ function encode(value)
   return float(value)
 end
 
---- The canonical bytes of a value that has them.
+--- Returns the canonical encoding of a value.
 canonical.encode = encode
 
 function canonical.hex(bytes)

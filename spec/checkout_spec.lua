@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The scripts that a newcomer runs first: they install no more than they need,
--- and find a Lua whatever is on the PATH.
+-- Tests the scripts that a newcomer runs first. They must install only what
+-- they need, and must find a Lua interpreter whatever the PATH contains.
 
 local Cluster = require "spec.real.cluster"
 local modules = require "spec.modules"
@@ -31,7 +31,7 @@ local HERE = line "pwd"
 describe("a checkout #once", function ()
   local dir, bin
 
-  -- A program of the PATH, as a shell script.
+  -- Installs a shell script as a program on the spec's PATH.
   local function program(name, text)
     write(bin .. "/" .. name, "#!/bin/sh\n" .. text .. "\n")
     sh("chmod +x " .. bin .. "/" .. name)
@@ -113,7 +113,7 @@ describe("a checkout #once", function ()
   describe("that was built for Lua 5.4 only", function ()
     local environment
 
-    -- Nothing else is on the PATH, and nobody set a path of modules.
+    -- The PATH contains only these programs, and no Lua module path is set.
     before_each(function ()
       for _, name in ipairs { "sh", "readlink", "dirname", "printenv", "tr",
         "grep", "rm", "lua5.4" } do

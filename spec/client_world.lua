@@ -3,8 +3,8 @@
 -- client_world.lua - a client of core/client for which the spec acts as the
 -- runtime.
 --
--- It wraps the client of raft.probe (spec/probe/client.c), and returns its
--- requests to the network and its completed calls as Lua values.
+-- This module wraps the client of raft.probe (spec/probe/client.c). It returns
+-- the client's network operations and completed calls as Lua values.
 
 local assert = require "luassert"
 local core = require "raft.core"
@@ -18,7 +18,7 @@ local function decode(bytes)
   return select(2, assert(core.decode(bytes)))
 end
 
--- A client, and what it did as values.
+-- A World holds one client and decodes the client's actions into Lua values.
 local World = { encode = encode, decode = decode }
 World.__index = World
 
@@ -28,7 +28,8 @@ function World.new(options)
     World)
 end
 
--- { what, endpoint, address or request } since the last time.
+-- Returns the client's network operations since the last call, each as
+-- { operation, endpoint, address or request }.
 function World:did()
   local list = {}
   for i, row in ipairs(self.client:done_with()) do
@@ -49,7 +50,7 @@ function World:did()
   return list
 end
 
--- The only thing that it did.
+-- Asserts that the client made exactly one network operation, of kind 'what'.
 function World:did_one(what)
   local list = self:did()
   assert.equal(1, #list)
@@ -61,7 +62,7 @@ function World:answer(endpoint, id, result)
   self.client:message(endpoint, encode { 1, id, core.null, result })
 end
 
---- A member sends keep-alives for this long.
+--- Simulates a member that sends keep-alives for 'us' microseconds.
 function World:keep_alive(endpoint, us)
   for _ = 1, us / 1e5 do
     self.client:advance(1e5)
@@ -93,7 +94,7 @@ function World:completed_one()
   return list[1]
 end
 
--- Connected to one endpoint, with a session.
+-- Creates a client that is connected to one endpoint and has a session.
 function World.ready(options)
   local world = World.new(options or {})
   world.client:propose(encode "first")

@@ -6,10 +6,10 @@ local cli = require "raft.cli"
 
 local command_line = {}
 
---- Runs luaraft with these words.
--- @param raft what it asks; nil where it asks nothing of raft
--- @param progress what is told the progress, as on a terminal; nil: none
--- @return its exit code, stdout, stderr
+--- Runs luaraft with the arguments in 'words'.
+-- @param raft the raft module or a mock; nil if the command does not use it
+-- @param progress optional function that receives the progress lines
+-- @return the exit code, stdout, stderr
 function command_line.run(words, raft, progress)
   local out, err = {}, {}
   local code = cli.run(words, raft, {

@@ -24,7 +24,7 @@ local function value_of(i)
   return i .. ("x"):rep(200)
 end
 
--- 'bug' is nil, or one of the build with bugs.
+-- 'bug' optionally names a known bug to switch on (see scripts/bugs).
 local function begin(bug)
   local world = sim.new(sim.mix(OPTIONS, { bug = bug }))
   world:start_all()
@@ -35,7 +35,8 @@ local function begin(bug)
   return world, client
 end
 
--- Each write has its key. Takes what is done by now: a list of keys.
+-- Adds the keys of the completed writes to the list 'done'. Each write uses a
+-- different key.
 local function take_done(client, done)
   for call in function () return client:take() end do
     assert(call.ok, call.code)
@@ -50,8 +51,8 @@ local function check_value(reader, i)
   assert(call.result[1] == value_of(i), "key k" .. i .. " is lost")
 end
 
--- A read that begins after the restart sees what was acknowledged before;
--- and in the end all is acknowledged and there.
+-- Checks that a read after the restart sees all writes acknowledged before it,
+-- and that all writes are eventually acknowledged and stored.
 local function check_values(world, client)
   local reader, done = world:client(), take_done(client, {})
   for _, i in ipairs(done) do
@@ -65,7 +66,8 @@ local function check_values(world, client)
   end
 end
 
--- What the world says comes first: it is the cause.
+-- A violation found by the simulator is reported first, because it is the cause
+-- of any other failure.
 local function finish(world, where, ok, message)
   local is_settled = ok and world:settle()
   local result = world:result()
@@ -78,8 +80,8 @@ local function finish(world, where, ok, message)
   end
 end
 
---- The events of the story after which a disk has changed:
--- { { id = 2, event = 118 }, … }.
+--- Lists the simulator events that change a disk: { { id = 2, event = 118 }, …
+-- }.
 function crash_points.list(bug)
   local world = begin(bug)
   local before, points, event = {}, {}, 0
@@ -124,8 +126,9 @@ local function judge(world, client, where)
   end))
 end
 
---- Power is lost at some members, whose disks keep "nothing", "everything"
--- or "some"; raises when something acknowledged is lost.
+--- Cuts the power of the members in 'who'. Of the unsynced data, their disks
+-- keep "nothing", "everything" or "some". Raises an error if an acknowledged
+-- write is lost.
 function crash_points.lose(point, who, keeps, bug)
   local where = ("member %d, event %d, keeps %s"):format(point.id,
     point.event, keeps)
@@ -133,15 +136,15 @@ function crash_points.lose(point, who, keeps, bug)
   judge(world, client, where)
 end
 
---- And once more after the Nth change that the recovery makes.
--- @return false when it makes fewer
+--- Cuts the power at 'point', and again after the recovery's nth disk change.
+-- @return false if the recovery makes fewer changes
 function crash_points.lose_twice(point, nth)
   local world, client = lose_power(point, { point.id }, "some")
   local first = world:status(point.id).disk_changes
   local ends = world:now() + 20 * MS
   while world:status(point.id).disk_changes < first + nth
         and world:now() < ends and world:step() do
-    -- until the disk has changed that often
+    -- Step until the disk has changed 'nth' times.
   end
   local has_happened = world:status(point.id).disk_changes == first + nth
   world:crash(point.id, nth % 2 == 0 and "everything" or "nothing")

@@ -11,7 +11,7 @@ local probe = require "raft.probe"
 
 local desk = {}
 
-desk.FORMAT_2 = 31 -- the features up to and including that one
+desk.FORMAT_2 = 31 -- all feature bits up to stored format 2
 
 local function encode(value)
   return select(2, assert(core.encode(value)))
@@ -24,10 +24,9 @@ end
 local Client = {}
 Client.__index = Client
 
---- Members that are made, started, and have had time to elect a leader.
--- @param options { members = 3, limits = { sessions = 2 }, … } as for
---   probe.desk
--- @param format 2: the members announce stored format 2
+--- Creates and starts members, and gives them time to elect a leader.
+-- @param options as for probe.desk, for example { members = 3 }
+-- @param format if 2, the members announce stored format 2
 function desk.new(options, format)
   local made = probe.desk(options)
   assert(made:init())
@@ -41,7 +40,7 @@ function desk.new(options, format)
   return made
 end
 
---- The member that leads, its id.
+--- Returns the id of the leader.
 function desk.leader(made, members)
   for id = 1, members or 1 do
     local status = made:status(id)
@@ -57,8 +56,8 @@ for name, row in pairs(core.errors) do
   CODES[row.number] = name
 end
 
--- { id = , result = } or { id = , code = , message = , detail = }; or the
--- method of a notification.
+-- Decodes an answer into { id, result } or { id, code, message, detail }. For a
+-- notification, the result contains the method.
 local function read_answer(raw)
   if raw.hang_up then
     return { hang_up = true, connection = raw.connection, from = raw.from }
@@ -81,7 +80,7 @@ local function read_answer(raw)
   return answer
 end
 
---- What was answered since the last time, in order.
+--- Returns the answers sent since the last call, oldest first.
 function desk.answers(made)
   local answers = {}
   for i, raw in ipairs(made:answers()) do
@@ -90,7 +89,8 @@ function desk.answers(made)
   return answers
 end
 
---- A connection to one member. 'name' is the client's, for send and ask.
+--- Creates a client of member 'id'. The methods send and ask pass 'name' as the
+-- client's name.
 function desk.client(made, id, connection, name)
   return setmetatable({ desk = made, id = id, connection = connection or 1,
     name = name, request = 0 }, Client)
@@ -101,8 +101,8 @@ function Client:next_request()
   return self.request
 end
 
---- It greets, and gets details with errors from then on. 'more' are further
--- keys of the greeting.
+--- Sends the client's greeting, after which errors include details. 'more'
+-- holds additional fields of the greeting.
 function Client:greet(more)
   local greeting = { role = "client", protocol = 1 }
   for key, value in pairs(more or {}) do
@@ -124,7 +124,7 @@ function Client:send(method, params)
   return request
 end
 
---- The same as an operator.
+--- Like send, but sends an admin request.
 function Client:administer(method, params)
   local request = self:next_request()
   assert(self.desk:administer(self.id, self.connection,
@@ -132,7 +132,7 @@ function Client:administer(method, params)
   return request
 end
 
---- Sends; a member that is not there, or has no memory, is no error.
+--- Like send, but tolerates a member that is down or out of memory.
 function Client:send_quietly(method, params)
   local sent = self:send(method, params)
   if not sent then
@@ -147,7 +147,7 @@ function Client:propose(command, session, sequence, first)
   return request
 end
 
--- The one answer to a request, everything that can happen having happened.
+-- Runs all pending work of the cluster, then returns the request's answer.
 local function await(client, request)
   client.desk:settle()
   local found
@@ -160,12 +160,12 @@ local function await(client, request)
   return found
 end
 
---- Sends and returns the answer, nil: none came.
+--- Sends a request. Returns its answer, or nil if there is none yet.
 function Client:ask(method, params)
   return await(self, self:send(method, params))
 end
 
---- The answer to an operator, nil: none came yet.
+--- Sends an admin request. Returns its answer, or nil if there is none yet.
 function Client:order(method, params)
   return await(self, self:administer(method, params))
 end
@@ -183,14 +183,14 @@ function Client:open_session()
   return self:ask("open_session", {}).result
 end
 
---- One of three members and the others do not hear each other, or do again.
+--- Cuts or restores all links of member 'id' in a cluster of three.
 function desk.cut_off(made, id, is_cut)
   for other = 1, 3 do
     made:cut(id, other, is_cut)
   end
 end
 
---- Applies "command1", "command2", … or another word, one after the other.
+--- Applies "command1", "command2", … in order. 'word' replaces "command".
 function desk.fill(made, id, count, word)
   local client = desk.client(made, id, 77)
   for i = 1, count do
@@ -198,7 +198,7 @@ function desk.fill(made, id, count, word)
   end
 end
 
---- The names of a member's snapshots, the oldest first; half ones, too.
+--- Lists a member's snapshot files, oldest first, including incomplete files.
 function desk.snapshots(made, id)
   local names = {}
   for name in made:files(id):gmatch "snapshot%-%w+" do
@@ -207,7 +207,7 @@ function desk.snapshots(made, id)
   return names
 end
 
---- The commands that a member's machine saw, as values.
+--- Returns the decoded commands that a member's state machine has applied.
 function desk.applied(made, id)
   local commands = {}
   for i, applied in ipairs(made:applied(id)) do

@@ -51,7 +51,8 @@ local function family_of(families, name)
   return families[name] or families[base]
 end
 
--- Buckets rise, the last one is +Inf and equals _count.
+-- Checks that bucket counts never decrease, and that the last bucket is +Inf
+-- and equals _count.
 local function check_histogram(family)
   local series = {}
   for _, one in ipairs(family.samples) do
@@ -72,7 +73,8 @@ local function check_histogram(family)
   end
 end
 
--- Counters end with _total and never fall below 0; nothing else does.
+-- Checks that counters, and only counters, have names ending in _total, and
+-- that counters are not negative.
 local function check_family(family)
   local ends = family.name:find "_total$" ~= nil
   assert(ends == (family.type == "counter"), family.name .. " as a "
@@ -88,8 +90,9 @@ local function check_family(family)
   assert(#family.samples > 0, family.name .. " has no sample")
 end
 
---- { raft_term = { name = , type = "gauge", help = , samples = { { name = ,
--- labels = { member = "1" }, value = 7 } } } }; raises when it is none.
+--- Parses the text, and raises an error if it is invalid. Example result:
+--   { raft_term = { name = , type = "gauge", help = , samples = {
+--     { name = , labels = { member = "1" }, value = 7 } } } }
 function exposition.read(text)
   local families, current, seen, number = {}, nil, {}, 0
   assert(text:sub(-1) == "\n", "the last line has no end")

@@ -29,7 +29,7 @@ local function text_of(value)
   return table.concat(parts, " ")
 end
 
--- Verbs that are only noted: "0.250 kill 1".
+-- These methods only add a line to the log, such as "0.250 kill 1".
 for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
                         "pause", "resume", "clock", "disk", "network",
                         "wipe", "rot", "transfer", "slow_link",
@@ -46,7 +46,7 @@ for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
   end
 end
 
---- Conditions hold at once.
+--- The mock treats every condition as already true.
 function Fake.wait_until()
 end
 
@@ -71,7 +71,7 @@ function Fake:not_applicable(text)
   error({ not_applicable = text }, 0)
 end
 
--- "0.250 set_members 1 2 | 3", and nothing where nobody leads.
+-- Logs a line such as "0.250 set_members 1 2 | 3". Fails without a leader.
 function Fake:set_members(voters, learners)
   if not self.leading then
     return nil, "nobody leads"
@@ -169,9 +169,9 @@ end
 local Client = {}
 Client.__index = Client
 
--- Its way there and back takes time; with a chance nobody hears of it again,
--- done or not.
--- The machine sees how it is asked, which a real one does not.
+-- Simulates a call whose request and response take time. Some calls randomly
+-- get no response, whether or not they were applied. Unlike a real state
+-- machine, the mock's machine also receives the call's options.
 function Client:try(verb, value, given)
   local cluster = self.cluster
   local function travel()
@@ -207,11 +207,13 @@ function Fake:client()
   return setmetatable({ cluster = self }, Client)
 end
 
---- @param given { seed = 1, nodes = 5, spares = 0 (of the nodes), leader = 1,
--- lasts = "10s",
--- refuses = { rot = true }, verbs that only end a process,
--- machine = a class, doubt = permille of calls that nobody hears of again,
--- verb_us = how long a verb takes, as on real clocks }
+--- Creates a mock cluster. The fields of 'given' include:
+--   seed, nodes, leader, lasts   for example 1, 5, 1, "10s"
+--   spares    how many of the nodes are spares
+--   refuses   faults that only end the process, such as { rot = true }
+--   machine   the class of the state machine
+--   doubt     how many calls per thousand get no response
+--   verb_us   how long it takes to inject a fault
 function fake_cluster.new(given)
   return setmetatable({
     nodes = given.nodes or 5, spare_count = given.spares or 0,
@@ -224,7 +226,7 @@ function fake_cluster.new(given)
   }, Fake)
 end
 
---- Runs one nemesis for as long as the cluster lasts. @return the log
+--- Runs one nemesis for the duration given.lasts. @return the log
 function fake_cluster.attack(nemesis, given)
   local cluster = fake_cluster.new(given)
   cluster:spawn(nemesis.run, nemesis, cluster)
@@ -232,7 +234,7 @@ function fake_cluster.attack(nemesis, given)
   return cluster.log, cluster
 end
 
---- Runs a workload, its end, and its judgement.
+--- Runs a workload's clients, then its final phase, then its check.
 function fake_cluster.serve(workload, given)
   local cluster = fake_cluster.new(given)
   for process = 1, workload.concurrency do

@@ -63,7 +63,7 @@ function fake_raft.forget()
   fake_raft.answers = {}
 end
 
---- Runs luaraft with these words. @return its exit code, stdout, stderr
+--- Runs luaraft with these arguments. @return the exit code, stdout, stderr
 function fake_raft.run(...)
   fake_raft.asked, fake_raft.closed = {}, 0
   return command_line.run({ ... }, RAFT)

@@ -12,7 +12,7 @@
 local busted = require "busted"
 local plain = require "busted.outputHandlers.plainTerminal"
 
-local SLOW = 1 -- seconds; specs above are named
+local SLOW = 1 -- seconds; slower specs are listed
 local SHOWN = 5
 
 local function by_duration(a, b)

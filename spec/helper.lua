@@ -9,13 +9,13 @@
 
 local helper = {}
 
---- scripts/test --full sets it: specs may then take minutes.
+--- True under scripts/test --full, where specs may take minutes.
 helper.full = os.getenv "RAFT_FULL" == "1"
 
 --- One seed for a whole run; scripts/spec prints it first.
 helper.seed = tonumber(os.getenv "SPEC_SEED" or "1")
 
---- Above every index, as raft_quorum gives it for an empty half.
+--- Greater than any index; the quorum index of an empty voter set.
 helper.NO_LIMIT = 2 ^ 53 - 1
 
 -- ---- chance --------------------------------------------------------------
@@ -26,7 +26,7 @@ local FIRST = { factor = 40014, modulus = 2147483563 }
 local SECOND = { factor = 40692, modulus = 2147483399 }
 
 local function whole(number)
-  return math.floor(number) -- an integer where Lua has integers
+  return math.floor(number) -- gives the integer subtype in Lua 5.3 and later
 end
 
 local function stream(seed)
@@ -37,14 +37,14 @@ local function stream(seed)
     b = b * SECOND.factor % SECOND.modulus
     return (a - b) % (FIRST.modulus - 1)
   end
-  for _ = 1, 8 do -- near seeds begin alike
+  for _ = 1, 8 do -- skip the first numbers, which are similar for similar seeds
     draw()
   end
   return draw
 end
 
--- Choices come from a stream and are recorded; or from a record, which may be
--- shorter or smaller than what was drawn before (then: 0).
+-- A Random either generates choices and records them, or replays a record.
+-- Shrinking may shorten the record, so a missing choice counts as 0.
 local Random = {}
 Random.__index = Random
 
@@ -52,7 +52,7 @@ local function new_random(draw, record)
   return setmetatable({ draw = draw, record = record, choices = {} }, Random)
 end
 
--- A number 0 … span - 1, the smaller the simpler.
+-- Returns a number from 0 to span - 1. Shrinking prefers smaller numbers.
 function Random:choose(span)
   local at = #self.choices + 1
   local value
@@ -76,17 +76,17 @@ function Random:boolean()
   return self:choose(2) == 1
 end
 
---- True once in n times.
+--- Returns true with probability 1/n.
 function Random:one_in(n)
   return self:choose(n) == n - 1
 end
 
---- One of a list; shrinks towards its first.
+--- Returns a random element; shrinks towards the first element.
 function Random:pick(list)
   return list[self:integer(1, #list)]
 end
 
---- lo … hi values of make(self, position).
+--- Returns a list of between lo and hi results of make(self, position).
 function Random:list(lo, hi, make)
   local list = {}
   for i = 1, self:integer(lo, hi) do
@@ -95,14 +95,14 @@ function Random:list(lo, hi, make)
   return list
 end
 
---- lo … hi log indexes below 2^53, small ones often.
+--- Returns between lo and hi log indexes below 2^53, favouring small indexes.
 function Random:indexes(lo, hi)
   return self:list(lo, hi, function ()
     return self:integer(0, self:pick { 9, 1000, 2 ^ 53 - 1 })
   end)
 end
 
---- A string of lo … hi bytes, any of 256.
+--- Returns a string of between lo and hi arbitrary bytes.
 function Random:bytes(lo, hi)
   local bytes = self:list(lo, hi, function ()
     return string.char(self:choose(256))
@@ -119,7 +119,7 @@ function Random:shuffle(list)
   return list
 end
 
---- A source of chance. Equal seeds give equal numbers on every Lua.
+--- Creates a random generator. A seed gives the same numbers on every Lua.
 function helper.random(seed)
   return new_random(stream(seed or helper.seed))
 end
@@ -142,7 +142,7 @@ local function copy_with(list, at, value)
   return copy
 end
 
--- What the property says to these choices: nil, or how it fails.
+-- Runs the property on recorded choices. Returns its failure, or nil.
 local function fails(property, record)
   local random = new_random(nil, record)
   local ok, problem = pcall(property, random)
@@ -152,7 +152,8 @@ local function fails(property, record)
   return problem, random.choices
 end
 
--- Simpler: fewer choices, or as many and at the first difference a smaller.
+-- A record is simpler if it is shorter, or equally long and lexicographically
+-- smaller.
 local function is_simpler(a, b)
   if #a ~= #b then
     return #a < #b
@@ -194,7 +195,7 @@ local function shrink(property, record, problem)
   local function try(candidate)
     tries = tries + 1
     if tries > SHRINK_TRIES then
-      return true -- ends the search; 'record' stays
+      return true -- ends the search and keeps 'record'
     end
     local said, choices = fails(property, candidate)
     if said and is_simpler(choices, record) then
@@ -209,9 +210,9 @@ local function shrink(property, record, problem)
   return record, problem
 end
 
---- Calls property(random) for n random inputs (ten times as many under
--- --full). When one fails, it is shrunk, and the error names the seed, the
--- smallest choices that still fail, and what they fail with.
+--- Calls property(random) for n random inputs (ten times as many under --full).
+-- A failing input is shrunk. The error then reports the seed, the smallest
+-- failing choices and their failure message.
 function helper.check(n, property)
   if helper.full then
     n = n * 10

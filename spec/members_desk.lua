@@ -11,7 +11,8 @@ function members_desk.address(id)
   return "desk:" .. id
 end
 
--- { 1, 2 } as an operator names members: those above 'known' with addresses.
+-- Converts ids to the member list of an admin request. Ids above 'known' are
+-- new members, so they get an address.
 function members_desk.members(ids, known)
   local list = {}
   for i, id in ipairs(ids) do
@@ -20,8 +21,8 @@ function members_desk.members(ids, known)
   return list
 end
 
--- A desk of 'count' computers whose first 'voters' make a cluster that has a
--- leader; the others have joined and are not members yet.
+-- Starts 'count' servers. The first 'voters' of them form a cluster and elect a
+-- leader. The rest have joined but are not in the configuration yet.
 function members_desk.new(count, voters, limits)
   local made = desk.new { members = count, voters = voters or 3,
     traces = true, limits = limits }
@@ -29,8 +30,7 @@ function members_desk.new(count, voters, limits)
   return made, leader, desk.client(made, leader, 100)
 end
 
--- { index = , voters = { … }, learners = { … }, outgoing = { … } } as a
--- member has it.
+-- Returns a member's configuration as { index, voters, learners, outgoing }.
 function members_desk.configuration(made, id)
   local found = desk.client(made, id, 500):order("members", {}).result
   local sets = { index = found.index, voters = {}, learners = {},
@@ -48,7 +48,7 @@ function members_desk.voters(made, id)
   return (members_desk.configuration(made, id)).voters
 end
 
--- Waits for the answer to an order.
+-- Waits for the answer to an admin request.
 function members_desk.await(made, operator, request, time)
   for _ = 1, (time or 5e6) / 50000 do
     for _, answer in ipairs(desk.answers(made)) do
@@ -66,7 +66,8 @@ function members_desk.set(made, operator, wanted, time)
     { wanted }), time)
 end
 
--- The steps that leaders took: how many voters/outgoing/learners.
+-- Lists the configurations that leaders appended, each as the counts
+-- "voters/outgoing/learners".
 function members_desk.steps(made)
   local list = {}
   for v, o, l in made:traces():gmatch(

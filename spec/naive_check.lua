@@ -42,7 +42,8 @@ local function sorted(list)
   return result
 end
 
--- step(state, f, value) -> whether it can be, next state, what is seen.
+-- step(state, f, value) returns whether the operation is possible, the next
+-- state, and the operation's result.
 
 local function register(none)
   return function (state, f, value)
@@ -106,7 +107,7 @@ end }
 
 local LOOKS = { read = true, get = true, dequeue = true, cas = true }
 
--- Whether an operation, done in 'state', answers what it answered.
+-- Returns whether running the operation in 'state' gives its recorded result.
 local function explains(model, operation, state)
   local _, next, seen = model.step(state, operation.f, operation.input)
   if operation.outcome ~= "ok" or not LOOKS[operation.f] then
@@ -151,7 +152,8 @@ local function search(model, left, state, done)
   return false
 end
 
---- "linearizable" or "not": one key after the other, every order of each.
+--- Tries every order of operations for each key. Returns "linearizable" or
+-- "not".
 function naive.check(history, model)
   local keys, by_key = {}, {}
   for _, operation in ipairs(history.operations) do

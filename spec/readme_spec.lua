@@ -1,15 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs every block of README.md and docs/building.md: commands must succeed,
--- and Lua must print what stands behind "-->". Also runs the Lua of the pages
--- on simulation and reading.
+-- Runs every code block of README.md and docs/building.md. Shell commands must
+-- succeed, and Lua code must print the text that follows "-->". The Lua
+-- examples of the pages on simulation and reading are run as well.
 
--- scripts/test runs this spec; setup and demo are stages of it.
+-- These commands are skipped here. scripts/test is what runs this spec, and it
+-- covers setup and demo in other stages.
 local ELSEWHERE = { ["scripts/setup build"] = true,
   ["scripts/setup test"] = true, ["scripts/demo"] = true,
   ["scripts/test"] = true }
 
--- The rock too, in another folder: with SPEC_TREE it is there.
+-- scripts/test also builds the rock, and passes its directory in SPEC_TREE.
 local ROCK = "scripts/rock 5.4 build/rock"
 local TREE = os.getenv "SPEC_TREE"
 
@@ -20,7 +21,7 @@ local function read(path)
   return text
 end
 
--- { { language = "sh", line = 60, text = "…" } }
+-- Returns the code blocks as { { language = "sh", line = 60, text = "…" } }.
 local function blocks_of(text)
   local blocks, open, number = {}, nil, 0
   for line in text:gmatch("([^\n]*)\n") do
@@ -64,7 +65,7 @@ local function run_commands(text)
   return output:match("status=(%d+)%s*$"), output
 end
 
--- What a chunk prints, and what its comments say it prints.
+-- Runs Lua code. Returns its output and the output that its comments promise.
 local function run_lua(text)
   local printed, promised = {}, {}
   for line in text:gmatch("[^\n]+") do

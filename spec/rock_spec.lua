@@ -9,7 +9,7 @@ local modules = require "spec.modules"
 
 local unpack = table.unpack or unpack -- luacheck: ignore 113 143
 
--- Stands for the compiler and the linker: makes an empty file.
+-- A stub for the compiler and the linker, which creates an empty output file.
 local COMPILER = [[
 #!/bin/sh
 while [ $# -gt 0 ]; do
@@ -66,7 +66,8 @@ describe("the rock #once", function ()
       run("rm -r %s", dir)
     end)
 
-    -- In a folder: luarocks builds what is named; then the command is there.
+    -- Runs the luarocks command 'what' in 'folder', and checks that it installs
+    -- luaraft.
     local function builds(folder, what)
       run("rm -rf %s/tree; cd %s/%s; %s %s CC=%s/cc LD=%s/cc", dir, dir,
         folder, luarocks, what, dir, dir)

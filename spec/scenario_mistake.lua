@@ -9,11 +9,12 @@ local workshop = require("spec.workshop")
 
 local scenario_mistake = {}
 
---- Of a loop that does not end, behind the line where it is.
+--- The error text for an endless loop, which follows the file name and line.
 scenario_mistake.LONG = "more than 10000000 instructions without waiting for"
   .. " anything: a loop without end?"
 
---- What loading a file, or its run, is refused with; FILE stands for its name.
+--- Returns the error from loading or running a scenario, with the scenario's
+-- path replaced by FILE.
 function scenario_mistake.refusal(source)
   local path = workshop.write(source)
   local loaded, message = scenario_file.load(path)

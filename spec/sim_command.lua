@@ -33,8 +33,8 @@ function Command:read(name)
   return text
 end
 
---- What a shell does in the folder, where the command is called luaraft.
--- @return the exit code, stdout, stderr; the folder's name is written DIR
+--- Runs a shell command in the folder, with luaraft available by that name.
+-- @return the exit code, stdout, stderr, with the folder's path replaced by DIR
 function Command:shell(line)
   local path = package.path:gsub("%./", self.root .. "/")
     :gsub(";lua/", ";" .. self.root .. "/lua/")
@@ -53,12 +53,12 @@ function Command:shell(line)
   return tonumber(code), short(text), short(self:read("err"))
 end
 
---- luaraft sim with these words.
+--- Runs luaraft sim with these arguments.
 function Command:sim(words)
   return self:shell("luaraft sim " .. words)
 end
 
---- The interpreter and the script, as words.
+--- Returns the shell command that starts luaraft.
 function Command:words()
   return LUA .. " " .. self.root .. "/scripts/luaraft"
 end

@@ -7,7 +7,7 @@ local raft = require("raft")
 
 local storyteller = {}
 
---- Runs one story; its result holds, or the spec fails with what it says.
+--- Runs a scripted scenario. If it fails, the spec fails with the same message.
 function storyteller.tell(run, more)
   local given = { run = run, nodes = 3 }
   for name, value in pairs(more or {}) do

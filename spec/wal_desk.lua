@@ -11,7 +11,7 @@ wal_desk.SECTOR = probe.wal_format.sector
 wal_desk.CONFIGURATION = 2
 wal_desk.SMALL = { segment_bytes = 4096, batch_bytes = 2048 }
 
---- The name of a segment, as record.h says.
+--- Returns the file name of a segment, as defined in record.h.
 function wal_desk.segment(number)
   return ("log-%010d"):format(number)
 end
@@ -29,7 +29,7 @@ function wal_desk.first_entry()
   return wal_desk.entry(1, 1, 60, wal_desk.CONFIGURATION)
 end
 
---- A log object on a disk, with options laid over SMALL.
+--- Creates a log object on a disk. 'options' override the defaults in SMALL.
 function wal_desk.log(disk, options)
   local all = {}
   for key, value in pairs(wal_desk.SMALL) do
@@ -50,7 +50,7 @@ function wal_desk.made(options, disk)
   return disk
 end
 
---- Opens; raises when it is refused. A seed of its own for each opening.
+--- Opens the log on a disk, and raises an error if that fails.
 function wal_desk.opened(disk, options)
   local log = wal_desk.log(disk, options)
   local status, text = log:open()
@@ -58,7 +58,7 @@ function wal_desk.opened(disk, options)
   return log
 end
 
---- A new directory, open.
+--- Creates and opens a new log. Returns the log and its disk.
 function wal_desk.fresh(options)
   local disk = wal_desk.made(options)
   return wal_desk.opened(disk, options), disk
@@ -78,7 +78,7 @@ function wal_desk.write(log, disk, ticket, term, range)
   return status
 end
 
---- Closes and frees; nothing may be forgotten.
+--- Closes and frees the log, and asserts that nothing leaked.
 function wal_desk.close(log, disk)
   log:close()
   assert(log:events().closed, "close does not end")
@@ -86,7 +86,7 @@ function wal_desk.close(log, disk)
   disk:kill()
 end
 
---- Opens, expecting a refusal; returns its code and text.
+--- Opens a log that must fail to open. Returns the error code and text.
 function wal_desk.refused(disk, options)
   local log = wal_desk.log(disk, options)
   local status, text = log:open()

@@ -7,7 +7,7 @@ local probe = require "raft.probe"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
---- Calls fn (...) with the bug, whatever comes of it.
+--- Calls fn(...) with the bug on, and switches the bug off even if fn raises.
 ---@param bug string|nil nil: without
 ---@param fn function
 ---@return any ... what fn returns

@@ -10,7 +10,8 @@ local probe = require("raft.probe")
 
 local workshop = {}
 
---- Writes a file that the spec removes; its name has a "/" in it.
+--- Writes a file, which the caller must remove. The returned path contains a
+-- "/".
 function workshop.write(source, path)
   path = path or os.tmpname()
   local file = assert(io.open(path, "wb"))
@@ -19,7 +20,8 @@ function workshop.write(source, path)
   return path
 end
 
---- A machine from source text: as probe.machine_open; second the path.
+--- Opens a machine from source text. On success, returns the machine and its
+-- path.
 function workshop.open(source, options)
   local path = workshop.write(source)
   local given = { machine = path }
@@ -35,7 +37,7 @@ function workshop.open(source, options)
   return machine, path
 end
 
---- Source text of a machine around the body of apply.
+--- Returns the source of a machine whose apply method runs 'body'.
 function workshop.around(body, top)
   return (top or "") .. [[
     local M = {}
@@ -48,7 +50,7 @@ function workshop.around(body, top)
     return M]]
 end
 
---- What becomes of one command.
+--- Applies one command to a machine whose apply method runs 'body'.
 -- @return "ok" | "apply_failed", value; or "halted", message, code
 function workshop.try(body, options, command)
   local machine, path, code = workshop.open(workshop.around(body), options)
@@ -79,7 +81,7 @@ function workshop.value(expression, command)
   return value
 end
 
---- The command of the Lua that runs the specs.
+--- Returns the command of the Lua interpreter that runs the specs.
 function workshop.interpreter()
   local index = -1
   while arg[index - 1] do

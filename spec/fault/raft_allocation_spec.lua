@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Every allocation of a step fails once. The step must then say so and leave
--- the engine as it was; tried again, it must do what it does without failure.
+-- Makes each allocation of an engine step fail once. The step must report the
+-- failure and leave the engine unchanged. Retrying the step must give the same
+-- result as a run without the failure.
 
 local probe = require("raft.probe")
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
 
--- A life with an election, a batch, a conflict, reads and a load from disk.
+-- Runs an election, a batch, a log conflict, reads and a load from disk.
 local function live(watch)
   local t = round_table.new {
     members = 3, limits = { cached_bytes = 300 }, watch = watch,

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- A recovery after a lost majority in which the Nth request or allocation
--- fails, or the process dies, for every N; and old directories that are
--- damaged. The old one is never changed, and what is reported done survives a
--- loss of power (the probe takes it away).
+-- Tests recovery from a lost majority under faults. For every N, the Nth disk
+-- request or allocation fails, or the process dies at that point. Other cases
+-- damage the old directory. Recovery must never change the old directory, and a
+-- completed recovery must survive a power loss.
 
 local desk = require "spec.desk"
 local probe = require "raft.probe"
@@ -14,8 +14,8 @@ local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
 local UNFINISHED = "recovery-unfinished: a recovery into this directory was "
   .. "not finished: remove the directory and recover again"
 
--- One of two members, both down; with a snapshot and without the log's
--- beginning, or with all of it.
+-- Creates two members and stops both. With 'has_base', the survivor has a
+-- snapshot and a compacted log; otherwise it has the complete log.
 local function new(has_base, count)
   local made = desk.new { members = 2, limits = SMALL, hash_interval = 4 }
   local client = desk.client(made, desk.leader(made, 2), 77)
@@ -52,13 +52,13 @@ local function check_applied(made, commands)
   assert.same(commands, desk.applied(made, 1))
 end
 
--- The directory that was made is a member's, with all that there was.
+-- Checks that a member starts from the new directory and has all commands.
 local function check_whole(made, commands)
   made:start(1)
   check_applied(made, commands)
 end
 
--- What a member says that is started on it, and a recovery of it: the same.
+-- Opens the directory with a member and with recovery, which must agree.
 local function opened(made)
   local seen = probe.recover(made, 1, { look = true })
   made:start(1)
@@ -73,7 +73,7 @@ local function opened(made)
   return code, seen.text
 end
 
--- Raises the number of a fault until it does not come any more.
+-- Injects the fault at operation 1, 2, … until the recovery succeeds.
 local function enumerate(made, commands, given, status)
   local failures, nth = 0, 1
   local found = recover(made, given(nth))
@@ -81,7 +81,7 @@ local function enumerate(made, commands, given, status)
     if not found.text:find(
         "^snapshot%-%d+: .* failed: a disk operation failed$") then
       assert.equal(status, found.status, found.text)
-    else -- it is done without, and the log alone is not enough
+    else -- the snapshot was skipped, and the log alone is incomplete
       assert.is_true(found.status == status or found.status == "corrupt")
     end
     failures, nth = failures + 1, nth + 1
@@ -91,8 +91,8 @@ local function enumerate(made, commands, given, status)
   check_whole(made, commands)
 end
 
--- Dies after one request more each time, until it is done. What is left is
--- whole, or nobody opens it.
+-- Kills the recovery after each possible number of disk requests. The new
+-- directory must then either be complete or refuse to open.
 local function die_at_each(has_base, how)
   local refused, nth = {}, 0
   repeat
@@ -112,7 +112,8 @@ local function die_at_each(has_base, how)
   refused[UNFINISHED] = nil
   for text, times in pairs(refused) do
     assert.matches("^expected a directory made by init, got ", text)
-    assert.is_true(times <= 5, times) -- the mark is not durable
+    -- The "unfinished" marker was not durable yet.
+    assert.is_true(times <= 5, times)
   end
 end
 
@@ -149,8 +150,9 @@ for _, has_base in ipairs { false, true } do
       end, "died")
     end)
 
-    -- The mark stands before there is a log, and goes when all is durable:
-    -- of what is not synced nothing is kept, or all but one change.
+    -- Recovery marks the directory as unfinished before it creates the log, and
+    -- removes the marker when everything is durable. These power losses keep
+    -- either none of the unsynced changes or all but one.
     local kept = { { keep = "killed" }, { keep = "power" } }
     for bit = 0, 3 do
       kept[#kept + 1] = { keep = "power", mask = 2 ^ 32 - 1 - 2 ^ bit }
@@ -224,8 +226,8 @@ describe("replica: a recovery", function ()
       check_whole(made, commands)
     end)
 
-  -- Three of whom one lacks what the leader's log begins after, and is sent a
-  -- snapshot; its nth write fails.
+  -- Creates three members, one of which lags so far that it needs a snapshot.
+  -- The nth write of that member fails.
   local function installing(nth)
     local made = desk.new { members = 3, limits = SMALL, hash_interval = 4 }
     local leader = desk.leader(made, 3)
@@ -242,7 +244,7 @@ describe("replica: a recovery", function ()
   it("ends an installation that has not come to its end", function ()
     local made, leader, away, name
     local nth = 0
-    repeat -- the file has its name, and the log is not begun anew behind it
+    repeat -- until the snapshot file is renamed but the log is not yet reset
       nth = nth + 1
       assert(nth < 50)
       made, leader, away = installing(nth)

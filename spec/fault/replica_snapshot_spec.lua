@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Snapshots while the Nth allocation, write or sync fails, for every N that
--- there is: taken, sent, installed, started from. The member is as it was, or
--- ends and says why; and the next one that starts has everything.
+-- Takes, sends, installs and loads snapshots while the Nth allocation, write or
+-- sync fails, for every N. The member must either continue unharmed or stop
+-- with a reason. After a restart it must have all its data.
 
 local desk = require "spec.desk"
 local helper = require "spec.helper"
@@ -22,7 +22,7 @@ local function fill(made, leader, count)
   end
 end
 
--- One member with a state of two blocks.
+-- Creates one member whose state fills two snapshot blocks.
 local function alone(more)
   local limits = more or {}
   for name, value in pairs(LIMITS) do
@@ -33,7 +33,7 @@ local function alone(more)
   return made, 1
 end
 
--- Three, of which one lacks what the leader's log begins after.
+-- Creates three members, one of which lags so far that it needs a snapshot.
 local function lagging()
   local made = desk.new { members = 3, limits = LIMITS, hash_interval = 4,
     traces = true }
@@ -50,7 +50,7 @@ local function send(made, away)
   made:run(1e6)
 end
 
--- It is up; or has ended and said why, and starts again.
+-- Checks that the member is up, or stopped with one of 'codes' and can restart.
 local function is_sound(made, id, codes)
   local state, code = made:state(id)
   if state ~= "up" then
@@ -64,7 +64,8 @@ end
 
 local CODES = { no_memory = true, io = true }
 
--- plan(nth) makes what fails; true: it did not come to it any more.
+-- Calls plan(nth), which makes the nth operation fail, with increasing nth.
+-- 'plan' returns true when its run has fewer than nth operations.
 local function each(what, stride, plan)
   local nth, runs = 1, 0
   repeat
@@ -117,7 +118,7 @@ describe("a snapshot is taken while", function ()
     end)
   end
 
-  -- The log's next segment may have lost its name in the same sync.
+  -- The failed sync may also have lost the directory entry of the next segment.
   it("the sync of the directory fails: it does not go on, and no name stays",
     function ()
       local ends = {}
@@ -129,7 +130,8 @@ describe("a snapshot is taken while", function ()
         local name = made:files(1):match "snapshot%-%x%x%x"
         ends[nth + 1] = made:state(1) .. (name and ", named" or "")
       end
-      -- Of the file, of its name, of the log's segment that goes then.
+      -- The three syncs are for the snapshot file, for its directory entry, and
+      -- for the removal of a compacted segment.
       assert.same({ "up", "stopped", "stopped, named" }, ends)
     end)
 

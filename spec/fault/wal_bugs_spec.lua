@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_bugs_spec - the disk bugs of other logs, each seen by an enumeration.
+-- wal_bugs_spec - fault enumeration detects bugs known from other Raft logs.
 --
--- Needs the build whose members can have a bug: in another these are pending.
+-- These specs need the build of scripts/bugs.
 
 local probe = require "raft.probe"
 local with_bug = require "spec.with_bug"
 
--- Which enumeration must see which bug (spec/bugs).
+-- Each bug of spec/bugs, with the kinds of fault that must expose it.
 local SEEN = {
   { bug = "skip_sync", by = { "power", "kill", "sync" } },
   { bug = "skip_directory_sync", by = { "power", "kill", "sync" } },
@@ -25,7 +25,7 @@ local function failure(way, bug)
   return with_bug(bug, run, { way = way }).failure
 end
 
--- In a build whose members have no bugs there is nothing to see.
+-- An ordinary build has no bugs to switch on, so it skips these specs.
 describe("wal: the bug", function ()
   for _, row in ipairs(probe.bugs and SEEN or {}) do
     for _, way in ipairs(row.by) do

@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_compact_spec - segments that a snapshot covers go, and a log that was
--- emptied for a snapshot goes on behind it.
+-- wal_compact_spec - segments covered by a snapshot are removed, and a log that
+-- was reset for a snapshot continues after the snapshot's index.
 --
--- Method: a log of several segments of 4 KiB; power is lost after each request
---         of the disk, with all and with none of the unsynced kept.
+-- The log has several segments of 4 KiB. Power fails after each disk request,
+-- and the disk keeps either all or none of the unsynced data.
 
 local desk = require "spec.wal_desk"
 
--- Entries 2 … last, one batch each, over several segments.
+-- Writes entries 2 to 'last', one per batch, across several segments.
 local function filled(last, options)
   local log, disk = desk.fresh(options)
   for index = 2, last do
@@ -139,7 +139,7 @@ describe("wal: compact", function()
         assert.equal("corrupt", status)
         assert.truthy(text:find("the file is missing", 1, true))
       end
-      -- A removal that a failed sync has lost comes back with the power.
+      -- If the sync of a removal failed, the file reappears after a power loss.
       log = desk.opened(disk, { covered = 30 })
       assert.equal(30, log:told().last)
       assert.is_true(log:told().base > 4)
@@ -237,7 +237,7 @@ describe("wal: reset", function()
   end)
 end)
 
--- Each story is told until its Nth request of the disk, for every N.
+-- Runs 'story' and crashes it after the Nth disk request, for every N.
 local function crash_everywhere(story)
   local steps, kept = 0, 0
   while true do

@@ -1,18 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_crash_spec - a short story of a log, with every crash there is.
+-- wal_crash_spec - crashes a short sequence of log writes at every point.
 --
--- Goal:   whatever was reported durable is found again, after any crash, and
---         a recovered log is one of the states that the story went through.
--- Method: the story (spec/probe/scenario.c) votes, appends, cuts, meets
---         peers and changes the configuration, over several segments of
---         4 KiB, in batches of at most six sectors. Everything is enumerated
---         in C (spec/probe/crash.c); here are the sums.
+-- Everything reported as durable must survive any crash, and the recovered log
+-- must equal a state that the log had before the crash.
+--
+-- The sequence (spec/probe/scenario.c) votes, appends, truncates, records peers
+-- and changes the configuration. It uses several segments of 4 KiB and batches
+-- of at most six sectors. spec/probe/crash.c enumerates the crashes, and this
+-- file checks the totals.
 
 local probe = require "raft.probe"
 
--- moments: of the disk, before and after each request of each process;
--- images: disks that differ, and are judged.
+-- 'moments' counts the crash points: one before and one after each disk
+-- request. 'images' counts the distinct disk contents that were checked.
 local function run(way)
   local result = probe.crash_run { way = way }
   print(("%s: %d moments, %d images, %d recoveries"):format(way,

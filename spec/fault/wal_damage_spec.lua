@@ -2,8 +2,8 @@
 --
 -- wal_damage_spec - every truncation and every flipped bit of a closed log.
 --
--- Each is refused, naming file and offset, or the log opens and holds
--- everything that was acknowledged. There is no third outcome.
+-- After each kind of damage, the log must either refuse to open, naming the
+-- file and offset, or open with everything that was acknowledged.
 
 local probe = require "raft.probe"
 local helper = require "spec.helper"
@@ -27,11 +27,11 @@ describe("wal: a closed log", function ()
   end)
 
   it("is refused or whole when any bit is flipped", function ()
-    -- Nothing else sees the order in which bits are tried: every seventh
-    -- touches each byte.
+    -- The short run flips every seventh bit, which still touches each byte.
     local result = run("flip", "told", helper.full and 1 or 7)
     assert.is_true(result.refused > 10000)
-    assert.is_true(result.opened > 10000) -- zeros behind the last batch
+    -- Flips in the zeros after the last batch are harmless.
+    assert.is_true(result.opened > 10000)
   end)
 
   it("is refused or whole when it was only made", function ()

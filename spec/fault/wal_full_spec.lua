@@ -6,8 +6,8 @@ local desk = require "spec.wal_desk"
 
 local ROOM = { segment_bytes = 16384, batch_bytes = 2048 }
 
--- Fills a disk that holds two segments and the file being made of a third,
--- until the log says that it is full. Returns the next index.
+-- Writes until the log reports a full disk, and returns the next index. The
+-- disk has space for two and a half segments.
 local function filled()
   local log, disk = desk.fresh(ROOM)
   disk:capacity(2 * 16384 + 8192)
@@ -26,7 +26,7 @@ describe("wal: a full disk", function ()
     local log, disk, index = filled()
     assert.is_true(log:status().full)
     assert.equal(1, log:events().full_calls)
-    for i = index, index + 5 do -- what was on its way is still written
+    for i = index, index + 5 do -- entries already in flight are still written
       desk.write(log, disk, i, 2, { i, i, 1000 })
       assert.equal(i, log:events().durable)
     end
@@ -41,7 +41,7 @@ describe("wal: a full disk", function ()
       i = i + 1
     end
     assert.is_true(i > index + 5)
-    -- The entry that has no room waits; the log closes without it.
+    -- The entry that does not fit is still pending when the log closes.
     log:close()
     assert.is_true(log:events().closed)
     log:free()
@@ -76,13 +76,13 @@ describe("wal: a full disk", function ()
         assert.equal(stuck + vote, log:events().voted)
         assert.equal(stuck - 1, log:events().durable)
       end
-      -- Power is lost: the vote is there, and the entry is not.
+      -- The vote survives a power loss, but the pending entry does not.
       local image = disk:copy()
       image:kill()
       local other = desk.opened(image, ROOM)
       assert.same({ 6, 4, stuck - 1 },
         { other:told().term, other:told().vote, other:told().last })
-      -- There is room: the entry is written, and the vote does not go back.
+      -- Once there is space, the entry is written and the newer vote is kept.
       disk:capacity(0)
       log:pass(1000000)
       assert.equal(stuck + 4, log:events().durable)
@@ -96,7 +96,7 @@ describe("wal: a full disk", function ()
 
   it("does not write an older vote with what has waited", function ()
     local seen = {}
-    for nth = 0, 7 do -- writes until the disk fails
+    for nth = 0, 7 do -- number of writes before the disk fails
       local log, disk, index = filled()
       local i = index
       while log:events().durable == i - 1 do

@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_nth_spec - the Nth allocation, write, sync or request fails, for every
--- N of a short story.
+-- wal_nth_spec - fails the Nth allocation, write, sync or disk request of a
+-- short sequence of log operations, for every N.
 
 local desk = require "spec.wal_desk"
 local probe = require "raft.probe"
 
--- Tries a write until memory comes back: what was refused left no trace.
+-- Retries a write until allocation succeeds. Failed attempts must have no
+-- effect.
 local function persist(log, write)
   local tries = 0
   local status
@@ -27,7 +28,7 @@ local function compare(log, entries)
   assert.same(entries, read)
 end
 
--- The story after opening; returns how many calls were refused.
+-- Writes to the open log, and returns how many calls were refused.
 local function tell(log, disk)
   local entries = { desk.first_entry() }
   local refused = 0
@@ -95,7 +96,7 @@ describe("wal: the Nth allocation that fails", function ()
   end)
 end)
 
--- A story in which a request may fail; returns the log.
+-- Opens and writes a log while a disk request may fail. Returns the log.
 local function tell_until_failure(disk)
   local log = desk.log(disk)
   local status = log:open()
@@ -132,7 +133,7 @@ for _, kind in ipairs { "write", "sync", "any" } do
         elseif kind ~= "any" or events.failed then
           assert.equal("io", events.failed)
           assert.truthy(events.text:find("^log%-"), events.text)
-          log:persist { ticket = 99, term = 9 } -- is taken, and ignored
+          log:persist { ticket = 99, term = 9 } -- accepted, but ignored
           disk:drain()
           assert.equal(events.durable, log:events().durable)
           log:close()
@@ -140,7 +141,7 @@ for _, kind in ipairs { "write", "sync", "any" } do
         end
         assert.equal(0, log:free())
         disk:kill()
-        -- The next process finds all that was durable.
+        -- Reopening the log finds every entry that was durable.
         log = desk.opened(disk, { seed = 5 })
         assert.is_true(log:told().last >= events.durable + 1)
         assert.equal(0, log:free())

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_snapshot_spec - a snapshot file is whole under its name, or not there.
+-- wal_snapshot_spec - a snapshot file is either complete or absent.
 
 local probe = require "raft.probe"
 local with_bug = require "spec.with_bug"
 
 local BLOCK = 65536
 
--- A content whose bytes follow from their place.
+-- Returns 'size' bytes whose values depend on their offsets.
 local function content(size)
   local words = {}
   for i = 1, math.ceil(size / 8) do words[i] = ("%08x"):format(i * 7919) end
@@ -20,7 +20,7 @@ local function new_disk()
   return disk
 end
 
--- Adds pieces as the writer can take them. @return its last state
+-- Adds each piece when the writer is ready. @return the writer's final state
 local function write(disk, head, pieces)
   local writer = probe.snapshot_writer(disk, head)
   disk:drain()
@@ -145,7 +145,8 @@ describe("wal: a snapshot file", function()
     end)
 end)
 
--- Power is lost after each request, keeping any of the last few sectors.
+-- Cuts the power after each disk request. The disk keeps different subsets of
+-- the last few sectors.
 local function crash_everywhere(head, judge)
   local steps, crashes = 0, 0
   while true do

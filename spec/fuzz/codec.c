@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** codec.c - libFuzzer target: everything of core/wire that reads bytes, and
-** the codec between Lua values and bytes.
+** codec.c - libFuzzer target: the decoders of core/wire and the Lua codec.
 **
-** What is read must be written again as it was: a canonical value by the Lua
-** codec, and each decoded thing by its encoder, where one form is fixed.
+** If an input has only one valid encoding, decoding and re-encoding it must
+** reproduce its bytes. The data in spec/fixture makes a good initial corpus.
 **
 **   clang -g -O1 -fsanitize=fuzzer,address,undefined -Icore -Ibindings \
 **     -I/usr/include/lua5.4 spec/fuzz/codec.c \
 **     core/base/{buffer,checksum,error,memory,panic,slice}.c core/wire/?*.c \
 **     bindings/{value,value_encode}.c -llua5.4 -o codec \
-**     && ./codec -max_total_time=60
-**
-** Good beginnings are the rows of spec/fixture. */
+**     && ./codec -max_total_time=60 */
 
 #include <stdlib.h>
 #include <string.h>
@@ -88,7 +85,7 @@ static void try_entry (struct wire_view view) {
   }
 }
 
-/* The body of a record ENTRIES; the first byte is its count. */
+/* Parses the body of an ENTRIES record. The first byte is the entry count. */
 static void try_run (struct wire_view view) {
   size_t heads = WAL_BATCH_HEAD + WAL_RECORD_HEAD, walked = 0;
   struct wal_batch_head head = { .record_count = 1 };
@@ -114,8 +111,8 @@ static void try_run (struct wire_view view) {
   free (batch);
 }
 
-/* The body of a message, under a checksum that is true: a fuzzer would not
-** find one. */
+/* Decodes a message body. This function adds the correct checksum, which the
+** fuzzer could not guess. */
 static void try_body (struct wire_view body) {
   static struct wire_message_scratch room;
   struct wire_message message;
@@ -141,7 +138,8 @@ static void try_body (struct wire_view body) {
   raft_buffer_free (&params);
 }
 
-/* What a snapshot stores of versions stays readable when one is added. */
+/* A snapshot's list of machine versions must stay readable after a version is
+** added. */
 static void try_versions (struct wire_view view) {
   struct wire_earlier_version added = { 1, 2, 3 };
   struct wire_machine_version version;

@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** first_bytes.c - libFuzzer target: what a member reads from a stranger.
+** first_bytes.c - libFuzzer target: input from unauthenticated connections.
 **
-** Two bytes choose mode and step. The rest is the name in a certificate; or it
-** arrives in steps on a stream, which tells the protocols apart by the first
-** byte. The same bytes inside TLS must give the same objects, and bytes alone
-** must never give an identity.
+** The first two bytes choose the mode and the chunk size. Depending on the
+** mode, the rest is parsed as the name in a certificate, or is sent in chunks
+** to a stream, which detects the protocol from the first byte. The stream must
+** decode the same objects with and without TLS, and the input must never give
+** the sender an authenticated identity.
 **
-** The bytes also go to a real member that requires TLS, in this process. It
-** must keep running, show a stranger nothing, and leave its machine alone. */
+** The input is also sent to a real member in this process that requires TLS.
+** That member must keep running, reveal no data to the sender, and leave its
+** state machine untouched. */
 
 #include <ftw.h>
 #include <netinet/tcp.h>
@@ -165,7 +167,7 @@ static uint64_t transmit (const uint8_t *data, size_t size, size_t step,
 static void perform (struct machine *machine, struct machine_request *request) {
   (void)machine;
   if (request->operation == MACHINE_QUERY || request->entry_count > 0) {
-    abort (); /* the member would catch an assertion */
+    abort (); /* not an assertion, which the member would catch */
   }
   request->status = RAFT_OK;
 }
@@ -226,7 +228,8 @@ static void send_handshake (int fd, struct tls_session *tls) {
   }
 }
 
-/* With TLS it has the member's certificate, which allows only the status. */
+/* With TLS, the sender uses the member's certificate, which permits only status
+** requests. */
 static void send_to_member (struct raft_slice bytes, size_t step,
                             bool has_tls) {
   int fd = socket (AF_INET, SOCK_STREAM, 0), yes = 1, status;

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** history.c - libFuzzer target: reading histories.
+** history.c - libFuzzer target: the parsers of history files.
 **
-** The first byte chooses the size of the parts in which the text arrives. The
-** result must be the same as when it arrives at once, and every value that was
-** stored must be one that Lua can read. */
+** The first byte chooses a chunk size. Parsing the text in chunks must give the
+** same result as parsing it whole, and Lua must be able to decode every stored
+** value. */
 
 #include <string.h>
 

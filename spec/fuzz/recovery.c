@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** recovery.c - libFuzzer target: opening a directory of any bytes.
+** recovery.c - libFuzzer target: opening a log with arbitrary contents.
 **
-** The first byte says how many segments there are and whether the rest is
-** taken as it is, or as batches and records that are sealed here: with right
-** magics, numbers and checksums, so that the fuzzer gets behind them.
-** Opening ends with a verdict. A log that opens can be read from end to end,
-** takes a write, closes, and opens again with the same last index.
+** The first byte chooses the number of segments and whether the input is
+** "sealed". Sealing fills in correct magic numbers, sequence numbers and
+** checksums, so that the fuzzer reaches the code after those checks. If the log
+** opens, it must be fully readable, accept a write, and reopen with the same
+** last index.
 **
 **   clang -g -O1 -fsanitize=fuzzer,address,undefined -Icore \
 **     spec/fuzz/recovery.c core/base/{buffer,checksum,error,limit,memory}.c \
@@ -176,7 +176,7 @@ static void close_log (struct opening *opening, struct sim_disk *disk) {
 
 /* ---- bytes that pass for a log ----------------------------------------- */
 
-/* Seals records and bodies behind a head, as far as they lie within. */
+/* Corrects the checksums of those records that fit inside the batch. */
 static void seal_records (uint8_t *batch, size_t size, uint64_t salt) {
   uint32_t count = raft_load_u32 (batch + 32) % 8;
   size_t heads = (size_t)count * WAL_RECORD_HEAD;
@@ -202,7 +202,7 @@ static void seal_records (uint8_t *batch, size_t size, uint64_t salt) {
                   raft_checksum (batch + WAL_BATCH_HEAD, heads, salt));
 }
 
-/* The size of a batch becomes whole sectors within the segment. */
+/* Seals each batch, adjusting its size to whole sectors inside the segment. */
 static void seal_batches (uint8_t *segment, uint64_t *number, uint64_t salt) {
   size_t at = WAL_SECTOR;
   while (at < SEGMENT && segment[at] != 0) {

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** scanner.c - libFuzzer target: the bounded scanner.
+** scanner.c - libFuzzer target: the MessagePack scanner and its limits.
 **
-** Two bytes choose limits and step; the rest is scanned twice, whole and in
-** steps. Both must tell the same, the object must lie inside its bytes and
-** its limits, and the cursor, where it takes the object, must end where the
-** scanner did.
+** The first two bytes choose the limits and a chunk size. Scanning the rest
+** whole and in chunks must give the same result. A scanned object must fit
+** within the input and the limits. If wire_cursor accepts the object, it must
+** stop at the same offset as the scanner.
 **
 **   clang -g -O1 -fsanitize=fuzzer,address,undefined -Icore \
 **     spec/fuzz/scanner.c core/base/{error,panic,memory,buffer}.c \
@@ -48,7 +48,7 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   if (size < 2) {
     return 0;
   }
-  if (data[0] != 0) { /* small limits, where the edges are */
+  if (data[0] != 0) { /* use small limits, so that inputs reach them */
     limits.bytes = data[0];
     limits.elements = data[0] / 2u;
     limits.depth = data[0] % 8u;

@@ -50,7 +50,8 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   struct session_bounds bounds = { 1000, RAFT_MIB, RAFT_MIB, RAFT_SECOND };
   struct session_table table;
   struct raft_arena arena;
-  if (size == 0 || size > SNAPSHOT_SHARED) { /* shared results are parts */
+  /* Larger results would be encoded as separate parts. */
+  if (size == 0 || size > SNAPSHOT_SHARED) {
     return 0;
   }
   raft_arena_init (&arena);

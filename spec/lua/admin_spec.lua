@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- admin:set: what it asks of the member, and what it refuses before.
+-- Tests the requests that admin:set sends, and the arguments it rejects
+-- locally.
 local command_line = require "spec.command_line"
 local core = require "raft.core"
 local raft = require "raft"
@@ -37,7 +38,8 @@ describe("admin:set", function ()
     sent = nil
     local ids = { first = 1, second = 2 }
     local ok, message, code, detail = admin:set { remove_several = false,
-      voters = { ids.first, ids.second, ids.thrid } } -- nil: a list of two
+      -- The deliberate typo gives nil, so the list has two elements.
+      voters = { ids.first, ids.second, ids.thrid } }
     assert.same({ nil, "this would remove members 3, 4 for good; that is"
       .. " more than one, and remove_several is false", "invalid", "3" },
       { ok, message, code, detail.removes[1] })

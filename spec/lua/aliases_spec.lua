@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Options, functions and flags that have an earlier name: both names mean the
--- same.
+-- Renamed options, functions and flags must still work under their old names.
 
 local arguments = require "raft.cli.arguments"
 local bounds = require "raft.node.limits"
@@ -11,8 +10,8 @@ local raft = require "raft"
 
 local unpack = table.unpack or unpack -- luacheck: ignore
 
--- Calls fn while a function of raft.core is replaced by one that keeps its
--- argument. Returns this argument.
+-- Calls fn with raft.core[name] replaced by a stub. Returns the argument that
+-- the stub received.
 local function given_to(name, fn)
   local original, got = core[name], nil
   core[name] = function (given) -- luacheck: ignore 122
@@ -181,8 +180,8 @@ describe("luaraft: an earlier flag means the same:", function ()
     end
   end)
 
-  -- Runs a command line with a false raft.admin and raft.inspect. Returns the
-  -- exit code, the text and what was called.
+  -- Runs a command line with mocks of raft.admin and raft.inspect. Returns the
+  -- exit code, the output and the calls to the mocks.
   local function run(...)
     local called = {}
     local function method(name, result)

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- bounds: timings and limits that cannot be are refused by name, with the
--- bound and what came, before anything is started.
+-- Invalid timings and limits are rejected before anything starts. The error
+-- names the option, its bound and the given value.
 
 local bounds = require "raft.node.limits"
 local core = require "raft.core"
 local raft = require "raft"
 
--- Raises at this file, with the text.
+-- Asserts that fn raises an error that contains 'text' and points to this file.
 local function refuses(text, fn, ...)
   local function call(...)
     local result = fn(...)

@@ -18,8 +18,9 @@ local function check(text, ...)
   return code, (line:gsub(path:gsub("%p", "%%%0"), "FILE"))
 end
 
--- Events of EDN: { f, value, seen } for an operation that ends before the next
--- one begins, { f, value, type = "info" } for one with another end.
+-- Builds an EDN history of sequential operations. A row is
+-- { f, value, result }, or { f, value, type = "info" } for an operation that
+-- does not end with "ok".
 local function edn_of(rows)
   local lines = {}
   for i, row in ipairs(rows) do
@@ -101,7 +102,8 @@ describe("a register of Jepsen", function ()
       { "read", "nil", "0" }, { "write", "3" }, { "read", "nil", "3" } })
     expect(0, "FILE: linearizable (cas-register from 0,", edn_of {
       { "cas", "[0 3]" }, { "read", "nil", "3" } })
-    -- Then it does not return to it, and nothing else is taken for granted.
+    -- The register cannot return to its initial 0, and no other initial value
+    -- is assumed.
     expect(1, "FILE: not linearizable (register from 0,", edn_of {
       { "read", "nil", "0" }, { "write", "3" }, { "read", "nil", "0" } })
     expect(1, "FILE: not linearizable (register,", edn_of {

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_large_spec.lua - luaraft check on long histories: memory, time, what it
--- shows meanwhile, and counterexamples that stay small.
+-- check_large_spec.lua - luaraft check on long histories: memory and time
+-- limits, progress output, and the size of counterexamples.
 
 local command_line = require "spec.command_line"
 local core = require "raft.core"
@@ -86,7 +86,8 @@ describe("luaraft check of a long history #once", function ()
     with_history(60000, 1, nil, function (path)
       local _, out = command_line.run { "check", path, "--json" }
       local peak = tonumber(out:match '"peak_kib":(%d+)')
-      -- Reading, dividing and searching each reach one of these limits.
+      -- These limits stop the check in each phase: parsing, partitioning and
+      -- search.
       for part = 1, 9 do
         local code, text = command_line.run { "check", path,
           "--limit-memory", math.floor(peak * part / 10) .. "KiB" }

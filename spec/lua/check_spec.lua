@@ -5,7 +5,7 @@
 local check_report = require "raft.check.report"
 local history = require "raft.history"
 
--- One operation after the other: { f, value, seen } each.
+-- Builds a history of sequential operations from rows { f, value, result }.
 local function one_by_one(model, rows)
   local h = history.new { model = model }
   for _, row in ipairs(rows) do
@@ -68,7 +68,8 @@ describe("history:check", function ()
       { "read", nil, 1, key = { "a", 1 } } }):check().verdict)
   end)
 
-  -- 1 is written until 20 ms, 2 from 30 to 40; the read begins at 100.
+  -- The write of 1 ends at 20 ms, the write of 2 lasts from 30 to 40 ms, and
+  -- the read begins at 100 ms.
   it("lets a read see what was there so long before its call", function ()
     local h = history.new { model = "register" }
     h:ok(h:invoke(1, "write", nil, 1, 10000), nil, 20000)
@@ -149,7 +150,7 @@ describe("history:check", function ()
 
   it("accepts false as the state of a model", function ()
     local lock = {
-      init = function () return false end, -- whether it is held
+      init = function () return false end, -- whether the lock is held
       step = function (held, input)
         return input.f == "release" or not held, input.f == "acquire"
       end,
@@ -164,7 +165,7 @@ describe("history:check", function ()
 end)
 
 describe("a counterexample", function ()
-  -- A stale read, among much that does not matter.
+  -- Checks a history with one stale read among many irrelevant operations.
   local function stale()
     local h = history.new { model = "register" }
     for i = 1, 20 do
@@ -180,7 +181,7 @@ describe("a counterexample", function ()
 
   it("holds only what matters, of the shortest prefix", function ()
     local found = stale().counterexample
-    -- What was written as 7 was over: two operations show it.
+    -- Two operations suffice to show that the value 7 had been overwritten.
     assert.is_true(#found.operations <= 3)
     assert.equal(41, found.blocked.number)
     assert.equal(41 - #found.operations, found.others)
@@ -197,7 +198,8 @@ describe("a counterexample", function ()
   end)
 
   it("keeps a write that could explain a read", function ()
-    -- Without the write of 1 nobody could tell a stale 1 from an invented one.
+    -- The counterexample keeps the write of 1, to show that the value read is
+    -- stale and not invented.
     local found = one_by_one("register", { { "write", 1 }, { "write", 2 },
       { "read", nil, 1 } }):check().counterexample
     local kept = {}
@@ -205,7 +207,7 @@ describe("a counterexample", function ()
       kept[i] = one.f .. tostring(one.input or one.output)
     end
     assert.same({ "write1", "write2", "read1" }, kept)
-    -- The order goes on to where the read comes, not only to where it is lost.
+    -- The reported order includes both writes that precede the read.
     assert.same({ 2, 2 }, { #found.order, found.state })
   end)
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The commands of luaraft that need members: what each asks of raft, and what
--- it prints.
+-- Tests the luaraft commands that contact members: their calls to the raft
+-- module, and their output.
 
 local core = require("raft.core")
 local fake = require("spec.fake_raft")
@@ -139,7 +139,7 @@ describe("luaraft", function()
       fake.answers.set = { nil, "not now", "busy" }
       local told = { run("join", "--timeout", "120ms", unpack(words, 2)) }
       assert.same({ 1, "", "luaraft join: not now (busy)\n" }, told)
-      assert.is_true(index <= 4, index) -- a look each 50 ms
+      assert.is_true(index <= 4, index) -- polls every 50 ms
     end)
   end)
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The command luaraft: how its words are read, how it ends, and its exit codes.
+-- Tests argument parsing, termination and exit codes of the luaraft command.
 
 local cli = require("raft.cli")
 local fake = require("spec.fake_raft")
@@ -11,7 +11,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 describe("luaraft", function()
   before_each(fake.forget)
 
-  -- { { arguments }, what is said }: nothing is done.
+  -- Each case is { arguments, error text }. The command must take no action.
   local function check_refused(cases)
     for _, case in ipairs(cases) do
       local line = table.concat(case[1], " ")
@@ -189,7 +189,7 @@ describe("luaraft", function()
 
   it("ends by Ctrl-C with one line, and 130", function()
     local function stop()
-      error "interrupted!" -- as lua raises it, wherever it is then
+      error "interrupted!" -- the error that Lua raises on Ctrl-C
     end
     fake.answers.query, fake.answers.propose = stop, stop
     assert.same({ 130, "", "luaraft query: interrupted\n" },

@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.client without a cluster: what is refused before anything is sent, and
--- who is blamed.
+-- Tests raft.client without a cluster: which arguments it rejects before
+-- sending, and which source line the errors point to.
 
 local raft = require("raft")
 
 local NOBODY = "127.0.0.1:1"
 
 describe("raft.client: misuse", function()
-  -- Raises, names this file, and says each of the words.
+  -- Asserts that fn raises an error that names this file and contains all given
+  -- strings.
   local function refuses(fn, ...)
     local ok, message = pcall(fn)
     assert.is_false(ok)
@@ -164,7 +165,7 @@ describe("raft.client: without anybody there", function()
 
   it("the largest value that a member may take is sent, one byte more is not",
     function()
-      local head = 5 -- of a long string
+      local head = 5 -- header bytes of a long string
       for more = 0, 1 do
         local ok, message, code = client:propose(("x"):rep(8388608 - head
           + more), { deadline = "10ms" })
@@ -300,7 +301,7 @@ describe("raft.client: without anybody there", function()
 
   it("run says so when a coroutine waits for nothing", function()
     client:go(function()
-      coroutine.yield() -- lets others go on, once
+      coroutine.yield() -- lets other coroutines run once
     end)
     client:run()
     assert.equal(0, client:outstanding())

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- ordered.compact in a machine.
+-- Tests ordered.compact inside a state machine.
 
 local core = require "raft.core"
 local workshop = require "spec.workshop"
@@ -89,7 +89,8 @@ describe("a compact map", function()
       for n = 1, 600 do map[2 * n] = nil map[2 * n - 1] = text end]]
     assert.is_false(is_forked)
     assert.is_true("v" .. expected == bytes)
-    assert(machine:snapshot(true) and machine:pull()) -- is abandoned
+    -- This snapshot is never finished.
+    assert(machine:snapshot(true) and machine:pull())
     assert(machine:restore { bytes })
     assert.is_true(expected == machine:view "state")
     assert.same({ "userdata", "table" },

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.core: the userdata raft.engine, as far as it is a binding. What the
--- engine itself does is in spec/paper and spec/unit.
+-- Tests the Lua binding of the engine, the userdata raft.engine. The engine's
+-- own behaviour is tested in spec/paper and spec/unit.
 
 describe("raft.core", function()
   local core = require("raft.core")
@@ -17,7 +17,8 @@ describe("raft.core", function()
     return assert(core.new({ id = 1, random = 7 }, recovered()))
   end
 
-  -- A leader of one, and what it asked for on the way.
+  -- Returns the leader of a single-member cluster and the effects of its
+  -- election.
   local function leader()
     local engine = single()
     local now = engine:deadline()

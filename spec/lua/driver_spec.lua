@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Drivers of other people's services: requests and answers as bytes; what is
--- cut off hears nothing.
+-- Tests the chaos drivers for third-party services: the bytes of requests and
+-- responses, and network isolation.
 
 local core = require "raft.core"
 local driver = require "raft.chaos.driver"
@@ -134,7 +134,8 @@ describe("values in a service that stores text", function ()
 end)
 
 describe("a driver of a user's own", function ()
-  -- Returned by each method, in turn; what is said of it.
+  -- Each row has a driver method, invalid return values, and the expected
+  -- error.
   local WRONG = {
     { "start", { {} }, "a table of words, got a table" },
     { "start", { "sleep 10" }, 'a table of words, got the string "sleep 10"' },

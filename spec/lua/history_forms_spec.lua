@@ -23,7 +23,8 @@ local function verdict_of(text)
   return h:check().verdict, h
 end
 
--- One operation after the other as events of EDN: { f, value, seen }.
+-- Builds an EDN history of sequential operations from rows
+-- { f, value, result }.
 local function edn_of(rows)
   local lines = {}
   for i, row in ipairs(rows) do
@@ -164,12 +165,12 @@ describe("values", function ()
         assert.matches("^FILE:1: expected numbers that can be compared exactly",
           message)
       end
-      -- As strings they are compared on every Lua.
+      -- Written as strings, these numbers compare exactly on every Lua.
       assert.equal("not", (verdict_of(edn_of {
         { "write", '"' .. row[1] .. '"' },
         { "read", "nil", '"' .. row[2] .. '"' } })))
     end
-    -- What is only for people may be rounded.
+    -- Numbers that do not affect the verdict may be rounded.
     assert.equal("linearizable", (verdict_of(WRITE:gsub("}",
       ',"time":17000000000000000001,"id":99999999999999999999}'))))
   end)
@@ -213,7 +214,7 @@ describe("values", function ()
         '["nuts" "SEEN"]' } }
     assert.equal("linearizable", (verdict_of(text:gsub("SEEN", "many"))))
     assert.equal("not", (verdict_of(text:gsub("SEEN", "few"))))
-    -- Without keys a third part has no meaning.
+    -- In a history without keys, a cas with three elements is invalid.
     local ok, message = pcall(verdict_of, edn_of { { "write", "1" },
       { "cas", "[1 2 3]" } })
     assert.is_false(ok)

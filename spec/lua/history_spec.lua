@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- history_spec.lua - recording, reading and writing what clients saw.
+-- history_spec.lua - recording, reading and writing client histories.
 
 local edn = require "raft.history.edn"
 local helper = require "spec.helper"
 local history = require "raft.history"
 
--- A file with this text; removed after fn(path).
+-- Writes the text to a temporary file, calls fn(path), and removes the file.
 local function with_file(text, fn)
   local path = os.tmpname()
   local handle = assert(io.open(path, "wb"))
@@ -135,7 +135,7 @@ describe("history: files", function ()
 ]=], function (path)
       local h = assert(history.read(path))
       assert.equal(2, #h:events())
-      assert.equal(5, h:events()[1].time) -- Jepsen's are nanoseconds
+      assert.equal(5, h:events()[1].time) -- Jepsen records times in nanoseconds
       assert.equal("register", h.model)
     end)
   end)
@@ -159,7 +159,8 @@ describe("history: files", function ()
         assert.equal(verdict, h:check().verdict)
       end)
     end
-    -- Lists that are written to one object are no pairs.
+    -- Lists written to a single register are not mistaken for [key value]
+    -- pairs.
     with_file(text:gsub("%[%d nil%]", "nil"), function (path)
       assert.is_nil(assert(history.read(path)):events()[1].key)
     end)

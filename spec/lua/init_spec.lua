@@ -2,7 +2,8 @@
 local raft = require "raft"
 
 describe('require "raft"', function ()
-  it("makes no global", function () -- first: later it would be late
+  -- Must run first, before other specs load the modules.
+  it("makes no global", function ()
     local before = {}
     for name in pairs(_G) do
       before[name] = true

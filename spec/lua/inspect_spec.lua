@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.inspect and luaraft wal over the log of the first format, on a real
--- disk: what is listed, dumped, and said of damage.
+-- Tests raft.inspect and luaraft wal on real files of log format 1: listings,
+-- dumps and damage reports.
 
 local command_line = require "spec.command_line"
 local fixture = require "spec.fixture.log"
@@ -60,7 +60,7 @@ describe("raft.inspect", function ()
     return select(2, assert(raft.inspect(dir, given)))
   end
 
-  -- Exit code, lines of stdout, stderr.
+  -- Runs luaraft wal. Returns the exit code, stdout and stderr.
   local function luaraft(...)
     return command_line.run({ "wal", dir, ... }, raft)
   end
@@ -140,8 +140,8 @@ describe("raft.inspect", function ()
       .. " without a log", "not_initialised" }, { raft.inspect(dir) })
   end)
 
-  -- Readings of a log that a member writes meanwhile: the first 'bad' ones
-  -- see its parts at different times.
+  -- Simulates inspecting a log while a member writes it. The first 'bad'
+  -- attempts see an inconsistent log.
   local function readings(bad, holder)
     local real, count = raft.core.survey, 0
     raft.core.survey = function ()
@@ -175,7 +175,7 @@ describe("raft.inspect", function ()
     function ()
       local second = inspected().segments[1].first_batch
       assert.equal(1, second)
-      -- A byte of the second batch: the first one stands.
+      -- Damage a byte of the second batch, leaving the first batch intact.
       local at = SECTOR
       at = at + bytes_of(fixture[1]):byte(at + 5)
         + bytes_of(fixture[1]):byte(at + 6) * 256

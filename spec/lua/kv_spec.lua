@@ -106,7 +106,8 @@ describe("raft.kv", function()
     assert.same({ "b" }, query("keys", "aa"))
     assert.same({ "aa", "b" }, query("keys", "a"))
     apply("delete", 10)
-    assert.same({ "a" }, query("keys", 10, 1)) -- also after a lost key
+    -- Also works when the start key no longer exists.
+    assert.same({ "a" }, query("keys", 10, 1))
   end)
 
   it("refuses commands, questions and keys that are none", function()

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft lint: machines that are known to be bad are found, each with the
--- right words; those that are shipped are clean.
+-- luaraft lint must report each faulty sample machine with the right message,
+-- and must find nothing in the machines that ship with luaraft.
 
 local command_line = require("spec.command_line")
 local json = require("raft.support.json")
@@ -23,7 +23,8 @@ local function command(...)
   return command_line.run { "lint", ... }
 end
 
--- Name, kind, words of the text, where; plain: without the sandbox.
+-- Each row has a machine's name and the kind, text and position of the expected
+-- finding. With 'plain', the machine runs without the sandbox.
 local BAD = {
   { "order", "diverges", "another member answers differently", plain = true },
   { "memory", "diverges", "answer alike, but their states differ", 1,

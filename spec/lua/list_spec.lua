@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists that users write: all of it is read, or nothing.
+-- A list given by the user is either parsed completely or rejected.
 local address = require "raft.support.address"
 local fake = require "spec.fake_raft"
 local list = require "raft.support.list"

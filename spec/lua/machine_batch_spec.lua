@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Commands of one request have the results that they would have one by one.
+-- Applying commands in a batch gives the same results as applying them singly.
 
 local workshop = require("spec.workshop")
 
--- Applies commands in one request. Returns their values; that of a failed
--- command is { status, message }.
+-- Applies commands in one batch and returns their results. The result of a
+-- failed command is { status, message }.
 local function apply(source, commands, options)
   local machine, entries = assert(workshop.open(source, options)), {}
   for i, command in ipairs(commands) do

@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- What the proposer gets for a value that a machine raised: a text that is
--- the same on every member and every Lua.
+-- When a state machine raises an error, the proposer must receive the same text
+-- from every member and every Lua version.
 
 local workshop = require "spec.workshop"
 
--- What one command gets, from a machine that does 'body'.
+-- Applies one command to a machine whose apply runs 'body', and returns the
+-- error.
 local function raised(body, options)
   local machine = assert(workshop.open(workshop.around(body), options))
   local results = assert(machine:apply { { index = 1, command = 1 } })

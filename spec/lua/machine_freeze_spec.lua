@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Snapshots beside commands: in a child process or in parts; their hashes.
+-- Tests snapshots that are taken while commands continue, either in a child
+-- process or incrementally, and the hashes of such snapshots.
 
 local core = require "raft.core"
 local helper = require "spec.helper"
@@ -9,7 +10,8 @@ local random_value = require "spec.random_value"
 local shell = require "raft.support.shell"
 local workshop = require "spec.workshop"
 
--- { value } replaces the state; a number changes one item of it.
+-- Opens a machine for which the command { value } replaces the state, and a
+-- numeric command changes one item of the state.
 local function open(more, options)
   local machine = assert(workshop.open([[
     local M = {} M.__index = M
@@ -79,7 +81,8 @@ describe("a snapshot beside commands", function()
       apply(machine, { value })
       local taken = take(machine)
       assert.equal("v" .. encoded(value), taken.bytes)
-      local plain = taken.bytes:gsub("\128", "\144") -- empty maps
+      -- Turns empty maps into empty arrays.
+      local plain = taken.bytes:gsub("\128", "\144")
       assert.equal(seen[taken.hash] or plain, plain)
       seen[taken.hash] = plain
     end)

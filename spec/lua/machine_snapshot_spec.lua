@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The state of a machine, out and in: as a value, or piece by piece.
+-- Tests saving and restoring a machine's state, as one value or in pieces.
 
 local probe = require("raft.probe")
 local workshop = require("spec.workshop")
@@ -144,12 +144,12 @@ describe("machine: a snapshot", function()
       function List:restore() end
       function List:snapshot() return function() return 7 end end]])
     assert(machine:snapshot())
-    assert(machine:pull()) -- how the rest is meant
+    assert(machine:pull()) -- the first piece only identifies the format
     local _, message, code = machine:pull()
     assert.equal("apply_failed", code)
     assert.truthy(message:find("expected a string", 1, true))
     apply(machine, "a")
-    assert.equal("", machine:pull()) -- nothing is remembered of it
+    assert.equal("", machine:pull()) -- the failed snapshot was discarded
     machine:close()
   end)
 

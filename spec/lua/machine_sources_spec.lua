@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Which files are a machine: found, required, and hashed together.
+-- Tests how the source files of a machine are found, required and hashed.
 
 local probe = require("raft.probe")
 local workshop = require("spec.workshop")
@@ -49,8 +49,8 @@ describe("machine: its sources", function()
     end
   end)
 
-  -- What errors say, of a machine that stands in 'place' and a toolkit that
-  -- stands in 'toolkit'.
+  -- Returns the error texts of a machine in the directory 'place', with luaraft
+  -- installed in the directory 'toolkit'.
   local function texts(place, toolkit, sandbox)
     os.execute(("mkdir -p %s/%s"):format(folder, place))
     put(place .. "/prices.lua", "return function() error 'sold out' end")

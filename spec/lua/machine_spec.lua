@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A machine in its own lua_State: what it is asked, what it answers, and what
--- is said of a file that is none.
+-- Tests a state machine in its own lua_State: calls, results, and the errors
+-- for files that do not define a valid machine.
 
 local core = require("raft.core")
 local probe = require("raft.probe")
@@ -270,7 +270,8 @@ describe("machine: a file", function()
       { instructions = 100000 })
     assert.same({ "FILE:1: more than 100000 instructions: a loop without end?",
       "machine" }, { message, code })
-    for limit = 100000, 120000, 1000 do -- it may be met in our string.rep
+    -- Some of these limits are reached inside the sandbox's string.rep.
+    for limit = 100000, 120000, 1000 do
       _, message = workshop.open("while true do\nlocal _ = ('x'):rep(9) end",
         { instructions = limit })
       assert.matches("^FILE:[12]: more than", message)

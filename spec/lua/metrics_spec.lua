@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Metrics of pretended statuses, read back by a naive reader of the format.
+-- Formats mock statuses as metrics, and parses them with spec/exposition.lua.
 
 local exposition = require "spec.exposition"
 local metrics = require "raft.node.metrics"

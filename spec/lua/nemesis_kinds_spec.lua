@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- What each kind of fault does to a cluster, and how it takes it back: the
--- verbs, in their order, against a cluster that only notes them.
+-- Tests which cluster methods each kind of fault calls when it starts and when
+-- it ends. The cluster is a mock that only records the calls.
 
 local fake = require("spec.fake_cluster")
 local kinds = require("raft.nemesis.kinds")
 local nemesis = require("raft.nemesis")
 
--- Name, options, the verbs at its begin, the verbs at its end. "?" is any
--- number that chance gives. The target is member 2 of three, 1 leads.
+-- Each row has a fault's name, its options, the calls that start it and the
+-- calls that end it. "?" matches any number. The target is member 2 of three,
+-- and member 1 is the leader.
 local ROWS = {
   { "partition", { kind = "isolate" }, { "cut 2 1", "cut 1 2", "cut 2 3",
     "cut 3 2" }, { "mend 2 1", "mend 1 2", "mend 2 3", "mend 3 2" } },
@@ -63,7 +64,7 @@ local ROWS = {
   { "snapshot", {}, { "snapshot 2" }, {} },
 }
 
--- One fault of a kind. @return its verbs at 1 s, and those after
+-- Injects one fault at 1 s. @return the calls at that time, and the later calls
 local function verbs_of(row)
   local given = { target = 2, lasts = "500ms" }
   for name, value in pairs(row[2]) do
@@ -81,7 +82,7 @@ local function verbs_of(row)
   return first, last
 end
 
--- Fails unless these are the verbs; "?" stands for any number.
+-- Asserts that the recorded calls match 'wanted', where "?" is any number.
 local function assert_verbs(wanted, got, name)
   local text = table.concat(wanted, ", ")
   local pattern = text:gsub("%p", "%%%0"):gsub("%%%?", "%%-?%%d+")
@@ -115,7 +116,7 @@ describe("nemesis: a fault of the kind", function ()
     end
     local partitions = { halves = true, majority = true, isolate = true,
       one_way = true, deaf = true, bridge = true, ring = true,
-      random = true } -- their shapes: nemesis_spec.lua
+      random = true } -- nemesis_spec.lua tests these partitions
     for name, kind in pairs(kinds) do
       if type(kind) == "table" then
         assert.is_true(shown[name], name)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Disks that nemeses take: of less than half of those who vote, and of nobody
--- twice.
+-- A nemesis may destroy the disks of only a minority of the voters, and never
+-- the same member's disk twice.
 
 local fake = require("spec.fake_cluster")
 local nemesis = require("raft.nemesis")
@@ -37,7 +37,7 @@ describe("nemesis: losses beside spares", function ()
     for seed = 1, 20 do
       local log = attack(nemesis.disk { kind = "rot", every = "10ms",
         lasts = "1ms" }, { seed = seed, nodes = 5, spares = 2, lasts = "1s" })
-      assert.equal(2, #log) -- one, and its restart
+      assert.equal(2, #log) -- one disk fault and one restart
     end
   end)
 
@@ -66,6 +66,6 @@ describe("nemesis: wipes", function ()
     function ()
       local log = attack(nemesis.wipe { every = "15ms", lasts = "2ms" },
         { nodes = 7, lasts = "1s" })
-      assert.equal(2, #log) -- and its restart
+      assert.equal(2, #log) -- one fault and one restart
     end)
 end)

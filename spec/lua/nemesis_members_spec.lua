@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Who votes: what the nemesis of members asks for.
+-- Tests the configuration changes that the membership nemesis requests.
 
 local fake = require("spec.fake_cluster")
 local nemesis = require("raft.nemesis")

@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Faults that a cluster can never have: no run passes without them.
+-- A run must fail if its cluster cannot have the faults that it asks for.
 
 local fake = require("spec.fake_cluster")
 local kinds = require("raft.nemesis.kinds")
 local nemesis = require("raft.nemesis")
 local partition = require("raft.nemesis.partition")
 
--- Name, kind, members that it needs; of the others one is enough.
+-- Each row has a fault's name, its kind and the minimum cluster size. Faults
+-- that are not listed work with a single member.
 local ROWS = {
   { "partition", "halves", 2 }, { "partition", "majority", 3 },
   { "partition", "isolate", 2 }, { "partition", "one_way", 2 },
@@ -18,8 +19,8 @@ local ROWS = {
   { "set_back", nil, 3 },
 }
 
--- What was done within some seconds; or nil, and why nothing can be, told
--- before anything was done.
+-- Runs a nemesis for 20 s and returns its actions. If the fault is impossible,
+-- returns nil and the reason, which must be reported before any action.
 local function attack(one, given)
   given.leader, given.lasts = 1, "20s"
   local cluster = fake.new(given)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Nemeses against a cluster that only notes what is done to it.
+-- Tests nemeses against a mock cluster that only records their calls.
 
 local boards = require("raft.nemesis.active")
 local fake = require("spec.fake_cluster")
@@ -254,7 +254,7 @@ end)
 describe("nemesis: partitions", function ()
   local helper = require("spec.helper")
 
-  -- How many members each hears, itself included.
+  -- Counts, for each member, the members it can receive from, including itself.
   local function hearing(kind, count, member)
     local random, members, hears = helper.random(count), {}, {}
     for id = 1, count do

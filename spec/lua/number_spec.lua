@@ -2,7 +2,7 @@
 
 local number = require "raft.support.number"
 
--- A program whose locale has a decimal comma, as it would use the toolkit.
+-- A program that uses luaraft under a locale with a decimal comma.
 local PROGRAM = [[
 assert(os.setlocale "de_DE", "no such locale")
 local json = require "raft.support.json"

@@ -17,7 +17,7 @@ local SCHEMA = {
   deadline = { alias = "timeout" },
 }
 
--- The function of a library, and a line of its user: where errors point to.
+-- Stands in for a library function. Its errors must point to the caller's line.
 local function open(given)
   local result = options.check("raft.open", given, SCHEMA)
   return result -- a tail call would hide this function from error()

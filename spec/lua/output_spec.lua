@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- What may be written where.
+-- Tests which existing files an output file may overwrite.
 local output = require "raft.support.output"
 local raft = require "raft"
 
@@ -56,7 +56,7 @@ describe("output", function ()
       put ""
       assert(write())
       assert.is_true(#read(path) > 0, name)
-      assert(write()) -- over its own
+      assert(write()) -- overwrites its own earlier output
       for _, source in ipairs { "#!/bin/sh\n", "-- a machine\nreturn {}\n",
         "{:deps {}}\n", '{\n  "name": "mine"\n}\n' } do
         put(source)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The command luaraft recover, with directories of init: what it prints, what
--- it refuses, and what is left of an attempt that comes to no end.
+-- Tests luaraft recover on freshly initialised directories: its output, its
+-- refusals, and the files that an interrupted attempt leaves behind.
 
 local Cluster = require "spec.real.cluster"
 local command_line = require "spec.command_line"
@@ -72,7 +72,7 @@ describe("luaraft recover", function ()
     assert.same({ 0, "" }, { code, err })
     assert.matches('"missing":[2,3]', out, 1, true)
     assert.equal(before, sum())
-    -- What it says is what is to be typed.
+    -- The suggested command must work exactly as printed.
     local words = {}
     for word in command:gmatch "%S+" do
       words[#words + 1] = word
@@ -130,10 +130,11 @@ describe("luaraft recover", function ()
           into) }, { act(into) })
     end
     assert.equal(before, sum())
-    assert.equal(0, (act(dir .. "/11/new"))) -- only its name begins alike
+    -- "11" starts with "1", but is not inside the directory "1".
+    assert.equal(0, (act(dir .. "/11/new")))
   end)
 
-  -- Puts something in the way of a function of core, for one call.
+  -- Arranges for fn to run just before the next call of core[name].
   local function before_call(name, fn)
     local real = core[name]
     core[name] = function (...)
@@ -160,7 +161,8 @@ describe("luaraft recover", function ()
         { act(dir .. "/new") })
       assert.equal("1 2 3 ", names())
     end
-    assert(raft.recover { dir = dir .. "/1" }) -- it is over with the command
+    -- The interrupt does not affect later calls.
+    assert(raft.recover { dir = dir .. "/1" })
   end)
 
   it("tells all when Ctrl-C comes too late", function ()
@@ -191,7 +193,8 @@ describe("luaraft recover", function ()
     assert.equal("2 3 it's one it's one.new ", names())
   end)
 
-  -- A file size limit: an error, or the end of the process.
+  -- Runs recover under a file size limit, which fails a write or kills the
+  -- process.
   local function limited(how)
     return Cluster.sh(("sh -c '%sulimit -f 8; exec %s scripts/luaraft recover "
       .. "--dir %s/1 --into %s/new --lost 2,3 --accept-loss'"):format(how,
@@ -219,7 +222,7 @@ describe("luaraft recover", function ()
       .. "contains an unfinished recovery, wait for it "
       .. "to finish or remove the directory (exists)\n" },
       { (act(new)), (select(3, act(new))) })
-    -- Whatever its name.
+    -- The unfinished directory is refused even after it is renamed.
     Cluster.sh(("mv %s %s/whole"):format(new, dir))
     local at = dir .. "/whole: " .. UNFINISHED
     assert.same({ nil, at, "not_initialised" },

@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.recover: what is found, and what must be said and not be so before it
--- is done. It is asked with survivors that are only told of.
+-- Tests what raft.recover reports, and the confirmations and preconditions that
+-- it requires. The directories of the surviving members are mocked.
 
 local core = require "raft.core"
 local raft = require "raft"
 
 local VOTER, LEARNER, OUTGOING = 1, 2, 4
 
--- What a directory says, for raft.recover to look at.
+-- Builds a mock result of core.directory_look for one surviving member.
 local function told(member, last_term, last, roles)
   local members = {}
   for id, role in ipairs(roles or { VOTER, VOTER, VOTER }) do
@@ -20,7 +20,7 @@ local function told(member, last_term, last, roles)
         members = members })) }
 end
 
--- Runs fn while core.directory_look gives these, by directory.
+-- Runs fn with core.directory_look mocked to return survivors[directory].
 local function with_survivors(survivors, fn)
   local real = core.directory_look
   core.directory_look = function (given)
@@ -50,7 +50,8 @@ describe("raft.recover: looking", function ()
       end)
   end)
 
-  -- It may be what makes the majority: then all is to be served.
+  -- A survivor with a damaged snapshot may complete a majority, in which case
+  -- the members only need to be restarted.
   it("counts one without its state, and takes another one", function ()
     local lost = told(1, 4, 90)
     lost.damage = "snapshot-0000000000000064: the block at offset 512 is"
@@ -189,7 +190,7 @@ describe("raft.recover: who answers", function ()
     core.ask, core.directory_recover = real_ask, real_recover
   end)
 
-  -- Entry 1 behind its envelope.
+  -- Builds entry 1, with a dummy header of 80 bytes.
   local function first_entry(recovered)
     return ("x"):rep(80) .. select(2, assert(core.encode { name = "told",
       lease_us = 0, members = {}, recovered = recovered }))
@@ -221,7 +222,7 @@ describe("raft.recover: who answers", function ()
 
   it("may be of a cluster that was recovered already: that is refused once",
     function ()
-      for _, id in ipairs { "1", "2" } do -- itself, or another survivor
+      for _, id in ipairs { "1", "2" } do -- the same survivor, then another
         answers = { [id] = { status = { cluster = "c9", name = "told" },
           first_entry = first_entry(77) } }
         assert.same({ nil, ("cluster c9 answers at 127.0.0.1:700%s, and was "

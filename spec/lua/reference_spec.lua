@@ -2,8 +2,8 @@
 --
 -- docs/reference.md has every public name, and no others.
 --
--- The first cell of a table's head names a thing, `raft.node`; the first cells
--- of its rows have its options, functions or flags.
+-- In each table of that page, the first header cell names an API such as
+-- `raft.node`. The first column lists the API's options, functions or flags.
 
 local arguments = require "raft.cli.arguments"
 local command_line = require "spec.command_line"
@@ -11,7 +11,7 @@ local json = require "raft.support.json"
 local methods = require "raft.client.methods".by_name
 local raft = require "raft"
 
--- The value of a local variable that a function uses, also through others.
+-- Finds the upvalue 'name' of fn, searching the functions that fn uses as well.
 local function local_of(fn, name, seen)
   seen = seen or {}
   seen[fn] = true
@@ -77,8 +77,8 @@ local cluster = require "raft.scenario.cluster"
 local run = raft.scenario.Scenario.run
 local world = getmetatable(raft.sim.new {})
 
--- What the page must name. Functions after the comma are used inside of luaraft
--- only.
+-- The names that the page must list for each API. Functions that only luaraft
+-- itself uses are excluded.
 local THINGS = {
   raft = names_of(raft, function () return true end),
   ["raft.init"] = options(raft.init, "INIT"),
@@ -143,7 +143,7 @@ do
   THINGS["luaraft " .. command._name] = flags
 end
 
--- The tables of the page: name of the thing -> set of names.
+-- Parses the page's tables into a map from API name to the set of listed names.
 local function tables()
   local found, current, last = {}, nil, nil
   for line in io.lines "docs/reference.md" do

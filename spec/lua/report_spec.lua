@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A run as text, as JSON lines, as the text of a page.
+-- Tests the reports of a run: plain text, JSON lines and HTML.
 
 local json = require "raft.support.json"
 local raft = require "raft"

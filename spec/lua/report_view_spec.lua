@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The picture of a run in a browser: what it draws, what keys and links do,
--- that it asks for nothing. Headless Chromium (scripts/setup installs it)
--- opens the page and a probe of the spec beside it.
+-- Tests the HTML report in headless Chromium (installed by scripts/setup): its
+-- drawing, its keys and links, and that it makes no network requests. Each spec
+-- adds a script to the page to inspect it.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -24,9 +24,10 @@ describe("the picture in a browser #once", function()
     os.execute("rm -rf " .. dir)
   end)
 
-  -- Opens a page with 'probe', JavaScript that leaves its findings in
-  -- document.body.dataset; 'later' is when all is drawn that waits for a
-  -- frame: no clock decides. @return them, and what the browser complained of
+  -- Opens a report and runs the JavaScript 'probe', which stores its findings
+  -- in document.body.dataset. The script can call later() to draw pending
+  -- updates immediately, so that no spec depends on timing.
+  -- @return the findings, and the browser's error messages
   local function open(run, probe, hash)
     local _, page = report.html(run)
     local wait = "const later = async () => {"
@@ -75,7 +76,7 @@ describe("the picture in a browser #once", function()
     return trace.of(world, { title = "a leader is cut off" })
   end
 
-  -- Arrows that lie between two moments, counted from the messages.
+  -- Computes from the trace how many message arrows a time range should show.
   local function arrows(run, from, to, wanted)
     local count = 0
     for _, message in ipairs(trace.messages(run)) do

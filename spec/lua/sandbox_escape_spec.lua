@@ -1,16 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Every way out of the sandbox that was thought of, each tried. A way out is
--- anything that could differ between two members that applied the same
--- commands: addresses, the system, time, chance, the order of hash tables, the
--- moment of a collection.
+-- Tries every known way to escape the sandbox. An escape is access to anything
+-- that could differ between members that applied the same commands: addresses,
+-- the operating system, time, randomness, table order or garbage collection.
 
 local workshop = require("spec.workshop")
 
 local try = workshop.try
 
 describe("sandbox: no way out", function()
-  -- Each body must fail, with a message that has these words in it.
+  -- Each piece of code must fail with a message that contains the given text.
   local REFUSED = {
     { "return os.time()", "the time is entry.time" },
     { "return os.getenv('HOME')", "os.getenv is not in the sandbox" },
@@ -109,7 +108,7 @@ describe("sandbox: no way out", function()
     end)
   end
 
-  -- Each expression must be exactly this text.
+  -- Each expression must evaluate to exactly the given text.
   local SHOWN = {
     { "tostring({})", "table" },
     { "tostring(print)", "function" },
@@ -141,7 +140,7 @@ describe("sandbox: no way out", function()
     { "ffi", "nil" },
     { "load('return os', 'x', 't', {})()", "nil" },
     { "next({}, 'no key')", "nil" },
-    -- Numbers have one text, whatever they are.
+    -- Special numbers are formatted the same way on every platform.
     { "0 / 0", "nan" }, { "-(0 / 0)", "nan" },
     { "('%g'):format(0 / 0)", "nan" }, { "('%g'):format(-(0 / 0))", "nan" },
     { "1 / 0", "inf" }, { "('%.3f'):format(-1 / 0)", "-inf" },
@@ -264,8 +263,8 @@ describe("sandbox: the host's locale", function()
     assert.truthy(set == "none" or set == "de_DE", tostring(lua) .. text)
     assert.equal("ok 0.5 0.5 true true true 0.5 0.5",
       (rest:gsub(" [^ ]*$", "")))
-    -- Where that locale could be made, it does change the host (not LuaJIT,
-    -- which formats numbers itself).
+    -- If the locale is available, it must affect code outside the sandbox.
+    -- LuaJIT is exempt because it formats numbers itself.
     if set == "de_DE" and not rawget(_G, "jit") then
       assert.equal("0,5", rest:match("[^ ]*$"))
     end

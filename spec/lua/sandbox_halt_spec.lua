@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- What no machine may catch: out of memory, of stack, of instructions. It is
--- not the same on every member, so the member halts, whoever tries to go on.
+-- A machine must not be able to catch running out of memory, stack or
+-- instructions. These errors can differ between members, so the member halts.
 
 local probe = require("raft.probe")
 local workshop = require("spec.workshop")
 
 local try = workshop.try
 
--- How a machine may try to survive what 'f' does.
+-- Ways in which a machine might try to catch an error raised by 'f'.
 local CATCHERS = {
   "f()",
   "pcall(f)",
@@ -118,7 +118,8 @@ describe("sandbox: a machine that is out of", function()
 end)
 
 describe("sandbox: what only looks like it", function()
-  -- A machine's own error is a result, whatever it says.
+  -- An error that the machine raises itself is an ordinary result, even if its
+  -- text imitates a fatal error.
   local OWN = {
     "error('stack overflow')",
     "error('stack overflow', 0)",
@@ -137,7 +138,7 @@ describe("sandbox: what only looks like it", function()
   }
 
   for _, body in ipairs(OWN) do
-    -- Lua 5.4 itself takes this text for the real thing.
+    -- Lua 5.4 itself treats this text as a real out-of-memory error.
     local taken = _VERSION == "Lua 5.4"
       and body:find("error('not enough memory', 0)", 1, true)
     it("is a result: " .. body, function()
@@ -208,7 +209,8 @@ describe("machine: memory", function()
     assert.is_true(opened > 5 and refused > 20)
   end)
 
-  -- In a process of its own: Lua 5.1 would close its stdout.
+  -- This runs in a separate process, because on Lua 5.1 a failure would close
+  -- stdout.
   it("leaves the files of the process alone at every limit", function()
     local script = workshop.write([[
       local probe = require("raft.probe")
@@ -254,7 +256,8 @@ describe("machine: memory", function()
     assert(machine:apply { {
       command = { "set", "a", ("x"):rep(1e6) } } })
     local after = machine:status()
-    assert.is_true(after.bytes > before.bytes + 6e5) -- garbage went, too
+    -- Less than 1e6, because garbage was also collected.
+    assert.is_true(after.bytes > before.bytes + 6e5)
     assert.is_true(after.peak >= after.bytes)
     machine:close()
   end)

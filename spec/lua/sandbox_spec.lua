@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a machine sees in its sandbox, on every VM the same.
+-- The sandbox must look the same to a machine on every Lua version.
 
 local workshop = require("spec.workshop")
 
@@ -127,7 +127,8 @@ describe("sandbox: text", function()
 end)
 
 describe("sandbox: entry", function()
-  -- The numbers were computed apart, from the definition of splitmix64.
+  -- The expected numbers were computed independently from the definition of
+  -- splitmix64.
   it("gives index, time and random numbers", function()
     assert.same({ 7, 1000 }, value "{ entry.index, entry.time }")
     local drawn = value [[{ entry.random(6), entry.random(10, 20),

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Scenarios with a mistake in an option, or in an object that is one: one line
--- with the user's file and line, never an internal trace or a hang.
+-- An invalid option in a scenario must give a one-line error with the user's
+-- file and line, never an internal traceback or a hang.
 
 local scenario_file = require("raft.scenario.file")
 local scenario_mistake = require("spec.scenario_mistake")
@@ -157,7 +157,7 @@ describe("raft.scenario: a mistake in the options", function()
   end)
 end)
 
--- A workload and a nemesis that are right, but for what a row says.
+-- Returns a scenario whose workload and nemesis are valid except for 'given'.
 local function in_parts(given)
   return ([[
 local raft = require "raft"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Scenarios that go wrong while they run, or their machine: one line with the
--- user's file and line, never an internal trace or a hang.
+-- A runtime error in a scenario or its machine must give a one-line error with
+-- the user's file and line, never an internal traceback or a hang.
 
 local scenario_mistake = require("spec.scenario_mistake")
 local workshop = require("spec.workshop")
@@ -185,7 +185,7 @@ describe("raft.scenario: a mistake in run", function()
       "local t = {} while true do t[#t + 1] = {} cluster:sleep '1us'"
         .. " t[#t + 1] = ('x'):rep(99999) .. #t end",
     } do
-      collectgarbage() -- what others left counts, too
+      collectgarbage() -- garbage from earlier specs would count, too
       collectgarbage()
       assert.matches("^FILE:[45]: more than 64 MiB of memory: a table or a"
         .. " string without end%?$", refusal(in_run(body)))

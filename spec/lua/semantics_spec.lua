@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stored versions must compute the same for ever. If one of these specs fails,
--- undo the change, or give it a new number (lua/raft/machine/semantics.lua).
+-- A stored machine version must always compute the same results. If a change
+-- breaks one of these specs, undo the change or add a new semantics number for
+-- it (lua/raft/machine/semantics.lua).
 
 local calls = require "spec.fixture.semantics.calls"
 local core = require "raft.core"

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Words for a shell stay words, whatever is in them.
+-- Shell arguments are quoted correctly, whatever characters they contain.
 local shell = require "raft.support.shell"
 
 local HOSTILE = { "x' y 'z", "$(touch never)", "`touch never`", 'a"b', "a\\",
   "a\nb", "", "*", "~", "a;b", "#", "é", "-n", "A=b", "%s", "{a,b}" }
 
--- What the program printf gets, one word a line.
+-- Returns the arguments that printf receives, each in angle brackets.
 local function echoed(...)
   local pipe = shell.open("printf '<%%s>' %s", ...)
   local text = pipe:read "*a"

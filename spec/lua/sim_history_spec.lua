@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Histories told from the calls of a replay: what each call was, what is taken
--- of its answer, and in which order things began and ended.
+-- Tests how a history is built from the calls of a replayed run: the operation
+-- and result of each call, and the order of invocations and completions.
 
 local core = require("raft.core")
 local history = require("raft.history")
@@ -11,7 +11,7 @@ local function bytes(value)
   return value ~= nil and select(2, core.encode(value)) or ""
 end
 
--- A schedule of one invoke per op, of the client named there.
+-- Builds a schedule with one "invoke" row for each operation in 'ops'.
 local function rows_of(ops)
   local rows = {}
   for i, op in ipairs(ops) do
@@ -27,7 +27,7 @@ local function operation(number, given)
     result_bytes = bytes(given.result) }
 end
 
--- What is told, as "1 invoke write 7", "1 ok write 7".
+-- Returns the history as lines such as "1 invoke write 7" and "1 ok write 7".
 local function told(rows, operations, workload)
   local lines = {}
   local record = sim_history.of(rows, operations, workload or {})
@@ -109,7 +109,7 @@ describe("sim_history: ties", function()
     call(1, 1) -- before any operation
     local op = record:invoke(1, "write", "x", 5, 0)
     call(1, "done")
-    call(1, "again") -- belongs to nothing
+    call(1, "again") -- belongs to no operation
     record:ok(op, 5, 1)
     op = record:invoke("final", "read", "x", nil, 2)
     call(2, 5)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- scripts/machines/sqlite.lua: what a statement gives, what is refused, and
--- what a member still has when it comes back.
+-- Tests scripts/machines/sqlite.lua: statement results, rejected statements,
+-- and the data that survives a restart.
 
 local probe = require("raft.probe")
 local raft = require("raft")
@@ -13,8 +13,8 @@ local VIRTUAL = "virtual tables may do anything"
 local PARAMETER = "expected a number, a string, a boolean, raft.null or a"
   .. " { blob = bytes } as a parameter, got "
 
--- Statement after statement, each in a database of its own with the tables t
--- (k, n) and day (d, checked to be a date).
+-- Each statement runs in a fresh database with the tables t (k, n) and day (d).
+-- A constraint requires d to be a date.
 local REFUSED = {
   { "INSERT INTO t VALUES (1, random())", "random" .. NEVER },
   { "INSERT INTO t SELECT 1, randomblob(4)", "randomblob" .. NEVER },
@@ -81,8 +81,8 @@ local function folder()
   return name
 end
 
--- A machine, and a function that gives it a command and returns the answer;
--- or nil and the error's text.
+-- Returns a machine and a function that applies a command to it. The function
+-- returns the result, or nil and the error text.
 local function opened(path)
   local machine = assert(probe.machine_open { machine = MACHINE,
     sandbox = false, options = path and { path = path } or nil })
@@ -177,7 +177,7 @@ describe("sqlite: a command", function ()
       local answer, why = apply(case[1])
       assert.is_nil(answer)
       assert.equal(case[2], why)
-      apply "SELECT 1" -- the index goes on; the tables are as they were
+      apply "SELECT 1" -- advances the index without changing a table
       local schema = "SELECT sql FROM sqlite_schema WHERE name = 'x'"
       assert.same({}, rows(machine, schema))
       assert.same({ { n = 0 } }, rows(machine, "SELECT count(*) n FROM t"))

@@ -2,7 +2,7 @@
 
 local textbook = require("raft.textbook")
 
--- Three textbook nodes; messages arrive at once, disks are done at once.
+-- Creates three textbook nodes with instant message delivery and disk writes.
 local function cluster()
   local nodes, logs = {}, {}
   for id = 1, 3 do

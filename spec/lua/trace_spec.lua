@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a run leaves behind: which message became of which send, which fault
--- lasted how long, what clients asked and got.
+-- Tests trace analysis: matching sends with arrivals, the duration of faults,
+-- and the requests and results of clients.
 
 local raft = require "raft"
 local trace = require "raft.trace"

@@ -12,7 +12,7 @@ local NAMES = { "register", "cas_register", "counter", "append", "set",
                 "queue", "bank" }
 local SEEDS = helper.full and 500 or 5
 
--- A machine whose every 'nth' command goes through 'wrong' instead.
+-- Wraps a machine class so that 'wrong' applies every nth command.
 local function broken(class, nth, wrong)
   return { new = function ()
     local machine, count = class.new(), 0
@@ -30,7 +30,7 @@ local function broken(class, nth, wrong)
   end }
 end
 
--- What a judge says of the first seed that it refuses.
+-- Returns the workload's failure message for the first seed that fails.
 local function verdict(one, machine, doubt)
   for seed = 1, 20 do
     local ok, message, detail = fake.serve(one, { seed = seed,
@@ -170,7 +170,8 @@ describe("workload: judges", function ()
     end
   end)
 
-  -- The value before the last one is as old as the last write.
+  -- This machine answers stale reads with the previous value, which became
+  -- outdated at the time of the last write.
   it("take stale reads for what they may be, and for no more", function ()
     local KV = require("raft.kv")
     local behind = { new = function ()

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Diss. §3.10: leadership transfer. On purpose, soon, and never for ever.
+-- Diss. §3.10: leadership transfer, which either completes quickly or times
+-- out.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -35,7 +36,7 @@ describe("Diss. §3.10 leadership transfer", function()
       t:step(1, { kind = "step_down" })
       assert.equal("follower", t:role(1))
       assert.equal(2, t:term(1))
-      t:step(2, { kind = "step_down" }) -- who does not lead stays as it is
+      t:step(2, { kind = "step_down" }) -- a follower ignores step_down
       assert.equal(2, t:term(2))
     end)
 
@@ -48,7 +49,7 @@ describe("Diss. §3.10 leadership transfer", function()
     t:transfer(1, 3)
     assert.same({}, t:waiting("timeout_now"))
     t:wait(50 * MS)
-    t:tick(1) -- a heartbeat finds what is missing
+    t:tick(1) -- a heartbeat reveals the missing entries
     t:settle()
     assert.equal(3, t:leader())
     assert.same({ 1, 2, 2, 2, 2, 2, 3 }, t:terms(3))
@@ -74,7 +75,7 @@ describe("Diss. §3.10 leadership transfer", function()
       assert.equal("busy", code)
       _, _, code = t:transfer(1, 2)
       assert.equal("busy", code)
-      t:cut(1, 3) -- it never hears of it
+      t:cut(1, 3) -- member 3 never learns of the transfer
       t:run(300 * MS)
       assert.equal("leader", t:role(1))
       assert.equal("timeout", t.members[1].transfer)
@@ -88,7 +89,7 @@ describe("Diss. §3.10 leadership transfer", function()
     t:isolate(1)
     t:transfer(1, 3)
     t:run(300 * MS)
-    assert.equal("leader", t:role(1)) -- it has not missed them for long enough
+    assert.equal("leader", t:role(1)) -- the quorum check has not expired yet
     assert.equal("timeout", t.members[1].transfer)
   end)
 
@@ -103,7 +104,7 @@ describe("Diss. §3.10 leadership transfer", function()
   it("§4.2.3 who hears the leader votes for its successor all the same",
     function()
       local t = led_by_1(5)
-      t:cut(3, 1) -- not with the old leader's vote
+      t:cut(3, 1) -- member 3 must win without the old leader's vote
       t:cut(3, 2)
       t:transfer(1, 3)
       t:settle()

@@ -32,7 +32,7 @@ describe("Diss. §4.1 one voter at a time", function()
     t:isolate(3)
     t:propose(1)
     t:settle()
-    assert.equal(4, t:commit(1)) -- two of four are no majority
+    assert.equal(4, t:commit(1)) -- two of four are not a majority
   end)
 
   it("the new one counts from the moment its entry is in the log", function()
@@ -42,7 +42,7 @@ describe("Diss. §4.1 one voter at a time", function()
     t:configure(1, { voters = { 1, 2, 3, 4 } })
     t:cut(4, 1)
     t:settle()
-    assert.equal(3, t:commit(1)) -- two of three would be one
+    assert.equal(3, t:commit(1)) -- two of three would be a majority
     t:heal()
     t:run(100 * MS)
     assert.equal(4, t:commit(1))
@@ -52,11 +52,11 @@ describe("Diss. §4.1 one voter at a time", function()
     local t = led_by_1()
     t:configure(1, { voters = { 1, 2 } })
     t:settle()
-    assert.equal(4, t:commit(3)) -- it learns of its removal
+    assert.equal(4, t:commit(3)) -- member 3 learns of its removal
     t:run(100 * MS)
     assert.equal(1, #t:status(1).members)
     t:run(2000 * MS)
-    assert.equal("follower", t:role(3)) -- and campaigns no more
+    assert.equal("follower", t:role(3)) -- member 3 no longer campaigns
     assert.equal(1, t:leader())
   end)
 
@@ -89,8 +89,8 @@ describe("Diss. §4.1 one voter at a time", function()
     refused("not_leader", t:configure(2, { voters = { 1, 2 } }))
   end)
 
-  -- Ongaro on raft-dev, 2015: a leader of each term removes another one, and
-  -- neither knows of the other's change.
+  -- Ongaro described this bug on raft-dev in 2015: leaders of two terms each
+  -- remove a different member, unaware of each other's change.
   it("not before an entry of the leader's term is committed", function()
     local t = led_by_1(4)
     t:run(100 * MS)
@@ -201,7 +201,7 @@ describe("Diss. §4.2.1 learners", function()
     t:timeout(2)
     t:cut(2, 3)
     t:settle()
-    assert.is_nil(t:leader()) -- two of four
+    assert.is_nil(t:leader()) -- only two of four votes
     t:heal()
     t:elect(2)
     assert.same({ 1, 2, 3 }, { t:voters(4)[1], t:voters(4)[2],
@@ -229,7 +229,7 @@ describe("Diss. §4.2.2 removing the current leader", function()
       t:configure(1, { voters = { 2, 3 } })
       t:settle()
       assert.equal("leader", t:role(1))
-      assert.equal(3, t:commit(1)) -- itself and 2 are not 2 and 3
+      assert.equal(3, t:commit(1)) -- the new majority needs members 2 and 3
       t:heal()
       t:run(100 * MS)
       assert.not_equal("leader", t:role(1))
@@ -251,7 +251,8 @@ describe("Diss. §4.2.2 removing the current leader", function()
 end)
 
 describe("Diss. §4.2.2 who is no voter of its own latest entry", function()
-  -- 1 and 2; 1 makes itself a learner, and the entry is on its disk alone.
+  -- Of two voters, member 1 demotes itself to learner. Only member 1 stores
+  -- that configuration entry.
   it("campaigns until that is committed: nobody else could win", function()
     local t = led_by_1(2)
     t:isolate(2)
@@ -260,7 +261,7 @@ describe("Diss. §4.2.2 who is no voter of its own latest entry", function()
     t:run(1000 * MS)
     assert.is_nil(t:leader())
     t:heal()
-    t:timeout(2) -- its log is older
+    t:timeout(2) -- the log of member 2 is less up to date
     t:settle()
     assert.is_nil(t:leader())
     t:wait(600 * MS)
@@ -337,18 +338,20 @@ describe("Diss. §4.3 joint consensus", function()
     t:isolate(5)
     t:settle()
     t:run(300 * MS)
-    assert.equal(3, t:commit(1)) -- 1, 2, 3: all of the old, one of the new
+    -- Members 1, 2 and 3 are all the old voters, but only one new voter.
+    assert.equal(3, t:commit(1))
     t = changing()
     t:isolate(2)
     t:isolate(3)
     t:run(300 * MS)
-    assert.equal(3, t:commit(1)) -- 4, 5: two of the new, one of the old
+    -- Two new voters (4 and 5) have the entry, but only one old voter.
+    assert.equal(3, t:commit(1))
     t:heal()
     t:run(100 * MS)
     assert.equal(4, t:commit(1))
   end)
 
-  -- CCF#3837: a majority of the union is a majority of neither
+  -- CCF#3837: a majority of both voter sets combined is not sufficient.
   it("both halves decide who leads", function()
     local t = changing()
     t:settle()
@@ -357,7 +360,8 @@ describe("Diss. §4.3 joint consensus", function()
     t:crash(2)
     t:wait(600 * MS)
     t:timeout(3)
-    t:settle() -- 3, 4, 5: all of the new, one of the old
+    -- Members 3, 4 and 5 are all the new voters, but only one old voter.
+    t:settle()
     assert.is_nil(t:leader())
     t:start(2)
     t:wait(600 * MS)

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Diss. §6.4.1: reads without asking, while voters have promised to elect
--- nobody else.
+-- Diss. §6.4.1: lease reads. The leader skips the heartbeat round while the
+-- voters have promised not to elect another leader.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
 
-local LEASE = 400 * MS -- longer than any election timeout but the longest
+local LEASE = 400 * MS -- longer than most election timeouts
 
 -- Member 1 leads and has a lease, renewed just now.
 local function leased(options)
@@ -14,17 +14,19 @@ local function leased(options)
   options.members = options.members or 3
   options.lease_us = options.lease_us or LEASE
   local t = round_table.new(options)
-  t:wait(options.lease_us) -- all of them have just started
+  -- Members do not vote during the first lease period after starting.
+  t:wait(options.lease_us)
   t:elect(1)
   t:propose(1, 1)
   t:settle()
-  t:timeout(1) -- grants a lease, to those who have the configuration
+  -- Followers that have the configuration grant a lease on this heartbeat.
+  t:timeout(1)
   t:settle()
   assert.is_true(t:status(1).has_lease)
   return t
 end
 
--- Lets member 1 alone feel time: the others are as they were.
+-- Advances the clock, but delivers the time event only to member 1.
 local function wait(t, us)
   t:wait(us)
   t:tick(1)
@@ -104,7 +106,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     t:settle()
     wait(t, began + math.floor(2000 * MS * 95 / 105) - 1 - t.now)
     assert.is_true(read(t, 7).leased)
-    wait(t, 2) -- rounded
+    wait(t, 2) -- allows for rounding
     assert.is_nil(read(t, 8))
   end)
 
@@ -113,7 +115,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     for id = 2, 4 do
       t:cut(1, id)
     end
-    t:run(380 * MS) -- one of four goes on to answer
+    t:run(380 * MS) -- only one of four followers still answers
     assert.is_nil(read(t, 7))
   end)
 
@@ -179,7 +181,8 @@ describe("Diss. §6.4.1 a voter within a lease", function()
     .. "committed", function()
     local t = leased()
     t:isolate(1)
-    for id = 2, 3 do -- its host refuses connections, and it is alive
+    -- The leader is alive, although its host refuses connections.
+    for id = 2, 3 do
       t:step(id, { kind = "link_down", member = 1, gone = true })
     end
     local before = t:commit(1)
@@ -236,7 +239,8 @@ describe("Diss. §6.4.1 a leader that hands over", function()
     t:hold(2)
     t:propose(1, 1)
     t:transfer(1, 2)
-    assert.is_nil(read(t, 7)) -- 2 is not up to date yet: it waits
+    -- The transfer is still waiting for member 2 to catch up.
+    assert.is_nil(read(t, 7))
     assert.same({}, t:waiting("timeout_now"))
     t:settle()
     t:release(2)
@@ -247,7 +251,7 @@ describe("Diss. §6.4.1 a leader that hands over", function()
     assert.is_nil(read(t, 8))
     t:cut(1, 2)
     t:cut(2, 1)
-    t:run(1000 * MS) -- it goes on, and would have a lease again
+    t:run(1000 * MS) -- member 1 still leads, long enough to renew a lease
     assert.equal("leader", t:role(1))
     assert.is_false(t:status(1).has_lease)
   end)

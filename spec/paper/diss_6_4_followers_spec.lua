@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Diss. §6.4: linear reads of followers, and stale ones with a bound in time.
+-- Diss. §6.4: linearizable reads on followers, and stale reads with a maximum
+-- age.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -62,7 +63,8 @@ describe("Diss. §6.4 a follower", function()
       assert.equal(1, #t:waiting("read"))
       t:deliver(function(m) return m.kind == "read" end)
       while not t:waiting("read")[1] do assert(t:deliver()) end
-      assert.equal("ok", t.reads[1].status) -- that was for the first
+      -- The first request covered only read 1.
+      assert.equal("ok", t.reads[1].status)
       assert.is_nil(t.reads[2])
       t:settle()
       for name = 2, 5 do assert.equal("ok", t.reads[name].status) end

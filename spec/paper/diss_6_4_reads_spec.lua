@@ -49,7 +49,8 @@ describe("Diss. §6.4 linear reads", function()
     t:timeout(1)
     while t:role(1) ~= "leader" do assert(t:deliver()) end
     t:read(1, 7)
-    -- answers to heartbeats come, the entries are lost
+    -- Heartbeats and their responses arrive, but messages with entries are
+    -- lost.
     local function has_no_entries(m)
       return m.kind ~= "append" or m.entry_count == 0
     end
@@ -79,10 +80,10 @@ describe("Diss. §6.4 linear reads", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
     t:run(200 * MS)
-    t:timeout(1)          -- heartbeats leave …
+    t:timeout(1)          -- the heartbeats are sent first
     local early = t:waiting("append")
     assert.equal(2, #early)
-    t:read(1, 7)          -- … before the read comes
+    t:read(1, 7)          -- the read arrives after them
     for _, message in ipairs(early) do
       t:deliver(function(m) return m == message end)
     end

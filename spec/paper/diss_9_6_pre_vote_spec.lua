@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Diss. §9.6 pre-vote, §4.2.3 disruptive members, and the deadlocks that
--- others had with them.
+-- Diss. §9.6 (pre-vote) and §4.2.3 (disruptive servers), including deadlocks
+-- that these features caused in other implementations.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -79,7 +79,8 @@ describe("Diss. §9.6 pre-vote", function()
 
   it("a granted pre-vote carries the term aimed at: a voter of an older "
     .. "term is not a deadlock", function()
-    -- 1 has the longest log and term 5; 2 missed all of that; 3 is gone
+    -- Member 1 has the longest log and term 5, member 2 lags, and member 3 is
+    -- down.
     local t = round_table.new {
       members = 3, logs = { { 1, 5 } }, terms = { 5, 1, 1 },
     }

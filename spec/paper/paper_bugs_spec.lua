@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The paper's specs are not blind: with each bug of the engine switched on,
--- at least one of them fails. (For the build with bugs; each line is a run of
--- spec/paper in a process of its own, where RAFT_BUG names the bug.)
+-- Each known engine bug must make at least one spec in spec/paper fail. Each
+-- case runs spec/paper in a separate process, with RAFT_BUG naming the bug.
+-- This needs the build of scripts/bugs.
 
 local probe = require("raft.probe")
 

@@ -1,16 +1,17 @@
 -- SPDX-License-Identifier: MIT
 
---- round_table.lua: engines around a table, their talk passed by hand.
+--- round_table.lua - a test cluster of Raft engines with manual message
+-- delivery.
 --
--- The paper's situations are about who said what to whom, and in which order.
--- Here a spec decides both: messages lie on the table until it delivers them,
--- disks are done at once unless it holds them. There is no chance and no
--- clock but the one that the spec turns.
+-- The paper's scenarios depend on the exact order of messages. Messages
+-- therefore stay queued until the spec delivers them. Disk writes complete
+-- immediately unless the spec holds them back. Nothing is random, and only the
+-- spec advances the clock.
 --
 --   local t = round_table.new { members = 3 }
---   t:elect(1)              -- member 1's patience ends, all its talk arrives
+--   t:elect(1)              -- member 1 times out and wins the election
 --   t:propose(1, 2)         -- two commands
---   t:settle()              -- everything on the table arrives
+--   t:settle()              -- delivers all queued messages
 --   assert.same({ 1, 1, 1, 1 }, t:terms(2))
 --
 -- Logs are written as lists of terms, as in the paper's figures. Entry 1 is
@@ -31,17 +32,16 @@ local image_at = effects_of.image_at
 local MS = 1000
 local BUG = os.getenv("RAFT_BUG") or "none"
 if BUG ~= "none" then
-  core.set_bug(BUG) -- all engines of this process have it
+  core.set_bug(BUG) -- affects all engines in this process
 end
 
 local round_table = { MS = MS }
 
---- A new table.
--- @param options { members = 3, logs = { [2] = { 1, 1, 2 } },
---   terms = { [2] = 3 }, limits = {...}, heartbeat_us = …,
---   priorities = { { id = 2, value = 200 } },
---   watch = function(engine, event) … return function(effects) … end end }
---   'watch' sees every step before, and with what it returned after.
+--- Creates a test cluster. Example options:
+--   { members = 3, logs = { [2] = { 1, 1, 2 } }, terms = { [2] = 3 },
+--     limits = …, heartbeat_us = …, priorities = { { id = 2, value = 200 } } }
+-- options.watch(engine, event) is called before each step. The function that it
+-- returns is called with the effects after the step.
 function round_table.new(options)
   local self = setmetatable({
     now = 1000 * MS, wire = {}, members = {}, count = options.members,
@@ -56,8 +56,7 @@ function round_table.new(options)
   return self
 end
 
---- A further member, with the first configuration in its log, as joining
--- writes it.
+--- Adds a member whose log holds the first configuration, as after a join.
 function Table:add(id)
   local log = (self.options.logs or {})[id] or { 1 }
   local disk = { term = log[#log], vote = 0, entries = {} }
@@ -119,15 +118,16 @@ function Table:start(id)
   }))
 end
 
---- Ends a member; what its disk had not done is lost, its messages stay.
+--- Crashes a member. Its pending writes are lost; its sent messages stay
+-- queued.
 function Table:crash(id)
   local member = self.members[id]
   member.up = false
   member.engine:close()
 end
 
---- A member starts again, and finds its snapshot damaged: who the members are
--- stands in its log, too, but not of which term the last entry before it was.
+--- Restarts a member with a damaged snapshot. The member still knows the
+-- configuration, but not the term of the last compacted entry.
 function Table:lose_snapshot(id)
   local disk = self.members[id].disk
   self:crash(id)
@@ -137,7 +137,7 @@ end
 
 -- ---- steps ---------------------------------------------------------------
 
---- Hands one event to a member and performs what it asks for.
+--- Passes one event to a member's engine and performs the resulting effects.
 -- @return the effects; or nil, message, code
 function Table:step(id, event)
   local member = self.members[id]
@@ -169,7 +169,7 @@ function Table:step(id, event)
   return effects
 end
 
--- Entries that the engine took have its log's term at their index.
+-- The engine accepted an entry if its log has the entry's term at that index.
 function Table.take_incoming(_, member)
   for index, entry in pairs(member.incoming or {}) do
     if member.engine:term_of(index) == entry.term then
@@ -214,7 +214,7 @@ function Table:snapshot(id, index)
   return self:step(id, { kind = "snapshot", index = index })
 end
 
---- A whole snapshot arrives. @return the effects; or nil, message, code
+--- Delivers a complete snapshot. @return the effects; or nil, message, code
 function Table:arrive(message)
   local member = self.members[message.to]
   member.arrived = message
@@ -224,7 +224,7 @@ function Table:arrive(message)
   return effects, text, code
 end
 
---- The leader hears what became of a snapshot.
+--- Reports to the leader whether sending a snapshot succeeded.
 function Table:sent(message, failed)
   local leader = self.members[message.from]
   if leader.up then
@@ -233,13 +233,13 @@ function Table:sent(message, failed)
   end
 end
 
---- A leader sends its newest snapshot, though the log goes back far enough.
+--- Makes a leader send its newest snapshot even if log entries would suffice.
 function Table:send_snapshot(from, to)
   perform.snapshot(self, self.members[from], { to = to })
 end
 
---- The disk of a member has the snapshot that arrived, and an empty log, or the
--- one that it had.
+--- Finishes installing the received snapshot on a member's disk. The log is
+-- either emptied or kept.
 function Table:install(id, failed)
   local member, disk = self.members[id], self.members[id].disk
   local message = member.arrived
@@ -265,7 +265,7 @@ function Table:release(id)
   self:sync(id)
 end
 
---- From now on a member's machine does not answer, until it is free.
+--- Blocks a member's state machine until free() is called.
 function Table:busy(id) self.members[id].is_busy = true end
 
 function Table:free(id)
@@ -274,10 +274,10 @@ function Table:free(id)
   perform.apply(self, member, member.given)
 end
 
---- Nothing passes from one member to another, in this direction.
+--- Drops all messages from 'from' to 'to'. The reverse direction still works.
 function Table:cut(from, to) self.cuts[from .. ">" .. to] = true end
 
---- A member hears and is heard by nobody.
+--- Cuts all links to and from a member.
 function Table:isolate(id)
   for other = 1, self.count do
     self:cut(id, other)
@@ -287,7 +287,7 @@ end
 
 function Table:heal() self.cuts = {} end
 
---- Delivers the first message on the table that 'wanted' accepts.
+--- Delivers the first queued message that the predicate 'wanted' accepts.
 -- @return the message, or nil
 function Table:deliver(wanted)
   for i, message in ipairs(self.wire) do
@@ -306,7 +306,7 @@ function Table:deliver(wanted)
   end
 end
 
---- Delivers until the table is empty.
+--- Delivers messages until the queue is empty.
 function Table:settle()
   local count = 0
   while self:deliver() do
@@ -316,7 +316,7 @@ function Table:settle()
   return count
 end
 
---- Throws away what lies on the table.
+--- Discards the queued messages, or only those that 'wanted' accepts.
 function Table:drop(wanted)
   local kept = {}
   for _, message in ipairs(self.wire) do
@@ -327,17 +327,17 @@ end
 
 function Table:wait(us) self.now = self.now + us end
 
---- A member looks at the clock.
+--- Delivers a time event to a member.
 function Table:tick(id) return self:step(id, { kind = "time" }) end
 
---- A member's patience ends: time moves to its deadline.
+--- Advances the clock to a member's next deadline and fires its timer.
 function Table:timeout(id)
   local deadline = self.members[id].engine:deadline()
   if deadline > self.now then self.now = deadline end
   return self:tick(id)
 end
 
---- Everyone looks at the clock often enough, and talks, for so long.
+--- Runs all members for 'us' microseconds, with timers and message delivery.
 function Table:run(us)
   local stop = self.now + us
   while self.now < stop do
@@ -351,8 +351,8 @@ function Table:run(us)
   end
 end
 
---- A member becomes leader: its timeout, and all the talk after it. The
--- others must have lost their leader.
+--- Elects a member by firing its timeout and delivering all messages. The other
+-- members must no longer be in contact with a leader.
 function Table:elect(id)
   self:wait(600 * MS)
   self:timeout(id)
@@ -368,21 +368,22 @@ function Table:propose(id, count)
   return self:step(id, { kind = "propose", entries = entries })
 end
 
---- Proposes a configuration, { voters = { 1, 2, 3, 4 } }; 'expected' is the
--- index of the one it changes. @return the effects; or nil, message, code
+--- Proposes a configuration such as { voters = { 1, 2, 3, 4 } }.
+-- @param expected the index of the configuration that is being replaced
+-- @return the effects; or nil, message, code
 function Table:configure(id, value, expected)
   self.members[id].proposed = value
   return self:step(id, { kind = "configure", configuration = value,
     size = 100, checksum = 7, expected = expected })
 end
 
---- Asks for leadership to be handed to a member (nil: whom it likes).
+--- Requests a leadership transfer to 'member'. If nil, the leader chooses.
 function Table:transfer(id, member)
   return self:step(id, { kind = "transfer", member = member })
 end
 
---- Asks for a read named 'name' (a number). @param kind "linear", "lease",
--- "follower", or "stale" with a bound in time
+--- Requests a read, identified by the number 'name'.
+-- @param kind "linear", "lease", "follower", or "stale" (uses max_age_us)
 function Table:read(id, name, kind, max_age_us)
   return self:step(id, { kind = "read", ids = { name }, read = kind,
     max_age_us = max_age_us })

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Paper §5.1: terms are Raft's clock. A higher one wins, an older one is
--- told.
+-- Paper §5.1: terms are Raft's logical clock. A member adopts a higher term,
+-- and answers a request from an older term with its own term.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -24,7 +24,7 @@ describe("§5.1 terms", function()
       local t = round_table.new { members = 3 }
       t:elect(1)
       t:propose(1, 1)
-      t:drop() -- its messages are late …
+      t:drop() -- the messages of member 1 do not arrive in time
       local late = { kind = "append", from = 1, to = 2, term = 2,
         previous_index = 2, previous_term = 2, commit = 0, round = 9,
         entries = { { term = 2, kind = "command", size = 100 } } }
@@ -35,7 +35,8 @@ describe("§5.1 terms", function()
       t:drop()
       t:heal()
       assert.equal("leader", t:role(2))
-      assert.equal("leader", t:role(1)) -- … and it still thinks it leads
+      -- Member 1 still considers itself leader.
+      assert.equal("leader", t:role(1))
       t:step(2, { kind = "message", message = late })
       assert.equal("leader", t:role(2))
       t:settle()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Paper §5.2: leader election. Who may lead, and how few leaders there are.
+-- Paper §5.2: leader election, with at most one leader per term.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -19,7 +19,7 @@ describe("§5.2 leader election", function()
     t:release(1)
     assert.equal("leader", t:role(1))
     assert.equal(2, t:term(1))
-    assert.same({ 1, 2 }, t:terms(1)) -- and it began with a no-op
+    assert.same({ 1, 2 }, t:terms(1)) -- the new leader appended a no-op
   end)
 
   for _, members in ipairs { 3, 5 } do
@@ -58,10 +58,11 @@ describe("§5.2 leader election", function()
     t:tick(1)
     t.members[2].engine:deadline()
     t:timeout(2)
-    -- each asks, and is granted, the pre-votes of both others …
+    -- Both candidates request and receive the pre-votes of members 3 and 4.
     while #t.wire > 0 and t.wire[1].kind:match("^pre_vote") do t:deliver() end
     t:deliver(function(m) return m.kind == "pre_vote_result" end)
-    -- … then 3 hears 1 first, and 4 hears 2 first
+    -- Then candidate 1 reaches member 3 first, and candidate 2 reaches member 4
+    -- first.
     local function is(kind, from, to)
       return function(m)
         return m.kind == kind and m.from == from and m.to == to
@@ -91,7 +92,7 @@ describe("§5.2 leader election", function()
     end
     assert.is_true(ask(1).granted)
     assert.is_false(ask(2).granted)
-    assert.is_true(ask(1).granted) -- the same answer to the same question
+    assert.is_true(ask(1).granted) -- a repeated request gets the same answer
   end)
 
   it("a vote survives a restart", function()
@@ -117,7 +118,7 @@ describe("§5.2 leader election", function()
       kind = "vote", from = 1, to = 3, term = 5, last_index = 1, last_term = 1,
     } })
     assert.equal(0, #t.wire)
-    t:crash(3) -- it never said anything, so it may vote for another
+    t:crash(3) -- the vote was never sent, so member 3 may vote differently
     t:start(3)
     assert.equal(1, t:term(3))
   end)
@@ -138,7 +139,7 @@ describe("§5.2 leader election", function()
       t:step(2, { kind = "persisted", is_vote = true,
         ticket = writes[#writes].ticket })
       assert.is_true(t:waiting "vote_result"[1].granted)
-      assert.equal(last - 1, t:status(2).stable) -- the entry still waits
+      assert.equal(last - 1, t:status(2).stable) -- the entry is not durable yet
     end)
 
   it("a candidate asks only when its term and own vote are durable",
@@ -168,7 +169,7 @@ describe("§5.2 leader election", function()
       } })
       t:release(1)
       assert.same({}, t:waiting("vote"))
-      assert.equal(1, #t:waiting("append_result")) -- but that left
+      assert.equal(1, #t:waiting("append_result")) -- the response was sent
     end)
 
   it("a vote that waits for the disk is said in whatever role", function()
@@ -192,7 +193,7 @@ describe("§5.2 leader election", function()
     while t:deliver(function(m) return m.kind:match("^pre_vote") end) do end
     assert.equal("candidate", t:role(1))
     t:drop()
-    -- another of the same term won; 1 becomes its follower
+    -- Member 2 won the same term, so member 1 becomes its follower.
     t:step(1, { kind = "message", message = {
       kind = "append", from = 2, to = 1, term = 2, previous_index = 1,
       previous_term = 1, commit = 1, round = 1, entries = {},
@@ -218,7 +219,7 @@ describe("§5.2 leader election", function()
     assert.is_true(vote(2))
     t:timeout(1)
     assert.equal("pre_candidate", t:role(1))
-    for from = 2, 3 do -- nobody would vote for it
+    for from = 2, 3 do -- both other members refuse their vote
       t:step(1, { kind = "message", message = {
         kind = "pre_vote_result", from = from, to = 1, term = 4,
         granted = false,
@@ -263,8 +264,8 @@ describe("§5.2 leader election", function()
     assert.is_false(table.remove(t.wire).granted)
   end)
 
-  -- CCF#5891: a candidate that has lost is a follower in the same term, and
-  -- its vote for itself binds it as any other.
+  -- CCF#5891: a defeated candidate becomes a follower in the same term, in
+  -- which it has already voted for itself.
   it("a candidate that has lost votes for nobody else in that term",
     function()
       local t = round_table.new { members = 3 }

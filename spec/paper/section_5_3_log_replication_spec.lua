@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Paper §5.3: log replication. Logs converge on the leader's, whatever they
--- held before; what is lost on the way is sent again.
+-- Paper §5.3: log replication. All logs converge on the leader's log, whatever
+-- they held before, and lost entries are sent again.
 
 local effects_of = require("spec.paper.table_effects")
 local round_table = require("spec.paper.round_table")
@@ -53,8 +53,9 @@ describe("§5.3 log replication", function()
       { 1, 1, 1, 4 },                            -- (b) misses many
       { 1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6 },       -- (c) has one more
       { 1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7 },    -- (d) has two of term 7
-      { 1, 1, 1, 4, 4, 4, 4 },                   -- (e) both
-      { 1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3 },       -- (f) both, of two terms
+      -- (e) missing and extra entries.
+      { 1, 1, 1, 4, 4, 4, 4 },
+      { 1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3 },       -- (f) like (e), over two terms
     }
 
     it("every follower's log becomes the leader's", function()
@@ -77,7 +78,8 @@ describe("§5.3 log replication", function()
     for letter = 2, 7 do
       it("a conflict is found in at most " .. 3 .. " probes: ("
         .. string.char(95 + letter) .. ")", function()
-        -- 1 leads with the vote of 3, which is equal; the follower is 2
+        -- Member 3 has the same log as member 1 and elects it. Member 2 is the
+        -- follower under test.
         local t = round_table.new {
           members = 3, logs = { logs[1], logs[letter], logs[1] },
           terms = { 7, 7, 7 },
@@ -131,7 +133,7 @@ describe("§5.3 log replication", function()
     assert.same({ 1, 2, 2, 2, 2 }, t:terms(2))
     t:step(2, { kind = "message", message = late })
     assert.same({ 1, 2, 2, 2, 2 }, t:terms(2))
-    -- an empty one that agrees, further back, neither
+    -- A heartbeat that matches at an earlier index does not truncate either.
     t:step(2, { kind = "message", message = {
       kind = "append", from = 1, to = 2, term = 2, previous_index = 2,
       previous_term = 2, commit = 2, round = 1, entries = {},
@@ -142,7 +144,8 @@ describe("§5.3 log replication", function()
 
   it("only what was compared with the leader's log is acknowledged",
     function()
-      -- 2 has a tail of an old leader; a heartbeat at index 1 agrees
+      -- Member 2 has extra entries from an old leader. The heartbeat matches at
+      -- index 1.
       local t = round_table.new {
         members = 3, logs = { [2] = { 1, 1, 1, 1 } },
       }
@@ -153,7 +156,7 @@ describe("§5.3 log replication", function()
       local answer = t.wire[#t.wire]
       assert.is_false(answer.rejected)
       assert.equal(1, answer.match_index)
-      assert.equal(1, t:commit(2)) -- and no more than that is committed
+      assert.equal(1, t:commit(2)) -- only the matched prefix is committed
     end)
 
   it("late acknowledgements never move matchIndex back", function()
@@ -211,7 +214,7 @@ describe("§5.3 log replication", function()
       local first = t:deliver(is_append_to(2))
       assert.is_not_nil(first)
       t:deliver(function(m) return m.kind == "append_result" end)
-      -- one place is free, and one message holds all that waited
+      -- The window has room for one message, which carries all waiting entries.
       assert.equal(3, #entries_to(t, 2))
       t:settle()
       assert.equal(12, t:commit(1))
@@ -220,7 +223,8 @@ describe("§5.3 log replication", function()
   it("what waits to be applied is bounded, but one command always enters",
     function()
       local t = round_table.new {
-        members = 3, limits = { unapplied_bytes = 99 }, -- a command has 100
+        -- A command has 100 bytes.
+        members = 3, limits = { unapplied_bytes = 99 },
       }
       t:elect(1)
       assert.is_truthy(t:propose(1))
@@ -243,15 +247,17 @@ describe("§5.3 log replication", function()
         apply(self, member, effect)
       end
       local function fill()
-        for taken = 0, 20 do -- of 100 bytes each; they are durable at once
+        -- Each command has 100 bytes and is durable immediately.
+        for taken = 0, 20 do
           local ok, _, code = t:propose(1)
           if not ok then return taken, code end
           t:settle()
         end
       end
-      left = 2 -- what a new cluster begins with
+      left = 2 -- the two initial entries of a new cluster
       t:elect(1)
-      assert.same({ 11, "overloaded" }, { fill() }) -- the machine has one
+      -- One of the 11 commands was already passed to the state machine.
+      assert.same({ 11, "overloaded" }, { fill() })
       left = 4
       t:free(1)
       assert.same({ 4, "overloaded" }, { fill() })
@@ -260,7 +266,7 @@ describe("§5.3 log replication", function()
       assert.equal(t:status(1).last, t:status(1).applied)
     end)
 
-  -- The disk of the leader answers late: what it is asked for, is kept.
+  -- The spec records the leader's disk reads and completes them later.
   it("old entries are read back once at a time, however many answers come",
     function()
       local t = round_table.new { members = 3, limits = { cached_bytes = 100 } }
@@ -281,7 +287,8 @@ describe("§5.3 log replication", function()
       perform.load = answer
       assert.equal(1, #asked)
       t:heal()
-      answer(t, t.members[1], asked[1]) -- what it brings is too old
+      -- The loaded entries are no longer needed.
+      answer(t, t.members[1], asked[1])
       assert.equal(31, entries_to(t, 3)[1].previous_index + 1)
     end)
 
@@ -301,11 +308,12 @@ describe("§5.3 log replication", function()
     function()
       local t = round_table.new { members = 3 }
       t:elect(1)
-      t:run(300 * MS) -- several rounds of this leader …
+      t:run(300 * MS) -- this leader sends several heartbeat rounds
       t:hold(2)
       t:step(2, { kind = "message", message = {
         kind = "append", from = 3, to = 2, term = 3, previous_index = 2,
-        previous_term = 2, commit = 2, round = 1, -- … the first of the next
+        -- The next leader starts again at round 1.
+        previous_term = 2, commit = 2, round = 1,
         entries = { { term = 3, kind = "command", size = 100 } },
       } })
       t:sync(2, 1) -- its term is durable, and the entry, too
@@ -327,7 +335,7 @@ describe("§5.3 log replication", function()
     t:propose(1, 2)
     t:drop()
     t:step(1, { kind = "link_up", member = 3 })
-    t:step(1, { kind = "link_up", member = 9 }) -- no member
+    t:step(1, { kind = "link_up", member = 9 }) -- 9 is not a member
     t:settle()
     assert.same({ 1, 2, 2, 2 }, t:terms(3))
     assert.equal(2, t:status(2).last)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Paper §5.4: safety. Why what is committed stays.
+-- Paper §5.4: safety. A committed entry is never lost.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -55,9 +55,10 @@ describe("§5.4.1 election restriction", function()
 end)
 
 describe("§5.4.2 entries of earlier terms", function()
-  -- Figure 8, five members. (a) 1 leads term 2 and gets an entry to 2 only.
-  -- (b) 5 leads term 3 and has another entry there. (c) 1 leads term 4 and
-  -- the entry of term 2 reaches a majority. (d) 5 may still win and cut it.
+  -- Builds Figure 8 with five members. (a) S1 leads term 2 and replicates an
+  -- entry only to S2. (b) S5 leads term 3 and has a different entry at that
+  -- index. (c) S1 leads term 4, and the entry of term 2 reaches a majority. (d)
+  -- S5 can still be elected and overwrite that entry.
   local function figure_8_c()
     local t = round_table.new {
       members = 5,
@@ -91,7 +92,8 @@ describe("§5.4.2 entries of earlier terms", function()
         } })
       end
       assert.equal(0, t:commit(1))
-      -- Figure 8 (d): 5, with an entry of term 3, can be elected and cut it
+      -- Figure 8 (d): member 5 can be elected and overwrite the entry of term
+      -- 2.
       t:crash(1)
       t:drop()
       t:heal()
@@ -128,7 +130,7 @@ describe("§5.4.3 a leader's own log", function()
     t:settle()
     t:run(100 * MS)
     assert.equal(5, t:commit(2))
-    -- a forged leader of a later term with another log
+    -- Forge a message from a leader of a later term with a conflicting log.
     t:step(2, { kind = "message", message = {
       kind = "append", from = 3, to = 2, term = 9, previous_index = 2,
       previous_term = 2, commit = 2, round = 1,

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Paper §5.5: followers and candidates crash; and §5.4.1 of what a disk
--- promises.
+-- Paper §5.5 (follower and candidate crashes) and the durability that §5.4.1
+-- relies on.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
@@ -18,7 +18,7 @@ describe("§5.5 crashes", function()
     t:run(200 * MS)
     assert.same(t:terms(1), t:terms(3))
     assert.equal(t:commit(1), t:commit(3))
-    assert.equal(2, t:term(1)) -- it disturbed nobody
+    assert.equal(2, t:term(1)) -- the restart caused no election
   end)
 
   it("a restarted leader rejoins as follower", function()
@@ -78,7 +78,7 @@ describe("Diss. §10.2.1 writing in parallel", function()
     t:isolate(3)
     t:propose(1, 1)
     t:settle()
-    assert.equal(2, t:commit(1)) -- only 2 has it on its disk
+    assert.equal(2, t:commit(1)) -- only member 2 has stored the entry
     t:release(1)
     assert.equal(3, t:commit(1))
   end)
@@ -90,7 +90,7 @@ describe("Diss. §10.2.1 writing in parallel", function()
     t:propose(1, 1)
     t:settle()
     assert.equal(3, t:commit(1))
-    -- but it is applied here only when it is durable here
+    -- The leader applies the entry only after its own copy is durable.
     assert.is_nil(t.members[1].applied[3])
     t:release(1)
     assert.equal(2, t.members[1].applied[3])
@@ -155,7 +155,7 @@ describe("Diss. §10.2.1 writing in parallel", function()
       t:propose(1, 1)
       t:settle()
       assert.equal(2, t:status(2).last)
-      assert.equal(3, t:commit(1)) -- 3 has it
+      assert.equal(3, t:commit(1)) -- member 3 has the entry
       t:run(100 * MS)
       assert.is_true(t:status(1).members[1].disk_full)
       t:step(1, { kind = "disk_full", yes = true })

@@ -1,13 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Paper §7: log compaction. What a snapshot covers leaves the log; who needs it
--- all the same is sent the snapshot.
+-- Paper §7: log compaction. Entries covered by a snapshot are removed from the
+-- log. A follower that still needs them receives the snapshot.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
 
--- Three members with { 1, 2, 2, … }: a no-op and 'count' commands, applied by
--- all of them.
+-- Creates three members that have all applied a no-op and 'count' commands.
 local function led_by_1(count, limits)
   local t = round_table.new { members = 3,
     limits = limits or { retained_entries = 0 } }
@@ -18,7 +17,7 @@ local function led_by_1(count, limits)
   return t
 end
 
--- Member 3 has missed the last six entries, and the others forgot them.
+-- Member 3 has missed the last six entries, which the others have compacted.
 local function with_laggard(limits)
   local t = led_by_1(2, limits)
   t:isolate(3)
@@ -147,7 +146,7 @@ describe("§7 InstallSnapshot", function()
     local lost = t:waiting("image")[1]
     t:drop(image)
     t:sent(lost, true)
-    assert.equal(1, #t:waiting("image")) -- at once: it knows what is missing
+    assert.equal(1, #t:waiting("image")) -- the snapshot is resent immediately
     t:run(100 * MS)
     assert.equal(10, t:commit(3))
   end)
@@ -188,12 +187,12 @@ describe("§7 InstallSnapshot", function()
         assert.is_true(member.snapshotting)
       end
     end
-    t:run(2000 * MS) -- and meanwhile it follows, and does not campaign
+    t:run(2000 * MS) -- meanwhile the member stays a follower
     assert.equal("follower", t:role(3))
     assert.equal(1, t:status(3).leader)
     t:drop()
     t:install(3)
-    local answer = t:waiting("append_result")[1] -- unasked
+    local answer = t:waiting("append_result")[1] -- sent without a request
     assert.same({ 3, 10 }, { answer.from, answer.match_index })
     t:release(3)
     t:run(100 * MS)
@@ -236,7 +235,8 @@ describe("§7 InstallSnapshot", function()
     while t:deliver() do end
     assert.truthy(t.members[3].must_install)
     t:free(3)
-    assert.equal(5, t:status(3).applied) -- no more while it is installed
+    -- Nothing more is applied during the installation.
+    assert.equal(5, t:status(3).applied)
     t:drop()
     t:isolate(3)
     t:install(3, true)
@@ -264,7 +264,7 @@ describe("§7 InstallSnapshot", function()
   it("a log that has the entry where it ends stays as it is", function()
     local t = led_by_1(2)
     t:propose(1, 3)
-    t:settle() -- 3 has all of it, and does not know what is committed
+    t:settle() -- member 3 has all entries, but not the commit index
     assert.equal(4, t:commit(3))
     t:snapshot(1)
     t:arrive { from = 1, to = 3, term = 2,
@@ -279,7 +279,8 @@ describe("§7 InstallSnapshot", function()
     t:settle()
     t:snapshot(1)
     t:crash(3)
-    t:start(3) -- it has all of it, and has compared none of it
+    -- Member 3 has all entries, but has not matched them with the leader.
+    t:start(3)
     t:arrive { from = 1, to = 3, term = 2,
       image = t.members[1].disk.snapshot }
     local answer = t:waiting("append_result")[1]
@@ -289,7 +290,7 @@ describe("§7 InstallSnapshot", function()
   it("what conflicts with it is gone, with all after it", function()
     local t = led_by_1(2)
     t:isolate(1)
-    t:propose(1, 9) -- nobody else has these
+    t:propose(1, 9) -- no other member receives these entries
     t:elect(2)
     t:propose(2, 2)
     t:settle()
@@ -305,7 +306,8 @@ describe("§7 InstallSnapshot", function()
     assert.same(t:terms(2), t:terms(1))
   end)
 
-  -- WRaft#118.4: the snapshot's term is that of an entry, not the current one
+  -- WRaft#118.4: a snapshot has the term of its last entry, not the current
+  -- term.
   it("the current term stays what it was", function()
     local t = with_laggard()
     t:heal()

@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Paper §7, §5.4.1: a member that has lost its snapshots, and not its log, is
--- half a member: its entries count, it votes, and it has no state. It awaits a
--- leader's snapshot.
+-- Paper §7, §5.4.1: a member has lost its snapshots but still has its log. It
+-- votes and its entries count towards a majority, but it cannot apply entries
+-- until a leader sends it a snapshot.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
 
--- Three members with eight entries, { 1, 2, 2, … }; member 3 has a snapshot of
--- the first four, kept no entry of them, and finds it damaged.
+-- Creates three members with eight entries. Member 3 has compacted the first
+-- four entries and then finds its snapshot damaged.
 local function without_state(limits)
   local t = round_table.new { members = 3,
     limits = limits or { retained_entries = 0 } }
@@ -37,7 +37,8 @@ describe("§7 a member whose snapshot is lost", function()
     assert.is_true(t:status(3).awaits_snapshot)
   end)
 
-  -- Members 1 and 3 have two entries that 2 has not; then 1 is gone for ever.
+  -- Members 1 and 3 have two entries that member 2 lacks. Then member 1 fails
+  -- permanently.
   local function with_only_copy()
     local t = without_state()
     t:isolate(2)
@@ -120,7 +121,7 @@ describe("§7 a member whose snapshot is lost", function()
     end)
 
   it("keeps its log behind a snapshot that ends right before it", function()
-    local t = without_state() -- of entry 4 it does not know the term
+    local t = without_state() -- member 3 does not know the term of entry 4
     t:run(60 * MS)
     t:snapshot(1, 4)
     t:send_snapshot(1, 3)
@@ -138,9 +139,9 @@ describe("§7 a member whose snapshot is lost", function()
       t:settle()
       t:run(60 * MS)
       t:snapshot(3)
-      t:snapshot(1) -- it has nothing before either
+      t:snapshot(1) -- member 1 compacts the same entries
       t:isolate(3)
-      t:propose(3, 2) -- nobody hears of these two
+      t:propose(3, 2) -- no other member receives these two entries
       t:elect(1)
       t:lose_snapshot(3)
       t:heal()
@@ -192,7 +193,7 @@ describe("§7 a member whose snapshot is lost", function()
       t:hold(3)
       t:send_snapshot(1, 3)
       t:settle()
-      t:release(3) -- its disk works on; the machine is being restored
+      t:release(3) -- disk writes continue while the machine is being restored
       assert.truthy(t.members[3].must_install)
       t:propose(1, 2)
       t:settle()

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 
---- table_effects.lua: what a member at the round table does for its engine.
+--- table_effects.lua - performs the effects of the engines in round_table.lua.
 --
--- Its disk and its cache are tables; messages lie on the table's 'wire'.
+-- Disks and caches are Lua tables. Sent messages are queued in the list 'wire'.
 
 local table_effects = {}
 
--- The value of a configuration entry.
+-- Maps each configuration entry to its configuration.
 local VALUES = setmetatable({}, { __mode = "k" })
 table_effects.VALUES = VALUES
 
@@ -81,7 +81,7 @@ function perform.apply(self, member, effect)
   })
 end
 
---- What a snapshot of a member's log at 'index' says of itself.
+--- Returns the metadata of a snapshot of the member's log up to 'index'.
 function table_effects.image_at(member, index)
   local image = { index = index, term = member.engine:term_of(index) }
   for i = index, 1, -1 do
@@ -97,7 +97,7 @@ function table_effects.image_at(member, index)
   return image
 end
 
--- The disk forgets what a snapshot covers.
+-- Removes the entries that a snapshot covers from the disk.
 function perform.compact(_, member, effect)
   local disk = member.disk
   disk.base, disk.base_term = effect.index,
@@ -107,7 +107,7 @@ function perform.compact(_, member, effect)
   end
 end
 
--- It lies on the table with the messages, whole.
+-- Queues the whole snapshot as a single message.
 function perform.snapshot(self, member, effect)
   self.wire[#self.wire + 1] = {
     kind = "image", from = member.id, to = effect.to,

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- table_looks.lua - what a spec sees of engines around a table.
+-- table_looks.lua - lets specs inspect the engines of round_table.lua.
 --
--- Holds:  methods of a table (round_table.lua) that change nothing.
+-- None of these methods changes the cluster.
 
 local Looks = {}
 
@@ -10,7 +10,8 @@ function Looks:status(id) return self.members[id].engine:status() end
 function Looks:role(id) return self.members[id].engine:status().role end
 function Looks:term(id) return self.members[id].engine:status().term end
 
---- As its engine says, in its status and by its effects.
+--- Returns the commit index, on which the engine's status and effects must
+-- agree.
 function Looks:commit(id)
   local member = self.members[id]
   local commit = member.engine:status().commit
@@ -31,7 +32,7 @@ function Looks:terms(id)
   return terms
 end
 
---- The only leader of the highest term among those that are up, or nil.
+--- Returns the running leader with the highest term, or nil.
 function Looks:leader()
   local leader
   for id, member in ipairs(self.members) do
@@ -43,7 +44,7 @@ function Looks:leader()
   return leader
 end
 
---- The messages of a kind on the table: { {…}, … }.
+--- Returns the queued messages of one kind.
 function Looks:waiting(kind)
   local found = {}
   for _, message in ipairs(self.wire) do

@@ -98,7 +98,7 @@ static int base_u64_bytes (lua_State *L) {
     struct field_table table = field_open (L, 1, "u64", "value ");
     value = field_bits (&table, "value");
   }
-  raft_store_u64 (bytes + 1, value); /* an odd address */
+  raft_store_u64 (bytes + 1, value); /* deliberately unaligned */
   lua_pushlstring (L, (const char *)bytes + 1, 8);
   field_push_hex (L, raft_load_u64 (bytes + 1));
   return 2;

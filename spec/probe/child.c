@@ -11,7 +11,7 @@
 #include "bindings/compat.h"
 #include "bindings/machine/freeze/child.h"
 
-#define READS_MAX 30000 /* one per millisecond */
+#define READS_MAX 30000 /* at one read per millisecond */
 
 static time_t seconds;
 static bool fork_fails;

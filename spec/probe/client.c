@@ -23,7 +23,7 @@
 #include "client/client.h"
 
 #define CLIENT_NAME "raft.probe.client"
-#define CLIENT_CALLS_MAX 3000 /* in one spec */
+#define CLIENT_CALLS_MAX 3000 /* maximum for one spec */
 
 void raft_probe_client (lua_State *L);
 
@@ -37,7 +37,7 @@ struct port_call {
 };
 
 struct probe_call {
-  struct client_call call; /* first member */
+  struct client_call call; /* must be the first field */
   struct probe_client *owner;
   unsigned number;
   bool is_done;
@@ -47,7 +47,7 @@ struct probe_call {
 };
 
 struct probe_client {
-  struct port_dial dial; /* first member */
+  struct port_dial dial; /* must be the first field */
   struct port_clock clock;
   struct raft_arena arena;
   struct client *client;
@@ -364,7 +364,7 @@ static int client_l_message (lua_State *L) {
   return 0;
 }
 
-/* Time moves from deadline to deadline. */
+/* Advances the clock, stopping at each of the client's deadlines. */
 static int client_l_advance (lua_State *L) {
   struct probe_client *owner = client_at (L);
   raft_time end = owner->now + (raft_time)luaL_checknumber (L, 2);
@@ -393,7 +393,7 @@ static int client_l_hold_next (lua_State *L) {
   return 0;
 }
 
-/* client:held () -> the bytes that this message has now */
+/* client:held () -> the current bytes of the message kept by hold_next */
 static int client_l_held (lua_State *L) {
   const struct raft_slice *held = &client_at (L)->held;
   lua_pushlstring (L, (const char *)held->data, held->size);

@@ -12,7 +12,7 @@
 #include "port/clock.h"
 
 struct probe_clock {
-  struct port_clock port; /* first member */
+  struct port_clock port; /* must be the first field */
   raft_time now;
   raft_time wall;
   uint64_t draws;

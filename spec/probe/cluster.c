@@ -15,7 +15,7 @@
 void raft_probe_cluster (lua_State *L);
 
 void raft_probe_cluster (lua_State *L) {
-  (void)L; /* its functions for Lua are in replica.c */
+  (void)L; /* the cluster's Lua functions are in replica.c */
 }
 
 /* ---- network, clock and state machine ---------------------------------- */
@@ -36,7 +36,7 @@ struct cluster_message *cluster_queue_take (struct cluster_queue *queue) {
   return queued;
 }
 
-/* Copies the bytes, because they may be needed longer than the member. */
+/* Copies the bytes, because the message may outlive its sender. */
 static struct cluster_message *queue_add (struct cluster_queue *queue,
                                           struct raft_slice *bytes) {
   size_t size = bytes != NULL ? bytes->size : 0;
@@ -55,7 +55,7 @@ static struct cluster_message *queue_add (struct cluster_queue *queue,
 }
 
 static struct cluster_member *of_net (struct port_net *net) {
-  return (struct cluster_member *)(void *)net; /* its first member */
+  return (struct cluster_member *)(void *)net; /* 'net' is the first field */
 }
 
 static void net_send (struct port_net *net, raft_id member,
@@ -66,7 +66,8 @@ static void net_send (struct port_net *net, raft_id member,
     = queue_add (&from->cluster->messages, &message);
   from->blocks += is_block;
   queued->from = from->id;
-  queued->to = from->is_wanted[member] ? member : 0; /* 0: lost */
+  /* A destination of 0 drops the message. */
+  queued->to = from->is_wanted[member] ? member : 0;
 }
 
 static void net_reply (struct port_net *net, uint64_t connection,

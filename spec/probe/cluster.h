@@ -59,17 +59,18 @@ struct cluster_member {
   struct replica *replica;
   bool disk_held;
   bool machine_held;
-  bool machine_keeps;     /* its state survives the process */
-  bool machine_bare;      /* it cannot take snapshots */
-  uint64_t blocks;           /* of snapshots, sent to others */
+  bool machine_keeps;     /* the machine's state survives a restart */
+  bool machine_bare;      /* the machine cannot take snapshots */
+  uint64_t blocks;           /* number of snapshot blocks sent */
   size_t pull_fails_in;   /* the Nth MACHINE_PULL fails; 0: none */
   struct raft_buffer image; /* a snapshot that is read or written in pieces */
   size_t image_at;
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* status of the next apply; 0: it succeeds */
   char vm[16];
-  struct raft_client client;   /* of the next request, if it has a name */
-  struct wire_version version; /* protocol 0: the real one, in format 1 */
+  struct raft_client client;   /* sender of the next request, if named */
+  /* Protocol 0 selects this build's protocol with stored format 1. */
+  struct wire_version version;
   struct machine_request *requests[CLUSTER_REQUESTS_MAX];
   size_t request_count;
   size_t results_kept;    /* size of the result buffer of the last request */
@@ -82,9 +83,9 @@ struct cluster_member {
 };
 
 struct cluster {
-  struct raft_tracer tracer; /* first member */
+  struct raft_tracer tracer; /* must be the first field */
   raft_id count;
-  raft_id voters; /* the first members are voters; the others may join */
+  raft_id voters; /* number of initial voters; the other members may join */
   /* indexed by id, from 1 */
   struct cluster_member members[CLUSTER_MEMBERS_MAX + 1];
   bool is_cut[CLUSTER_MEMBERS_MAX + 1][CLUSTER_MEMBERS_MAX + 1];
@@ -98,7 +99,8 @@ struct cluster {
   uint64_t refused; /* number of messages and greetings that were refused */
   int init_status;
   struct raft_detail init_detail;
-  char panic[220];           /* the failed assertion; then nothing continues */
+  /* Text of the failed assertion that stopped the cluster. */
+  char panic[220];
 };
 
 /* Performs 'call', a call into a replica. If an assertion in it fails, the
@@ -142,9 +144,9 @@ void cluster_link_down (struct cluster *cluster, raft_id at, raft_id id,
 void cluster_crash (struct cluster *cluster, raft_id id, uint64_t mask);
 void cluster_close (struct cluster *cluster, raft_id id);
 
-/* Delivers a greeting or refusal. 'dialled' is the member that was dialled on
-** this connection; 0: the other end has dialled. Returns the error of the
-** replica; 0 also for a refusal. */
+/* Delivers a greeting or refusal. 'dialled' is the member that this connection
+** was opened to, or 0 for an incoming connection. Returns the replica's error
+** code. A refusal does not count as an error. */
 int cluster_greet (struct cluster *cluster, raft_id id, const uint8_t *data,
                    size_t size, raft_id dialled);
 

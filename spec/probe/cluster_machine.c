@@ -17,7 +17,7 @@
 void raft_probe_cluster_machine (lua_State *L);
 
 void raft_probe_cluster_machine (lua_State *L) {
-  (void)L; /* its functions for Lua are in replica.c */
+  (void)L; /* the cluster's Lua functions are in replica.c */
 }
 
 void cluster_machine_clear (struct cluster_member *member) {
@@ -114,7 +114,8 @@ static uint64_t state_hash (const struct cluster_member *member) {
 
 /* ---- snapshots: index, size, command; numbers have 8 bytes ------------- */
 
-/* in bytes: even a short state has several pieces */
+/* Bytes per snapshot piece; so few that even a short state has several
+** pieces. */
 #define IMAGE_PIECE ((size_t)100)
 
 static void take_image (struct cluster_member *member) {

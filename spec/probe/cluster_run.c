@@ -11,12 +11,13 @@
 #include "spec/probe/cluster.h"
 #include "spec/probe/cluster_machine.h"
 
-#define CLUSTER_STEPS_MAX 2000000 /* without time passing: an endless loop */
+/* More steps than this at one instant indicate an endless loop. */
+#define CLUSTER_STEPS_MAX 2000000
 
 void raft_probe_cluster_run (lua_State *L);
 
 void raft_probe_cluster_run (lua_State *L) {
-  (void)L; /* its functions for Lua are in replica.c */
+  (void)L; /* the cluster's Lua functions are in replica.c */
 }
 
 static void flush (struct cluster *cluster, struct cluster_member *member) {

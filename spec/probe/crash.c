@@ -33,7 +33,7 @@
 
 void raft_probe_crash (lua_State *L);
 
-/* with more changes, only some of the subsets are tried */
+/* With more unsynced changes than this, only some subsets are tried. */
 #define UNSYNCED_MAX 14
 #define EXTRA_WRITES 2
 
@@ -78,7 +78,7 @@ static void seen_grow (struct crash_seen *seen) {
   *seen = grown;
 }
 
-/* Whether a hash is new. Stores it. */
+/* Adds a hash to the set. Returns whether it was new. */
 static bool seen_add (struct crash_seen *seen, uint64_t hash) {
   size_t at;
   hash = hash != 0 ? hash : 1;
@@ -111,8 +111,8 @@ static bool is_new (struct crash_run *run, const struct sim_disk *disk,
 
 /* ---- checking a recovery ----------------------------------------------- */
 
-/* Opens the log on the disk, checks and frees it. Returns the state of the
-** log; NULL when it is empty, which may be correct, or after a failure. */
+/* Opens, checks and frees the log on the disk. Returns the log's state. Returns
+** NULL if the check failed or if the disk has no log, which may be valid. */
 static const struct scenario_state *check (struct crash_run *run,
                                            struct sim_disk *disk,
                                            const struct crash_states *valid) {
@@ -197,10 +197,9 @@ struct second_process {
   uint64_t extra_submitted;
 };
 
-/* The next write of the scenario, as the leader of a later term would repeat
-** it: the same entries with another header, in the same place. Together with
-** what a crash has left of the first attempt, it must not look like one
-** complete write. */
+/* Repeats the scenario's next write as a leader of a later term would: the same
+** entries at the same offset, with a different header. Recovery must not
+** mistake a mix of sectors from both attempts for one complete write. */
 static bool repeat_lost_write (const struct crash_run *run,
                                const struct second_process *second,
                                struct scenario_step *step,
@@ -218,8 +217,9 @@ static bool repeat_lost_write (const struct crash_run *run,
   return true;
 }
 
-/* The next write of the second process: the entries that were lost, or one
-** more; then one that replaces the last. */
+/* Submits the next write of the second process. Its first write repeats the
+** lost entries or appends a new entry. Its second write replaces the last
+** entry. */
 static void submit_extra (struct crash_run *run,
                           struct second_process *second) {
   uint64_t number = second->extra_submitted;
@@ -241,8 +241,8 @@ static void submit_extra (struct crash_run *run,
   second->extra_submitted++;
 }
 
-/* Updates the states that the disk may have: the state at opening, then that
-** of each durable ticket; submitted writes may be there, too. */
+/* Updates the set of valid states: the last durable state, and the state after
+** each write submitted since. */
 static void update_valid (struct crash_run *run,
                           struct second_process *second) {
   struct scenario_set *set = &second->valid.set;

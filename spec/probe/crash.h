@@ -37,7 +37,8 @@ struct crash_run {
   struct raft_detail failure;
   /* the state after each ticket; states[0] is that of the new log */
   struct scenario_state states[SCENARIO_STATES];
-  struct scenario_step steps[SCENARIO_STATES]; /* the steps that led there */
+  /* The step that led to each state. */
+  struct scenario_step steps[SCENARIO_STATES];
   uint64_t submitted;
 };
 

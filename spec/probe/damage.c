@@ -20,7 +20,7 @@ void raft_probe_damage (lua_State *L);
 
 struct damage_run {
   struct crash_run run;  /* the states, and the first failure */
-  struct sim_disk *disk; /* with the closed log */
+  struct sim_disk *disk; /* holds the closed log */
   struct crash_states valid;
   uint64_t tried;
   uint64_t refused;

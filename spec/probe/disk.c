@@ -49,7 +49,8 @@ struct probe_request {
   char target[64];
 };
 
-/* A keep policy that stays valid as long as the disk uses it. */
+/* Decides which unsynced changes survive. Must live as long as the disk uses
+** it. */
 struct probe_policy {
   struct sim_keep_mask mask;
 };

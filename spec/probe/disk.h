@@ -16,7 +16,7 @@ struct probe_request;
 struct probe_disk {
   struct sim_disk *disk;   /* NULL: closed */
   struct fault_fs *fault;  /* NULL: requests go directly to the disk */
-  struct fault_disk *trouble; /* above both; NULL: not used */
+  struct fault_disk *trouble; /* the topmost layer, or NULL */
   struct probe_clock clock;
   struct probe_request *requests;
   lua_Integer last_id;

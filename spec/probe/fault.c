@@ -30,7 +30,7 @@
 void raft_probe_fault (lua_State *L);
 
 struct probe_net {
-  struct port_net below; /* first member */
+  struct port_net below; /* must be the first field */
   struct fault_net *fault;
   struct probe_clock clock;
   struct raft_buffer out; /* "2:bytes", each with a terminating zero */
@@ -188,7 +188,7 @@ static int net_take (lua_State *L) {
 /* ---- the faulty clock -------------------------------------------------- */
 
 struct probe_wrong_clock {
-  struct fault_clock fault; /* first member */
+  struct fault_clock fault; /* must be the first field */
   struct probe_clock below;
 };
 

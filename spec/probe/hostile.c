@@ -33,7 +33,8 @@
 
 void raft_probe_hostile (lua_State *L);
 
-/* Counters. A parser that never accepts an input would prove nothing. */
+/* Counts the accepted inputs, because a run in which a parser rejects
+** everything would prove nothing. */
 #define COUNTERS(X)                                                       \
   X(inputs) X(bytes) X(scanned) X(scan_refused) X(values) X(canonical)    \
   X(rpcs) X(proposes) X(queries) X(messages) X(entries) X(greetings)      \
@@ -207,7 +208,7 @@ static void make_nested (struct hostile *hostile) {
   add (hostile, 0xc0);
 }
 
-/* A wrong length, a few levels deep. */
+/* Writes a value with a wrong length field, nested a few levels deep. */
 static void make_wrong_length (struct hostile *hostile) {
   static const uint8_t heads[]
     = { 0xc5, 0xc6, 0xc8, 0xc9, 0xda, 0xdb, 0xdc, 0xdd, 0xde, 0xdf };
@@ -368,7 +369,8 @@ static int try_input (struct hostile *hostile) {
 
 /* ---- memory usage ------------------------------------------------------ */
 
-/* A line of /proc/self/status in KiB; without /proc the peak so far. */
+/* Returns a value of /proc/self/status in KiB. Without /proc, returns the peak
+** memory usage so far. */
 static double status_kib (const char *name) {
   FILE *file = fopen ("/proc/self/status", "r");
   char line[128];

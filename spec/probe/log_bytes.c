@@ -112,8 +112,8 @@ static int log_scan (lua_State *L) {
   return 1;
 }
 
-/* Computes the checksum of a header again, for specs that change one: of a
-** segment, or with a second argument of a snapshot. */
+/* Recomputes the checksum of a segment header that a spec has changed. With a
+** second argument, the bytes are a snapshot header. */
 static int log_seal_head (lua_State *L) {
   size_t size;
   const char *bytes = luaL_checklstring (L, 1, &size);

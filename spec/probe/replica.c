@@ -328,8 +328,8 @@ static void push_answer (lua_State *L, const struct cluster_message *note) {
   lua_setfield (L, -2, "bytes");
 }
 
-/* desk:answers () -> { { from = , connection = , bytes = | hang_up = } } Each
-** answer is removed after Lua has it. */
+/* desk:answers () -> { { from = , connection = , bytes = | hang_up = } }
+** Each answer is returned only once. */
 static int cluster_l_answers (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
   int count = 0;
@@ -448,7 +448,8 @@ static int cluster_l_fail_disk (lua_State *L) {
   return 0;
 }
 
-/* desk:fail_memory (id, nth, count): counted from now on. */
+/* desk:fail_memory (id, nth, count): makes 'count' allocations fail, starting
+** with the nth from now. */
 static int cluster_l_fail_memory (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   uint64_t nth = (uint64_t)luaL_checknumber (L, 3);

@@ -25,8 +25,8 @@ const struct scenario_step scenario_steps[] = {
   { SCENARIO_PEER, 0, 2, 0, 0, 0, 0 },
   { SCENARIO_WRITE, 2, 1, 4, 1, 500, 0 },
   { SCENARIO_FINISH, 0, 0, 0, 0, 0, 0 },
-  { SCENARIO_WRITE, 3, 0, 4, 2, 90, 0 }, /* removes 4 */
-  { SCENARIO_WRITE, 3, 2, 5, 1, 300, 0 }, /* removes 5, of the same batch */
+  { SCENARIO_WRITE, 3, 0, 4, 2, 90, 0 }, /* truncates entry 4 */
+  { SCENARIO_WRITE, 3, 2, 5, 1, 300, 0 }, /* truncates entry 5 in mid-batch */
   { SCENARIO_FINISH, 0, 0, 0, 0, 0, 0 },
   { SCENARIO_IDLE, 0, 0, 0, 0, 0, 0 },
   { SCENARIO_WRITE, 3, 2, 6, 1, 120, CONFIGURATION },
@@ -69,7 +69,8 @@ static struct raft_slice make_entry (struct test_log *log, raft_index index,
   envelope.payload = payload;
   envelope.payload_size = entry->payload;
   envelope.payload_checksum = raft_checksum (payload, entry->payload, 0);
-  /* The log changes its format between two entries, and back once. */
+  /* The entry format switches to compact at index 4, and back for index 6
+  ** only. */
   envelope.is_compact = entry->kind == COMMAND && index >= 4 && index != 6;
   slice = raft_slice_of (block, 0, wire_entry_encode (&envelope, block->bytes));
   return slice;

@@ -15,7 +15,7 @@
 #include "spec/probe/test_log.h"
 
 #define SCENARIO_ENTRIES 16 /* longest log of the scenario */
-/* tickets of the scenario and of the writes after it */
+/* Room for one state per write, during the scenario and after it. */
 #define SCENARIO_STATES 24
 
 struct scenario_entry {
@@ -29,7 +29,7 @@ struct scenario_state {
   raft_term term;
   raft_id vote;
   raft_index last;
-  struct scenario_entry entries[SCENARIO_ENTRIES + 1]; /* from 1 */
+  struct scenario_entry entries[SCENARIO_ENTRIES + 1]; /* indexed from 1 */
   struct wal_peer peers[TEST_LOG_PEERS];
   uint32_t peer_count;
 };
@@ -42,7 +42,8 @@ struct scenario_set {
 
 enum scenario_kind {
   SCENARIO_END,
-  /* term and vote; if first > 0, also 'count' entries of 'payload' bytes */
+  /* Writes the term and vote. If first > 0, also writes 'count' entries of
+  ** 'payload' bytes. */
   SCENARIO_WRITE,
   SCENARIO_PEER,
   SCENARIO_FINISH, /* the disk performs all requests */

@@ -22,7 +22,7 @@ void raft_probe_snapshot (lua_State *L);
 struct writer_handle {
   struct wal_snapshot_writer writer;
   int disk; /* reference in the registry that keeps the disk alive */
-  int status;            /* of the last operation that has completed */
+  int status;            /* result of the last completed operation */
   unsigned ends;
 };
 

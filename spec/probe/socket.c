@@ -96,7 +96,7 @@ static int socket_receive (lua_State *L) {
 }
 
 static int socket_close (lua_State *L) {
-  /* by a reset, so that the port is free again */
+  /* Close with a TCP reset, so that the port is free immediately. */
   struct linger at_once = { 1, 0 };
   int descriptor = (int)luaL_checkinteger (L, 1);
   (void)setsockopt (descriptor, SOL_SOCKET, SO_LINGER, &at_once,

@@ -44,7 +44,7 @@ struct field {
 
 static const struct field engine_fields[] = {
   RAFT (memory, OTHER), RAFT (options, OTHER),
-  /* of the current event */
+  /* These three fields belong to the current event. */
   RAFT (now, NUMBER), RAFT (wall, OTHER), RAFT (random, OTHER),
   RAFT (term, NUMBER), RAFT (vote, NUMBER), RAFT (durable_term, NUMBER),
   RAFT (durable_vote, NUMBER), RAFT (hard_ticket, NUMBER),
@@ -54,7 +54,8 @@ static const struct field engine_fields[] = {
   RAFT (log.cache, OTHER), RAFT (log.cache_capacity, OTHER),
   RAFT (log.base, NUMBER), RAFT (log.base_term, NUMBER),
   RAFT (log.first_cached, NUMBER), RAFT (log.last, COUNT),
-  RAFT (log.stable, NUMBER), RAFT (log.cached_bytes, OTHER), /* a sum */
+  /* cached_bytes is derived from other fields. */
+  RAFT (log.stable, NUMBER), RAFT (log.cached_bytes, OTHER),
   RAFT (log.writes, OTHER), RAFT (log.write_count, COUNT),
   RAFT (log.write_capacity, OTHER), RAFT (log.ticket, NUMBER),
   RAFT (log.ticket_done, NUMBER),
@@ -62,7 +63,8 @@ static const struct field engine_fields[] = {
   RAFT (membership.latest_index, NUMBER),
   CONFIGURATION (membership.previous),
   RAFT (membership.previous_index, NUMBER),
-  RAFT (written_from, OTHER), RAFT (hard_changed, OTHER), /* within one step */
+  /* These two fields are used only within one step. */
+  RAFT (written_from, OTHER), RAFT (hard_changed, OTHER),
   RAFT (role, NUMBER), RAFT (leader, NUMBER),
   RAFT (last_leader_contact, NUMBER),
   RAFT (leader_has_ended, NUMBER), RAFT (no_vote_until, NUMBER),
@@ -130,7 +132,7 @@ static const struct field progress_fields[] = {
   ROW (raft_progress, load_ticket, NUMBER),
   ROW (raft_progress, load_is_outdated, NUMBER),
   ROW (raft_progress, window_count, COUNT),
-  ROW (raft_progress, window_bytes, OTHER), /* a sum */
+  ROW (raft_progress, window_bytes, OTHER), /* derived from other fields */
 };
 
 static const struct field sent_fields[] = {

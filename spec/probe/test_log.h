@@ -32,10 +32,10 @@ struct test_log {
   struct wal *wal;          /* NULL: not open */
   bool has_opened;          /* 'opened' was called, with or without an error */
   int open_status;
-  struct raft_detail detail; /* of the last error */
+  struct raft_detail detail; /* describes the last error */
   bool has_failed;
   int fail_status;
-  uint64_t durable;         /* the latest ticket */
+  uint64_t durable;         /* ticket of the latest durable write */
   uint64_t durable_calls;
   bool is_full;
   uint64_t full_calls;
@@ -52,7 +52,7 @@ struct test_log {
   raft_index last_index;
   raft_time last_time;
   raft_index configuration_index;
-  uint64_t configuration_sum; /* checksum of its bytes */
+  uint64_t configuration_sum; /* checksum of the configuration entry */
   struct wal_peer peers[TEST_LOG_PEERS];
   uint32_t peer_count;
   struct raft_term_run runs[TEST_LOG_RUNS];
@@ -84,8 +84,8 @@ void test_log_read (struct test_log *log, struct wal_load *load,
 /* Closes the log, stepping the disk and the clock. */
 void test_log_close (struct test_log *log);
 
-/* Lets time pass until the log's deadline without writes, and steps the
-** disk. */
+/* Leaves the log idle until its next deadline, and performs the disk
+** requests. */
 void test_log_write_mark (struct test_log *log);
 
 RAFT_HIDDEN_END

@@ -45,7 +45,8 @@ static void *meter_allocate (void *user, void *block, size_t old_size,
   struct meter *meter = user;
   void *moved;
   if (block == NULL) {
-    old_size = 0; /* for a new block Lua passes its type here */
+    /* For a new block, Lua passes the object's type as old_size. */
+    old_size = 0;
   }
   if (size == 0) {
     free (block);
@@ -90,9 +91,9 @@ static const char *try_round_trip (struct meter *meter,
   lua_State *inner = lua_newstate (meter_allocate, meter);
   const char *how = "raised";
   if (inner == NULL) {
-    return "refused"; /* LuaJIT accepts no allocator on some machines */
+    return "refused"; /* LuaJIT rejects custom allocators on some platforms */
   }
-  /* a light function: needs no memory */
+  /* Pushing a light C function allocates no memory. */
   lua_pushcfunction (inner, run_round_trip);
   lua_pushlightuserdata (inner, trip);
   meter->fail_at = meter->calls + fail_after;

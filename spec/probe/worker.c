@@ -27,7 +27,7 @@ struct job {
 struct burst {
   struct real_worker worker;
   uv_loop_t loop;
-  uv_sem_t submitted; /* all jobs */
+  uv_sem_t submitted; /* posted when all jobs are submitted */
   uv_sem_t performed;
   int completed;
   uint64_t early;     /* wake-ups before the last job */

@@ -1,15 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Large results: made on the machine's thread, kept once by their session, and
--- sent from there.
+-- A large result is allocated on the state machine's thread. The session keeps
+-- the only copy, and responses are sent directly from that copy.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 local probe = require "raft.probe"
 
-local PORT = 7101 -- of member 1
+local PORT = 7101 -- the port of member 1
 local RESULT = 1000000 -- bytes
-local TIMES = 25 -- more than sockets hold: 25 MB
+local TIMES = 25 -- 25 MB in total, more than socket buffers hold
 
 local function request(id, method, params)
   return (select(2, assert(core.encode { 0, id, method, params })))
@@ -39,7 +39,7 @@ describe("large results", function ()
   end)
   after_each(function () cluster:close() end)
 
-  -- Pages of memory that each thread of the member has touched first.
+  -- Returns the number of page faults of each thread of the member.
   local function pages()
     local counts = {}
     local _, text = Cluster.sh(("cat /proc/%s/task/*/stat"):format(
@@ -51,7 +51,7 @@ describe("large results", function ()
     return counts
   end
 
-  -- The machine's thread makes them, and the engine's no copy.
+  -- The machine's thread allocates the results; the engine must not copy them.
   it("that sessions keep take new memory on one thread only", function ()
     local clients, before, grown = {}, nil, {}
     for i = 0, TIMES do
@@ -65,7 +65,8 @@ describe("large results", function ()
     table.sort(grown)
     local of_one = RESULT / 4096
     assert.is_true(grown[#grown] > TIMES / 2 * of_one, grown[#grown])
-    -- With AddressSanitizer a reader touches shadow memory: an eighth as much.
+    -- Under AddressSanitizer, reading a result also touches shadow memory of
+    -- one eighth of its size.
     assert.is_true(grown[#grown - 1] < TIMES / 4 * of_one, grown[#grown - 1])
     for i = 0, TIMES do
       clients[i]:close()
@@ -84,7 +85,7 @@ describe("large results", function ()
         { { "give", RESULT }, opened[4], 1, 1 })
     end
     assert(probe.socket_send(socket, table.concat(requests)))
-    -- All are answered before the first is read.
+    -- Let the member answer all requests before the first answer is read.
     cluster:wait("all to be applied", function ()
       local status = cluster:status(1)
       return status and status.applied >= opened[4] + TIMES

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Admin requests whose member ends before it answers.
+-- Tests admin requests to a member that exits before it answers.
 
 local core = require("raft.core")
 

@@ -4,10 +4,11 @@
 --
 --   lua spec/real/await_served.lua LIST
 --
--- A reader types the next command when the members have long caught up; a
--- script does not. This program ends when the first members of each cluster
--- have applied the same entries, and the members that joined later answer.
--- LIST has a line "PID serve ARGUMENTS" per member, with an absolute --dir.
+-- A person who follows the manual types slowly enough for the members to catch
+-- up between commands, but a script has to wait. This program exits when the
+-- initial members of each cluster have applied the same entries, and the
+-- members that joined later respond. LIST has a line "PID serve ARGUMENTS" per
+-- member, with an absolute --dir.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"

@@ -9,7 +9,8 @@ local raft = require "raft"
 
 local backup, core = raft.backup, raft.core
 
-local LARGE = ("0123456789"):rep(80000) -- three need several reads
+-- A backup of three such values takes several reads.
+local LARGE = ("0123456789"):rep(80000)
 
 local function read(path)
   local file = assert(io.open(path, "rb"))
@@ -57,7 +58,7 @@ describe("a backup", function ()
   end)
 
   it("becomes another cluster beside the running one", function ()
-    local new = Cluster.new {} -- the backup has the machine
+    local new = Cluster.new {} -- the backup contains the machine's code
     finally(function () new:close() end)
     for id = 1, 3 do
       Cluster.sh("rm -r " .. new:dir_of(id))

@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- A machine that is busy never delays a heartbeat: no term changes, and no turn
--- of the engine's loop waits for the machine.
+-- A busy state machine never delays a heartbeat. The term must not change, and
+-- the engine's event loop must never wait for the machine.
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.helper"
 
 describe("a busy machine", function ()
   -- Calls body(client), which returns how long one of its commands took. If the
-  -- loop had waited for that command, one turn would have been about as long.
+  -- event loop had waited for that command, one iteration would be about as
+  -- long.
   local function delays_nothing(body)
     local cluster = Cluster.new { member = { election_timeout = "1s",
       machine = "spec/real/machines/busy.lua", sandbox = false,
@@ -55,12 +56,12 @@ describe("a busy machine", function ()
     finally(function () cluster:close() end)
     cluster:start_all()
     cluster:ready()
-    -- The nineteenth field of a thread: nice.
+    -- Field 19 of a thread's stat file is its nice value.
     local _, nices = Cluster.sh(("cut -d ' ' -f 19 /proc/%s/task/*/stat"
       .. " | sort -n | uniq -c"):format(cluster.pids[1]))
     local _, own = Cluster.sh "nice"
     local _, best = Cluster.sh "nice -n -7 nice 2> /dev/null"
-    -- The runner thread and the standby thread.
+    -- Two threads get the higher priority: the runner and its standby.
     assert.matches((best == own and "" or "^%s*2 ") .. best:gsub("%-", "%%-"),
       nices)
     assert.equal(best == own and 1 or 2, select(2, nices:gsub("\n", "")), nices)

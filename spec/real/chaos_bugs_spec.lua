@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Known bugs, switched on in real members, are found by luaraft chaos: needs
--- the build with bugs.
+-- luaraft chaos must find known bugs that are switched on in real members.
+-- These specs need the build of scripts/bugs.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
@@ -16,8 +16,8 @@ local WRITERS = [[workload.all {
     workload.register { pause = "5ms" }, workload.append { pause = "5ms" },
     workload.counter { pause = "5ms" }, workload.queue { pause = "5ms" } }]]
 
--- A scenario with this nemesis; it may be { nemesis, options = "…", machine =
--- "…", workload = "…" }.
+-- Builds a scenario. 'given' is the source of a nemesis, or a table { nemesis,
+-- options = "…", machine = "…", workload = "…" }.
 local function hunt(given, duration)
   local nemesis = type(given) == "table" and given[1] or given
   local more = type(given) == "table" and given or {}
@@ -31,12 +31,12 @@ return raft.scenario { nodes = 3, machine = "%s", duration = "%s",
     more.options or "{}", more.workload or WRITERS, nemesis)
 end
 
--- Name of the bug, what finds it, and by which verdict.
+-- The following nemeses are used to expose the bugs.
 local POWER = 'nemesis.crash_all { every = "900ms", lasts = "50ms" }'
 local ROT = [[nemesis.mix {
   nemesis.disk { kind = "rot", lasts = "50ms" },
   nemesis.crash { lasts = "50ms" }, every = "300ms" }]]
--- Slow disks, all at once, and then no power.
+-- All disks become slow at the same time, and then the power fails.
 local SLOW_POWER = [[nemesis.all {
   nemesis.disk { kind = "slow", by = "40ms", target = 1, every = "1s",
                  lasts = "900ms" },
@@ -52,18 +52,18 @@ local LEADERS = [[nemesis.mix {
   nemesis.reset { kind = "clients", target = "leader" },
   nemesis.pause { target = "leader", lasts = "900ms" },
   every = { "100ms", "600ms" } }]]
--- A sync fails; whoever goes on has a hole in its log when it is killed.
+-- A member that ignores a failed sync has a gap in its log after it is killed.
 local SYNCS = [[nemesis.mix {
   nemesis.disk { kind = "fail_sync", lasts = "300ms" },
   nemesis.kill { lasts = "50ms" }, every = "400ms" }]]
--- Commands are asked for again, and members begin at snapshots.
+-- These faults make clients retry commands and members restart from snapshots.
 local SNAPSHOTS = { [[nemesis.mix {
   nemesis.reset { kind = "clients", target = "leader" },
   nemesis.kill { target = "leader", lasts = "50ms" },
   nemesis.pause { target = "leader", lasts = "900ms" },
   every = { "100ms", "400ms" } }]],
   options = '{ limits = { snapshot_bytes = "16KiB" } }' }
--- A leader that is alone and does not know it yet; most clients only read.
+-- Isolates a leader, which does not notice at first. Most clients only read.
 local ALONE = { [[nemesis.partition { kind = "isolate", target = "leader",
   every = "2s", lasts = "1900ms" }]],
   options = '{ check_quorum_us = "1500ms" }', machine = "raft.kv",
@@ -86,14 +86,14 @@ local LONG = {
   { "read_without_round", ALONE }, { "truncate_always", CROWD },
 }
 
--- Ready scenarios, and bugs that only their situations reach.
+-- Maps bundled scenarios to the bugs that only they can trigger.
 local READY = {
   extremes = { "compact_too_far", "block_out_of_order", "lease_of_old_round",
     "lease_forgotten", "sender_unchecked", "entry_time_forgotten" },
   members = { "outdated_change" },
 }
 
-local MOST = 10 * 60 -- seconds, until it is found
+local MOST = 10 * 60 -- seconds allowed for finding a bug
 
 local function is_found(runs, bug, nemesis, duration)
   local path = runs:scenario(bug, hunt(nemesis, duration))

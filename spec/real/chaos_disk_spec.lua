@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What chaos reads and damages of a member that is down: as quick after an
--- hour as after a second.
+-- Tests how luaraft chaos reads and damages the log of a stopped member. The
+-- cost must not grow with the length of the log.
 
 local chaos_disk = require "raft.chaos.disk"
 local host_of = require("spec.real.cluster").host
@@ -48,8 +48,9 @@ local function read_all(path)
   return bytes
 end
 
--- Shortens a segment to end with a batch that has an entry (5), as a kill may.
--- @return its bytes; where that batch begins
+-- Truncates a segment, as a kill might, so that its last batch contains an
+-- entry (record type 5).
+-- @return the segment's bytes, and the offset of that batch
 local function end_with_entry(path)
   local bytes, at, ends = read_all(path), 0, 0
   for sector = 512, #bytes - 1, 512 do
@@ -65,7 +66,7 @@ local function end_with_entry(path)
   return bytes:sub(1, ends), at
 end
 
--- In thousands; LuaJIT does not count what it compiles.
+-- Counts fn's Lua instructions in thousands. LuaJIT omits compiled code.
 local function instructions_of(fn, ...)
   local thousands = 0
   debug.sethook(function ()
@@ -114,7 +115,8 @@ describe("the disk of a member that is down", function ()
     local bytes, at = end_with_entry(path)
     local first = true
     assert.is_true((chaos_disk.rot(dirs[2], function (bound)
-      local drawn = first and 1 or bound -- the last entry of that segment
+      -- Selects the last entry of the first segment.
+      local drawn = first and 1 or bound
       first = false
       return drawn
     end)))

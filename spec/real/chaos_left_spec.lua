@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft chaos: nothing of it is left, however it ends; and a computer that
--- cannot bear a run is told, not a member that is wrong.
+-- luaraft chaos must leave no processes or temporary files, however it ends. If
+-- the computer lacks resources for a run, the error must not blame a member.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
@@ -35,7 +35,7 @@ return raft.scenario { nodes = 1, run = function(cluster)
 end }
 ]]
 
-  -- Whoever removes a folder is one more whom Ctrl-C may meet.
+  -- A wrapper for rm that simulates Ctrl-C during the cleanup.
   local IMPATIENT = [[
 #!/bin/sh
 kill -INT 0
@@ -51,7 +51,8 @@ exec /bin/rm "$@"
     assert.same({ "", 0 }, { runs:left() })
   end)
 
-  -- Ctrl-C comes when the members' folder gets its name.
+  -- A wrapper for mktemp that simulates Ctrl-C while the members' folder is
+  -- created.
   local EARLY = [[
 #!/bin/sh
 name=$(/bin/mktemp "$@")
@@ -85,7 +86,7 @@ echo "$name"
     assert.equal(0, code, said)
   end)
 
-  -- Takes a port of this computer. @return it, and what gives it back
+  -- Occupies a local port. @return the port, and a function that releases it
   local function take_port()
     while true do
       local port = 20000 + math.random(10000)
@@ -112,7 +113,7 @@ end }
       .. "[^\n]*address already in use\n0 seeds ran;"), said)
   end)
 
-  -- Runs a story in this process. @return what was raised
+  -- Runs a scenario in this process. @return the error that it raised
   local function failure_of(tell, port)
     local _, message = pcall(chaos.run, raft.scenario { nodes = 2,
       run = function (cluster)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft chaos where names of folders would be commands of a shell.
+-- Tests luaraft chaos with folder names that contain shell syntax.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft chaos: what a scenario, or its command line, cannot have, in one line
--- each; and two runs are never mixed in one folder.
+-- luaraft chaos rejects an invalid scenario or command line with a one-line
+-- error, and never mixes the results of two runs in one folder.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
@@ -148,7 +148,8 @@ return raft.scenario(given)
     end
   end)
 
-  -- What is asked here sends the command a signal, while that reads.
+  -- This script sends SIGHUP to luaraft while luaraft reads the script's
+  -- output.
   local ASKED = [[
 #!/bin/sh
 p=$$

@@ -2,9 +2,9 @@
 --
 -- chaos_runs.lua - the command luaraft chaos, run by specs.
 --
--- Holds:  a folder for scenarios and what is kept of them, the command's exit
---         code and what it said, and whether anything of it is left.
--- Rule:   whoever makes one closes it; close() removes the folder.
+-- A Runs object has a temporary folder for scenarios and their results. It
+-- reports the command's exit code, its output and any leftover processes. The
+-- caller must call close(), which removes the folder.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
@@ -27,9 +27,9 @@ function Runs:write(name, text)
   return path
 end
 
--- For scenarios: ready(cluster) waits until all members have version 1 and each
--- has stored that it knows the others. It returns the leader. It takes no line
--- of its own, because specs check the line numbers in messages.
+-- Defines ready(cluster) for scenarios. It waits until all members have machine
+-- version 1 and have durably recorded their peers, and returns the leader. The
+-- code adds no line to the scenario, because specs check line numbers.
 local READY = ([[
 local function ready(cluster)
   local handle = require("raft.support.user_line").unwrap(cluster).handle
@@ -47,7 +47,7 @@ function Runs:scenario(name, text)
   return self:write(name, READY .. "local raft = require \"raft\"\n" .. text)
 end
 
--- The shell line of a run; its members' folders are in this one.
+-- Builds the shell command for a run, with the members' data under self.dir.
 local function line_of(self, arguments, through)
   local root = select(2, Cluster.sh("pwd")):gsub("%s+$", "")
   local environment = ("unset LUA_PATH LUA_CPATH; export TMPDIR=%s/tmp"
@@ -58,13 +58,14 @@ local function line_of(self, arguments, through)
     through or "", LUA, root, arguments)
 end
 
---- Runs it to its end. @param through "unshare -U": a command that runs it
--- @return its exit code, what it said
+--- Runs luaraft chaos and waits for it to exit.
+-- @param through an optional wrapper command, such as "unshare -U"
+-- @return the exit code and the output
 function Runs:run(arguments, through)
   return Cluster.sh("( " .. line_of(self, arguments, through) .. " )")
 end
 
---- Begins it. @return the number of its process
+--- Starts luaraft chaos in the background. @return its process id
 function Runs:start(arguments)
   local base = self.dir .. "/run"
   Cluster.sh(("( ( %s ) > %s.out 2>&1 < /dev/null & p=$!; echo $p > %s.pid;"
@@ -74,15 +75,15 @@ function Runs:start(arguments)
   return self:read "run.pid":match "%d+"
 end
 
---- Waits for the end of what was begun. @return its exit code, what it said
+--- Waits for the background run to exit. @return the exit code and the output
 function Runs:finish()
   local code = Runs.wait("the command to end", function ()
-    return tonumber(self:read "run.code" or "") -- it is empty at first
+    return tonumber(self:read "run.code" or "") -- the file starts empty
   end)
   return code, self:read "run.out"
 end
 
---- Looks again and again until fn gives something.
+--- Polls fn until it returns a true value.
 function Runs.wait(what, fn)
   local ends = Cluster.now() + 60
   repeat
@@ -95,7 +96,7 @@ function Runs.wait(what, fn)
   error("waited 60 s for " .. what, 0)
 end
 
---- What is left of a run: names of folders, and how many processes.
+--- Returns the folders and the number of processes that a run left behind.
 function Runs:left()
   local _, folders = Cluster.sh(("ls %s/tmp"):format(self.dir))
   local _, count = Cluster.sh(("grep -l %s/tmp /proc/[0-9]*/cmdline"
@@ -105,7 +106,7 @@ function Runs:left()
   return folders, tonumber(count:match "%d+")
 end
 
---- Whether a member stands still.
+--- Returns whether a member's process is stopped by a signal.
 function Runs:read_paused()
   local _, text = Cluster.sh(("for p in $(grep -l %s/tmp /proc/[0-9]*/cmdline"
     .. " 2> /dev/null); do grep State ${p%%cmdline}status; done"):format(
@@ -122,7 +123,7 @@ function Runs:read(name)
   return text
 end
 
---- What was begun has ended when its shell has told so, in this folder.
+--- Cleans up. A background run has ended once its shell has written run.code.
 function Runs:close()
   local pid = self:read "run.pid"
   if pid and not self:read "run.code" then

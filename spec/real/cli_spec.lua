@@ -9,7 +9,7 @@ local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match("%d.%d")
 describe("luaraft with real members #once", function()
   local cluster
 
-  -- What a command line printed to stdout, its exit code, what to stderr.
+  -- Runs luaraft. Returns its stdout, exit code and stderr.
   local function luaraft(format, ...)
     local command = LUA .. " scripts/luaraft " .. format:format(...)
     local err = cluster.dir .. "/err"

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.client takes results in batches, reuses checked options, and makes its
--- descriptor readable only for a host that uses it. Users notice none of that.
+-- raft.client fetches results in batches, caches validated options, and signals
+-- its descriptor only if the application uses it. These optimisations must not
+-- change the client's behaviour.
 
 local Cluster = require("spec.real.cluster")
 local core = require("raft.core")

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.client with three real members: three faces, exactly once through
--- killed leaders, status, and what an outcome is called.
+-- Tests raft.client with three real members: its three calling styles,
+-- exactly-once commands while leaders are killed, status, and error codes.
 
 local Cluster = require("spec.real.cluster")
 
@@ -12,7 +12,8 @@ describe("a client of three real members", function()
 
   before_each(function()
     cluster = Cluster.new { member = { machine = "raft.kv",
-      check_quorum = "1h" } } -- a leader without a majority takes commands
+      -- A leader without a majority keeps accepting commands.
+      check_quorum = "1h" } }
     cluster:start_all()
     cluster:ready()
     client = cluster:client()
@@ -140,7 +141,7 @@ describe("a client of three real members", function()
     end)
 end)
 
--- One member that leads; closed when the spec ends.
+-- Starts a single-member cluster, which is closed when the spec ends.
 local function alone(member)
   local cluster = Cluster.new { count = 1, member = member }
   finally(function()
@@ -185,8 +186,9 @@ describe("a client whose member ends in the middle of a command", function()
       client:close()
     end)
 
-  -- LuaSocket ignores SIGPIPE in the process of the specs, so this client has a
-  -- process of its own. Its second write meets the reset that its first caused.
+  -- LuaSocket ignores SIGPIPE in the spec's process, so this client runs in a
+  -- separate process. The client's first write makes the peer reset the
+  -- connection, so the second write could raise SIGPIPE.
   it("raises no signal when a command is larger than the socket", function()
     local cluster = alone { machine = "raft.kv" }
     local code, text = Cluster.sh(([[env --default-signal=PIPE %s -e '

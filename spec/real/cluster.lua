@@ -2,14 +2,16 @@
 --
 -- cluster.lua - real members, each a process of this computer, for specs.
 --
--- Holds:  a folder, addresses, process ids; starting, killing, waiting.
--- Rule:   whoever makes a cluster closes it in finally(): close() ends every
---         process and removes the folder, whatever became of them.
--- Rule:   nothing sleeps: a wait turns a client's loop and looks again, and
---         has an end.
--- Rule:   a leader and an acknowledged write need only a majority. A spec that
---         looks at a certain member calls ready() first. A spec that needs one
---         leader throughout makes its cluster with steady = true.
+-- A Cluster has a temporary folder, and starts, kills and waits for members.
+-- Specs that use it follow these rules:
+--
+-- Call close() in finally(). It ends all processes and removes the folder.
+--
+-- Never sleep. Use wait(), which polls a condition until a deadline.
+--
+-- Call ready() before inspecting a particular member, because elections and
+-- writes involve only a majority. Pass steady = true if the leader must not
+-- change.
 
 local raft = require "raft"
 local shell = require "raft.support.shell"
@@ -17,7 +19,7 @@ local shell = require "raft.support.shell"
 local Cluster = {}
 Cluster.__index = Cluster
 
-local WAIT = 60 -- seconds; no wait here is longer
+local WAIT = 60 -- seconds; the limit for every wait
 local PORT = 7100
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
@@ -35,7 +37,7 @@ function Cluster.host()
   return ("127.%d.%d.%d"):format(a % 250 + 2, b, c % 250 + 2)
 end
 
---- Such an address as resolvers read it, and nobody else: a name, as it were.
+--- Returns a loopback address "127.a.b", which luaraft treats as a host name.
 function Cluster.name()
   local a, b, c = Cluster.host():match "%.(%d+)%.(%d+)%.(%d+)$"
   return ("127.%d.%d"):format(a, b * 256 + c)
@@ -70,7 +72,7 @@ local function source(value)
   return "{" .. table.concat(parts, ",") .. "}"
 end
 
---- Runs a shell command. @return its exit code, what it printed to both
+--- Runs a shell command. @return its exit code, and stdout mixed with stderr
 function Cluster.sh(command)
   local pipe = assert(io.popen("{ " .. command .. "\n} 2>&1; echo $?"))
   local text = pipe:read "*a"
@@ -79,23 +81,23 @@ function Cluster.sh(command)
   return tonumber(code), printed
 end
 
---- What a shell runs as luaraft.
+--- The shell command that runs luaraft.
 Cluster.COMMAND = LUA .. " scripts/luaraft"
 
---- Directories of members, none of them started.
--- @param given { count = 3, host = where they listen, by default an address of
--- their own, member = options of raft.node for all of them, tls = true,
--- modules = "build/bugs/lua-5.4": of which build the processes are,
--- steady = true: member 1 leads, however long this computer stands still, until
--- it ends or transfers its leadership }
+--- Creates the members' directories, but starts no member. Fields of 'given':
+--   count, tls  the number of members (3), and whether they use TLS
+--   host        the address to listen on; by default a random loopback address
+--   member      options of raft.node for all members
+--   modules     the build that the members use, such as "build/bugs/lua-5.4"
+--   steady      if true, member 1 leads until it exits or transfers leadership
 function Cluster.new(given)
   local self = setmetatable({
     dir = Cluster.folder(), host = given.host or Cluster.host(),
     count = given.count or 3,
     steady_count = given.steady and (given.count or 3) or 0,
-    signals = {}, -- of a member: the last signal that its process was sent
+    signals = {}, -- by member id: the last signal sent to the process
     member = given.member or {}, addresses = {}, pids = {}, lives = {},
-    exits = {}, -- of a member: where the end of its process is told
+    exits = {}, -- by member id: the file that receives the exit code
     environment = given.modules
       and ("LUA_CPATH='%s/?.so;;' "):format(given.modules) or "",
   }, Cluster)
@@ -175,7 +177,7 @@ function Cluster:start(id, pipe, more)
   self.exits[id] = exit
 end
 
---- Runs luaraft. @return its exit code, what it printed, what to stderr
+--- Runs luaraft. @return its exit code, stdout and stderr
 function Cluster:luaraft(format, ...)
   local err = self.dir .. "/err"
   local code, out = Cluster.sh(("timeout 120 %s %s 2> %s"):format(
@@ -183,8 +185,8 @@ function Cluster:luaraft(format, ...)
   return code, out, read_all(err)
 end
 
---- Waits until the process of a member has ended. @return its exit code; of
--- one that a signal ended, 128 and the signal's number
+--- Waits until the process of a member has ended.
+-- @return its exit code, or 128 plus the number of the signal that killed it
 function Cluster:exit_code(id)
   return self:wait("the exit code of member " .. id, function ()
     return tonumber(read_all(self.exits[id]))
@@ -197,8 +199,8 @@ function Cluster:start_all()
   end
 end
 
--- A process that has ended, reaped or not, holds no lock and no port: once the
--- last of its threads is gone, which may be after the first has ended.
+-- A process, even an unreaped one, releases its locks and ports when its last
+-- thread exits. That can be later than the exit of its main thread.
 local function has_ended(pid)
   local status = read_all(("/proc/%s/status"):format(pid))
   local state = status:match "State:%s+(%a)"
@@ -218,7 +220,7 @@ function Cluster:kill(id, signal)
   end
 end
 
---- Waits until the process of a member is gone, and nobody writes about it.
+--- Waits until a member's process has ended and its exit code is written.
 function Cluster:wait_end(id)
   local pid = self.pids[id]
   if pid then
@@ -234,7 +236,7 @@ function Cluster:is_running(id)
   return self.pids[id] ~= nil and not has_ended(self.pids[id])
 end
 
---- Connects to a member and greets as another one that never ran.
+--- Connects to member 'id' and greets it as member 'as', which never ran.
 -- @return a descriptor of raft.probe
 function Cluster:greet(id, as)
   local probe = require "raft.probe"
@@ -252,7 +254,7 @@ end
 
 -- ---- waiting --------------------------------------------------------------
 
---- Calls fn until it gives something, and turns a client's loop between.
+--- Polls fn until it returns a true value, running a client's loop meanwhile.
 function Cluster:wait(what, fn, client)
   local ends = now() + WAIT
   while true do
@@ -276,8 +278,8 @@ function Cluster:logs()
   return table.concat(lines, "\n")
 end
 
---- What a member says of itself; nil when it does not answer. A member that
--- runs and was sent no signal may answer late.
+--- Returns a member's status, or nil if it does not answer. Waits longer for a
+-- running member that was sent no signal.
 function Cluster:status(id, given)
   local ends, ok, status, code = now() + WAIT
   repeat
@@ -310,8 +312,8 @@ function Cluster:leader()
   return id, found
 end
 
---- Whether a status shows a leader, a machine version, and a log that ends at
--- 'last' and is applied. Code that fits in no entry never gets a version.
+--- Whether a status shows a leader, a machine version, and a log applied up to
+-- its end at 'last'. Machine code too large for an entry needs no version.
 function Cluster.has_caught_up(status, last)
   local has_version = status.machine_version >= 1
     or (status.machine_version_pending or ""):find "limit entry_bytes"
@@ -344,8 +346,8 @@ function Cluster:ready()
   return leader.id, leader
 end
 
---- Closes the only client with a session. The end of a session is an entry, for
--- which a client does not wait: this waits until all have applied it.
+--- Closes the last client that has a session, and waits until all members have
+-- applied the entry that ends the session. client:close() does not wait for it.
 function Cluster:close_last(client)
   client:close()
   self:wait("the session to end", function ()
@@ -371,7 +373,7 @@ function Cluster:settle()
   return rows
 end
 
--- Lives whose shells have not told their ends.
+-- Lists the started processes whose exit codes have not been written yet.
 local function open_lives(self)
   local open = {}
   for _, life in ipairs(self.lives) do
@@ -380,8 +382,8 @@ local function open_lives(self)
   return open
 end
 
---- Ends everything, waits until all of it is told, and removes the folder:
--- what a shell wrote while that goes on would stay.
+--- Kills all members and removes the folder. It first waits for all exit codes,
+-- because a file written during the removal would be left behind.
 function Cluster:close()
   for _, life in ipairs(open_lives(self)) do
     Cluster.sh("kill -KILL " .. life.pid)

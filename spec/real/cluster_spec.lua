@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- What specs of real members leave behind: nothing, however late a shell is.
+-- cluster.lua must leave no files behind, even if a member's parent shell is
+-- slow.
 
 local Cluster = require "spec.real.cluster"
 
 describe("a cluster of a spec #once", function ()
-  -- Its shell stands still when the member ends, and goes on later.
+  -- The parent shell is stopped when the member exits, and resumes later.
   it("is closed when the shells of all its members have told their ends",
   function ()
     local cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }

@@ -1,7 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The command where something that it needs is missing: one line that says
--- what to run.
+-- If a dependency is missing, luaraft prints one line that says what to run.
 
 local Cluster = require "spec.real.cluster"
 

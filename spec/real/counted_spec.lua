@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- What makes a member quick, counted and not timed: one wake-up when a queue
--- is no longer empty, one write per connection and turn of the loop, so that
--- answers leave together.
+-- Tests a member's efficiency by counting operations instead of timing them. A
+-- queue causes one wake-up when it becomes non-empty. Each event loop iteration
+-- sends all answers for a connection in one write.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
@@ -10,7 +10,7 @@ local probe = require "raft.probe"
 local PORT = 7101
 local COUNT = 60
 
--- [0, 1, "status", []], and how an answer to it begins: [1, 1, nil, …
+-- ASK encodes [0, 1, "status", []]. Its answer starts with [1, 1, nil.
 local ASK, ANSWER = "\148\0\1\166status\144", "\148\1\1\192"
 
 describe("core/uv, counted", function ()
@@ -39,7 +39,8 @@ describe("core/uv, counted", function ()
     cluster:ready()
     local socket = assert(probe.socket_connect(cluster.host, PORT))
     local fewest = math.huge
-    for _ = 1, 5 do -- requests may come in parts, but not always
+    -- Retry, because the requests sometimes arrive in several reads.
+    for _ = 1, 5 do
       local before, text = cluster:status(1).writes, ""
       assert.is_true(probe.socket_send(socket, ASK:rep(COUNT)))
       cluster:wait("all answers", function ()
@@ -50,8 +51,8 @@ describe("core/uv, counted", function ()
     end
     probe.socket_close(socket)
     cluster:close()
-    assert.equal(2, fewest) -- that of the first status, which it does not
-                            -- count itself, and one for all answers
+    assert.equal(2, fewest) -- one write answers the first status call,
+                            -- and one write carries all other answers
   end)
 
   it("a put takes three turns of the loop: asked, synced, applied", function ()
@@ -70,13 +71,14 @@ describe("core/uv, counted", function ()
     local function put()
       assert(client:propose { "set", "key", "value" })
     end
-    put() -- and what a session takes
+    put() -- opens the session before counting starts
     local before, began = turns(), Cluster.now()
     for _ = 1, 3 * COUNT do
       put()
     end
     local each = (turns() - before) / (3 * COUNT)
-    local timers = (Cluster.now() - began) / 0.05 / (3 * COUNT) -- heartbeats
+    -- Iterations per command that heartbeats cause.
+    local timers = (Cluster.now() - began) / 0.05 / (3 * COUNT)
     client:close()
     assert.is_true(each > 2.9 and each < 3.4 + timers, each)
   end)

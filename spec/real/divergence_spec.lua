@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Real members, one of which computes something else: it stops, and says
--- which entry was the first.
+-- One real member computes different results from the others. It must stop and
+-- report the first entry that differed.
 
 local Cluster = require "spec.real.cluster"
 

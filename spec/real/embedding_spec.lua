@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members in the loops of others: the examples of docs/embedding.md, each a
--- process that must end, judged by what it prints.
+-- Runs the examples of docs/embedding.md, which embed a member in another event
+-- loop. Each example must exit and print the expected output.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -22,7 +22,7 @@ describe("a member in the loop of #once", function ()
     Cluster.sh("rm -rf " .. dir)
   end)
 
-  -- Runs it twice: what the first one added is there when the second adds.
+  -- Runs an example twice. The second run must see the first run's write.
   local function adds(format, ...)
     local command = format:format(...)
     for visits = 1, 2 do
@@ -68,7 +68,7 @@ describe("a member in the loop of #once", function ()
       .. " docs/examples/loop_poll.c $(pkg-config --cflags --libs %s)"
       .. " -o %s/loop_poll"):format(LUA, dir))
     assert.equal(0, code, out)
-    -- Its stdin stays open until it has answered.
+    -- Keep the example's stdin open until it has answered.
     adds("touch %s/out; (echo 1; until grep -q visits %s/out; do sleep 0.05;"
       .. " done) | %s/loop_poll %s/1 > %s/out; cat %s/out; rm %s/out", dir,
       dir, dir, dir, dir, dir, dir)

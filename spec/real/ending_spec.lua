@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- How a process that runs a member ends: asked to, asked twice, and with a
--- machine that never returns.
+-- Tests how a member's process shuts down: after one signal, after two signals,
+-- and while its state machine hangs.
 
 local Cluster = require "spec.real.cluster"
 
@@ -56,7 +56,8 @@ describe("a process that runs a member", function ()
     local client = cluster:client()
     assert(client:propose { "set", "a", 1 })
     client:close()
-    -- Every start of a term is told: a pipe without a reader is written to.
+    -- The member has logged its new term to a pipe without a reader, and must
+    -- survive that.
     assert.is_true(cluster:is_running(1))
     cluster:kill(1, "TERM")
     assert.equal(0, cluster:exit_code(1))

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- How large a command may be: to the byte, at each door, and through all of
--- them to every log.
+-- Tests the exact size limit of a command through each interface, and that a
+-- command of the maximum size reaches every log.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
@@ -9,14 +9,14 @@ local probe = require "raft.probe"
 local raft = require "raft"
 
 local LIMIT = 4096
-local HEAD = 80 -- of an entry: core/wire/entry.h
+local HEAD = 80 -- bytes of an entry header (core/wire/entry.h)
 local PORT = 7100
 
 local function encoded(value)
   return assert(select(2, core.encode(value)))
 end
 
--- A command of so many bytes, encoded.
+-- Builds a command whose encoding has exactly 'size' bytes.
 local function command_of(size)
   local command = { "set", "k", "" }
   command[3] = ("x"):rep(size - #encoded { "set", "k", ("x"):rep(1000) }
@@ -52,7 +52,7 @@ describe("a command at the limit of an entry", function ()
     assert(client:propose(AT))
     assert.equal(last + 1, cluster:status(leader).last)
 
-    -- Any language: [0, 7, "propose", [command]]
+    -- Send [0, 7, "propose", [command]], as a client in another language would.
     local socket = assert(probe.socket_connect(cluster.host, PORT + leader))
     for _, one in ipairs { { PAST, WORDS }, { AT } } do
       assert(probe.socket_send(socket, encoded { 0, 7, "propose",
@@ -65,7 +65,7 @@ describe("a command at the limit of an entry", function ()
     probe.socket_close(socket)
     assert.equal(last + 2, cluster:status(leader).last)
 
-    -- It is in each log, and comes back.
+    -- The command is in every log and survives a restart.
     for id = 1, 3 do
       cluster:kill(id)
       cluster:wait_end(id)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Requests with values that luaraft does not have: an error, not a closed
--- connection.
+-- A request with an unsupported MessagePack value gets an error response, and
+-- the connection stays open.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A node in a loop that is not ours: its descriptor is readable exactly while
--- step has work. No shell runs here: so the sanitizer of races can look.
+-- Tests a node in an application's event loop. Its descriptor must be readable
+-- exactly while step() has work. These specs start no shell, so they can run
+-- under ThreadSanitizer.
 
 local host_of = require("spec.real.cluster").host
 local probe = require "raft.probe"

@@ -98,7 +98,7 @@ describe("a member with --format 1", function ()
     end
     local function formats()
       assert(raft.backup.save { to = cluster.addresses[1],
-        file = cluster.dir .. "/backup" }) -- for the snapshot that it takes
+        file = cluster.dir .. "/backup" }) -- forces a snapshot
       local _, found = assert(raft.inspect(cluster:dir_of(1)))
       return { found.segments[1].format,
         found.snapshots[#found.snapshots].format }

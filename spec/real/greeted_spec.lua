@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Enemies that greet as a member of the cluster: each is hung up on, with one
--- line in the log, and the member goes on.
+-- A hostile peer greets as a cluster member. The member must close the
+-- connection, log one line and keep running.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
@@ -10,7 +10,7 @@ describe("a connection that greets as a member", function ()
   local cluster, socket
 
   before_each(function ()
-    -- Member 2 never runs: its place is taken by the spec.
+    -- Member 2 never runs, so that the spec can impersonate it.
     cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
     cluster:start(1)
     socket = cluster:greet(1, 2)
@@ -28,7 +28,8 @@ describe("a connection that greets as a member", function ()
   end
 
   local function is_dropped(bytes, code)
-    -- What comes before its incarnation is durable is not read at all.
+    -- Send repeatedly, because the member ignores a peer's messages until it
+    -- has durably stored the peer's incarnation.
     cluster:wait("the end of the connection", function ()
       probe.socket_send(socket, bytes)
       return probe.socket_receive(socket, 20) == ""

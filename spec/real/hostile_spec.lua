@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Enemies at a live port, while a normal client's writes go on.
+-- Sends hostile input to a running member while a normal client keeps writing.
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.helper"
@@ -41,7 +41,7 @@ describe("a live port", function ()
     return tonumber(text:match "VmRSS:%s+(%d+)")
   end
 
-  -- Inputs first … last, as many on one connection as it takes.
+  -- Sends the inputs 'first' to 'last', reconnecting when necessary.
   local function attack(first, last)
     local socket, said
     for i = first, last do
@@ -49,7 +49,8 @@ describe("a live port", function ()
         socket = assert(probe.socket_connect(cluster.host, PORT))
         said = 0
       end
-      -- Input n of a seed is reached through those before it.
+      -- Keep n small, because generating a seed's nth input generates all
+      -- earlier ones.
       local taken = probe.socket_send(socket,
         probe.hostile_input(helper.seed * 1000003 + i, 1 + i % 20))
       said = said + 1
@@ -68,7 +69,7 @@ describe("a live port", function ()
     start {}
     local client = cluster:client()
     local term = cluster:status(1).term
-    attack(1, 1000) -- what is kept for reuse has its size after it
+    attack(1, 1000) -- warm up, so that reused buffers reach their final size
     local before = memory_kib()
     for i = 1001, count, 50 do
       attack(i, i + 49)

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Three hosts with addresses of their own: network namespaces around a bridge
--- in a fourth. What starts the members are the command lines of docs/deploy.
+-- Runs the command lines of docs/deploy on three simulated hosts. Each host is
+-- a network namespace, and a bridge in a fourth namespace connects them.
 --
--- Rule: nothing is made in the namespace of this process; all that was made
--- has one prefix and is gone in the end.
+-- The spec creates nothing in its own namespace. Everything that it creates has
+-- a common name prefix and is removed at the end.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -18,7 +18,8 @@ local function read(path)
   return text
 end
 
--- Where each member finds the words that luaraft is called with.
+-- For each member: a deployment file, and a pattern that extracts the arguments
+-- of luaraft from it.
 local COMMANDS = {
   { "docs/deploy/luaraft@.service",
     "\nExecStart=/usr/local/bin/luaraft ([^\n]+)\n" },
@@ -52,7 +53,7 @@ describe("docs/deploy.md #once", function ()
     assert.equal(0, code, out)
   end
 
-  -- Why there are no namespaces here; nil: there are.
+  -- Returns the reason why network namespaces are unavailable, or nil.
   local function obstacle()
     if Cluster.sh "test $(id -u) = 0" ~= 0 then
       return "network namespaces need root"
@@ -77,7 +78,7 @@ describe("docs/deploy.md #once", function ()
     end
   end
 
-  -- Runs commands on a host, where luaraft is the checkout's.
+  -- Runs commands on a host, using the luaraft of this checkout.
   local function on(id, commands)
     local path = ("%s/%d.sh"):format(dir, id)
     local file = assert(io.open(path, "w"))
@@ -94,7 +95,7 @@ describe("docs/deploy.md #once", function ()
     assert.equal(0, code, out)
   end
 
-  -- What the members say of themselves to one host, by id.
+  -- Runs luaraft status on one host, and returns the statuses by member id.
   local function status(id)
     local _, out = on(id, "luaraft status --json --timeout 2s --tls $tls"
       .. " --to 10.0.0.1:7101,10.0.0.2:7101,10.0.0.3:7101")

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Real members become idle, and replace a leader that is stopped then.
--- spec/sim/idle_spec.lua counts their messages and checks the times.
+-- An idle cluster of real members must replace a leader that stops.
+-- spec/sim/idle_spec.lua checks the message counts and the timing.
 
 local Cluster = require "spec.real.cluster"
 

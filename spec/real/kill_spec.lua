@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- SIGKILL under load. SIGKILL alone keeps the page cache and proves nothing:
--- the members hold back what they have not synced (core/fault/fs.h), so that a
--- kill is a loss of power.
+-- Kills members with SIGKILL under load. The page cache would normally preserve
+-- unsynced writes, so the members buffer them in memory (core/fault/fs.h). A
+-- kill then has the effect of a power loss.
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.helper"
@@ -11,7 +11,8 @@ local raft = require "raft"
 local OUTSTANDING = 16
 local BUGS = "build/bugs/lua-5.4"
 
--- Writers that keep some calls under way and remember what was acknowledged.
+-- Creates writers that keep several calls in flight and record the acknowledged
+-- writes.
 local function new_load(cluster)
   local load = { next = 1, acknowledged = {}, count = 0, under_way = 0,
     client = cluster:client { deadline = "20s" } }
@@ -36,7 +37,7 @@ local function new_load(cluster)
   return load
 end
 
--- Turns until 'more' further writes are acknowledged.
+-- Runs the writers until 'more' additional writes are acknowledged.
 local function work(cluster, load, more)
   local goal = load.count + more
   cluster:wait(more .. " more acknowledged writes", function ()
@@ -57,14 +58,14 @@ end
 
 local function kill_round(cluster, load, draw)
   work(cluster, load, 5 + draw(60))
-  local which = draw(4) -- 0: all of them
+  local which = draw(4) -- 0 selects all members
   local first = which == 0 and 1 or which
   local last = which == 0 and cluster.count or which
   for id = first, last do
     cluster:kill(id)
   end
   if which ~= 0 and draw(2) == 0 then
-    work(cluster, load, draw(20)) -- the others go on
+    work(cluster, load, draw(20)) -- the other members keep serving
   end
   for id = first, last do
     cluster:wait_end(id)
@@ -146,7 +147,8 @@ describe("SIGKILL at random moments under load", function ()
     survive(helper.full and 100 or 3, true)
   end)
 
-  -- Its members are of the build with bugs, which is made for Lua 5.4.
+  -- The next spec needs the build of scripts/bugs, which exists only for Lua
+  -- 5.4.
   local module = _VERSION == "Lua 5.4" and io.open(BUGS .. "/raft/core.so")
   local it_with_bugs = module and it or function () end
   if module then

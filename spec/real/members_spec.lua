@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Real members come and go through the command.
+-- Adds and removes real members with the luaraft command.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -17,7 +17,8 @@ describe("luaraft members #once", function ()
     return { all[first], all[last] }
   end
 
-  -- Returns the leader, which stays unless the spec gives options of members.
+  -- Starts a cluster and returns its leader. Without 'given', the leader is
+  -- stable.
   local function new(count, given)
     local member = given or {}
     member.machine = "raft.kv"
@@ -31,7 +32,7 @@ describe("luaraft members #once", function ()
     return cluster.host .. ":" .. 7100 + id
   end
 
-  -- The directory of a further member, and its process.
+  -- Creates the directory of an additional member and starts its process.
   local function join(id)
     local told
     cluster:wait("something to be committed", function ()
@@ -50,7 +51,7 @@ describe("luaraft members #once", function ()
     return ok and now or nil
   end
 
-  -- Who leads now, as one of these says.
+  -- Returns the current leader according to one of the members in 'ids'.
   local function leader_of(ids)
     return cluster:wait("a leader", function ()
       for _, id in ipairs(ids) do
@@ -116,13 +117,14 @@ describe("luaraft members #once", function ()
       .. "cluster", cluster:log_of(leader), 1, true)
     assert.equal(1, write(rest, 2))
     assert.same(rest, voters(leader_of(rest)))
-    -- Served again, it is told again.
+    -- After a restart, the member learns again that it was removed.
     code, out, err = luaraft("serve raft.kv --log json --dir %s --listen %s",
       cluster:dir_of(leader), at(leader))
     assert.same({ 5, "" }, { code, out })
     assert.matches("luaraft serve: this member, %d, was removed from the "
       .. "cluster, says member %d+ at [%d.:]+ %(removed%)\n$", err)
-    -- As it always was, too, though its log has no address for it any more.
+    -- The removal is also reported without --listen, although the configuration
+    -- no longer contains the member's address.
     code, out, err = luaraft("serve raft.kv --log json --dir %s",
       cluster:dir_of(leader))
     assert.same({ 5, "" }, { code, out })
@@ -173,7 +175,7 @@ describe("luaraft members #once", function ()
     local following = leader_of(rest)
     assert.same({ 0, "true\n", "" }, { luaraft("step-down --dir %s",
       cluster:dir_of(following)) })
-    -- A leader gives everybody an election timeout to answer.
+    -- The leader considers a member unreachable only after an election timeout.
     cluster:wait("the heir to be missed", function ()
       code, _, err = luaraft("transfer --dir %s --to %d",
         cluster:dir_of(leader_of(rest)), heir)
@@ -209,7 +211,7 @@ describe("luaraft members #once", function ()
       .. "voters, got one of member 9 (invalid)\n" }, { code, err })
   end)
 
-  -- A frozen one answers nobody, and the leader has not noticed yet: the long
+  -- The transfer target is paused, and the leader has not noticed yet. The long
   -- election timeout gives the command time to start.
   it("goes on leading when the heir does not take over in time", function ()
     local leader = new(3, { election_timeout = "2s" })
@@ -308,7 +310,8 @@ describe("luaraft members #once", function ()
       cluster:wait("the change to begin", function ()
         return seen(leader).changing
       end)
-      before.index = seen(leader).index -- 5 is a learner, and that is all
+      -- The only change is that member 5 is now a learner.
+      before.index = seen(leader).index
       refused("another change is under way, try again later", "busy",
         admin:set { voters = { 1, 2 } })
     end)
@@ -345,7 +348,7 @@ describe("luaraft members #once", function ()
       .. "above 4, got 4 (invalid)\n" }, pick(1, 3, luaraft(
         "join --id 4 --dir %s/again --to %s", cluster.dir, at(leader))))
     assert.equal(1, (Cluster.sh("test -e " .. cluster.dir .. "/again")))
-    -- Number 5 is not there, and so it never catches up.
+    -- Member 5 is not running, so it never catches up.
     Cluster.sh(("{ %s members --dir %s --timeout 60s --voters 1,2,3,5=%s; }"
       .. " > %s/busy 2>&1 &"):format(Cluster.COMMAND,
         cluster:dir_of(leader), at(5), cluster.dir))
@@ -365,7 +368,7 @@ describe("luaraft members #once", function ()
   it("says that nobody runs in a directory only where that is so", function ()
     new(1)
     local dir = cluster:dir_of(1)
-    -- Root may enter everything, unless it gives that up.
+    -- Root ignores file permissions unless it drops CAP_DAC_OVERRIDE.
     local as_owner = select(2, Cluster.sh "id -u") == "0\n"
       and "setpriv --bounding-set=-dac_override --inh-caps=-dac_override "
       or ""
@@ -377,7 +380,8 @@ describe("luaraft members #once", function ()
     local codes = {}
     cluster:wait("a full queue", function ()
       local _, _, code = raft.core.ask(dir, "members", "\144", 1e3)
-      if code then -- it answers until the signal has stopped all threads
+      -- The member answers until the signal has stopped all its threads.
+      if code then
         codes[code] = true
       end
       return codes.overloaded

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Addresses with names, and a name server that never answers: the system's
--- resolver asks it for seconds. Needs root, for a network without anybody.
+-- Tests host names, including a name server that never answers and so blocks
+-- the resolver for seconds. Needs root to create an isolated network namespace.
 
 local Cluster = require "spec.real.cluster"
 
@@ -24,7 +24,7 @@ local CLOSE = [[
   print("closed in", now() - began)
 ]]
 
--- A program that has a Lua state for a while, and goes on without it.
+-- A program that closes its Lua state and then keeps running.
 local HOST = [[
 import ctypes, os, sys, time
 lua = ctypes.CDLL(sys.argv[1], ctypes.RTLD_GLOBAL)
@@ -42,7 +42,7 @@ while threads() > 1:
 print("went on")
 ]]
 
--- A sanitizer's runtime, in LD_PRELOAD, is for Lua alone.
+-- Only Lua may load the sanitizer runtime that LD_PRELOAD names.
 local ALONE = [[cd %s && env -u LD_PRELOAD runtime="$LD_PRELOAD" DIR=$PWD \
   unshare -m -n sh -e -c '
     mount --bind names /etc/resolv.conf
@@ -101,7 +101,7 @@ describe("a name that is being looked up", function ()
     assert(file:close())
   end
 
-  -- What 'command' says where a name server takes 'seconds' to say nothing.
+  -- Returns the output of 'command' when DNS lookups time out after 'seconds'.
   local function run(command, seconds)
     dir = Cluster.folder()
     finally(function () Cluster.sh("rm -r " .. dir) end)

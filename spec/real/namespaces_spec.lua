@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft chaos --namespaces: members whose hosts are cut off, as TCP sees it.
+-- Tests luaraft chaos --namespaces, which partitions members at the network
+-- level.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 
--- Why there are no namespaces here; nil: there are.
+-- Returns the reason why network namespaces are unavailable, or nil.
 local function obstacle()
   if Cluster.sh "test $(id -u) = 0" ~= 0 then
     return "network namespaces need root"
@@ -22,8 +23,9 @@ describe("luaraft chaos --namespaces #once", function ()
   local runs
   local why = obstacle()
 
-  -- How often something stands in what a command says on a host: what a
-  -- scenario may not read, an exit code tells.
+  -- The module "count" counts a pattern in the output of a command on a host.
+  -- It passes the count as an exit code, because a scenario cannot read the
+  -- output.
   before_each(function ()
     runs = Runs.new()
     runs:write("count", [[
@@ -164,7 +166,8 @@ end }
   it_with_namespaces("removes what others left that have ended", function ()
     local alive = Cluster.sh "sh -c 'exit 0'" == 0
       and select(2, Cluster.sh "echo $PPID"):match "%d+"
-    local dead = 4194304 + math.random(1000000) -- beyond all that run
+    -- Above the largest possible pid.
+    local dead = 4194304 + math.random(1000000)
     for _, number in ipairs { alive, dead } do
       Cluster.sh(("ip netns add luaraft-%s-9"):format(number))
     end

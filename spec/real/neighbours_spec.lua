@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Clients that know nothing of luaraft but docs/protocol.md: the examples,
--- each against three members, one of them without a process.
+-- Runs the example clients, which rely only on docs/protocol.md, against three
+-- members of which one is down.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 
 local MSGPACK = "build/npm" -- where npm puts the package of client.mjs
 
--- A sanitizer of ours is not for the programs of others.
+-- Third-party programs must not load the sanitizer runtime.
 local UNLOADED = "unset LD_PRELOAD\n"
 
 local function has(program)
@@ -79,7 +79,7 @@ describe("a client from elsewhere #once", function ()
     local gone = leader % 3 + 1
     cluster:kill(gone)
     cluster:wait_end(gone)
-    -- First one without a process, then one that does not lead.
+    -- The client tries the stopped member first, and then a follower.
     addresses = { cluster.addresses[gone], cluster.addresses[gone % 3 + 1],
       cluster.addresses[leader] }
     if gone % 3 + 1 == leader then

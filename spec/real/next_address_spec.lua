@@ -17,7 +17,7 @@ describe("a member that greeted with another address", function ()
     hello = probe.greeting_encode { role = "member", protocol = 1,
       features = 0, group = 0, cluster = status.cluster, member = 2,
       incarnation = 77, machine_hash = 0, vm = status.vm, bulk = false }
-    -- One more pair at the end of the map in [2, "hello", [map]].
+    -- Append a key and value to the map in [2, "hello", [map]].
     local other = cluster.host .. ":7103"
     hello = hello:gsub("(hello\145)(.)", function (head, map)
       return head .. string.char(map:byte() + 1)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Three nodes and a client in one process: every thread of core/uv at once,
--- also for the sanitizer of races, under which no shell runs.
+-- Runs three nodes and a client in one process, which exercises all threads of
+-- core/uv. No shell is started, so this also runs under ThreadSanitizer.
 
 local host_of = require("spec.real.cluster").host
 local raft = require "raft"

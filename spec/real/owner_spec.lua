@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Whose process the other end of a connection is.
+-- Tests finding the owner of the process at the other end of a connection.
 
 local owner = require "raft.chaos.service.owner"
 local wire = require "raft.chaos.service.wire"

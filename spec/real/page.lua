@@ -8,8 +8,9 @@ local workshop = require "spec.workshop"
 
 local page = {}
 
--- The command luaraft. It runs in the checkout, where pages find machines, and
--- is a program, so that the process of a job is the member itself.
+-- A wrapper that runs luaraft in the checkout, where the manual's machine files
+-- are. It is a script rather than a shell function, so that the pid of a
+-- background job is the member's pid.
 local SHIM = [[
 #!/bin/sh
 dir=$PWD
@@ -57,7 +58,8 @@ end
 function page.run(commands)
   local dir = Cluster.folder()
   workshop.write(SHIM, dir .. "/luaraft")
-  -- The next command has to know of a member that starts in the background.
+  -- After starting a member in the background, wait until it is listed in
+  -- "served".
   workshop.write(commands:gsub("(luaraft serve [^&]* &)\n",
     '%1\nuntil grep -q "^$! " served; do sleep 0.01; done\n'), dir .. "/page")
   local code, out = Cluster.sh(RUN:format(Cluster.COMMAND:match "%S+", dir))

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The commands on the pages about members, a lost majority, reads, snapshots
--- and machines do what they say, one after the other, in a folder of their own.
+-- Runs the commands of the manual pages on members, a lost majority, reads,
+-- snapshots and machines. Each page runs in its own folder.
 
 local page = require "spec.real.page"
 
@@ -14,7 +14,7 @@ describe("the commands of #once", function ()
     local code, out = run "docs/membership.md"
     assert.equal(0, code, out)
     assert.truthy(out:find('{"leader":4}', 1, true), out)
-    assert.matches("\n1\n", out) -- what was asked for last
+    assert.matches("\n1\n", out) -- the result of the last query
   end)
 
   it("docs/machines.md keep a database", function ()

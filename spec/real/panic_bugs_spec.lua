@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A failed assertion stops one member, with a line that names it, and its
--- process says so. The assertion is provoked with a bug of the bug build: an
--- AppendEntries that agrees cuts the whole log, the configuration included.
+-- A failed assertion must stop the member with a message that names the
+-- assertion. The spec triggers one with a bug from spec/bugs, which makes a
+-- matching AppendEntries truncate the whole log, including the configuration.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"

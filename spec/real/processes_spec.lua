@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Three processes: an election, writes, a restart, the data.
+-- Three member processes elect a leader, accept writes and keep them across a
+-- restart.
 
 local cluster_of = require("spec.real.cluster").new
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Each kind of read, of real members through the command; leases turned on and
--- off; bounds that cannot be kept; and how soon a dead leader is followed.
+-- Tests reads on real members through the luaraft command: each kind of read,
+-- switching leases on and off, unsatisfiable age limits, and failover.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -45,11 +45,11 @@ describe("luaraft query --read #once", function ()
       assert.same({ 0, "7\n", "" },
         { query(cluster.addresses, "--read " .. kind) })
     end
-    -- Leases are off: it was answered, by asking.
+    -- Leases are off, so the lease read fell back to a heartbeat round.
     local row = status(leader)
     assert.same({ 1, 0, false, 0 }, { row.reads_lease_missed,
       row.reads_lease, row.has_lease, row.lease_us })
-    -- A follower alone serves what followers may.
+    -- A follower read is served by the follower that receives it.
     local before = status(follower).reads_follower
     assert.same({ 0, "7\n", "" }, { query(other, "--read follower") })
     assert.equal(before + 1, status(follower).reads_follower)
@@ -107,8 +107,10 @@ describe("luaraft query --read #once", function ()
       cluster:dir_of(follower))
     assert.equal(1, code)
     assert.matches("not_leader", err, 1, true)
-    -- A member that is alone knows no leader soon, and no bound then.
-    for _, id in ipairs { follower % 3 + 1, leader } do -- so it is not elected
+    -- The last running member soon has no leader, and then cannot bound the age
+    -- of its data.
+    -- Kill the leader last, so that no election can succeed.
+    for _, id in ipairs { follower % 3 + 1, leader } do
       cluster:kill(id)
       cluster:wait_end(id)
     end

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Real members whose majority is lost for ever, and the command that goes on
--- with one of them.
+-- Tests luaraft recover on real members that have permanently lost their
+-- majority.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -43,7 +43,8 @@ describe("luaraft recover #once", function ()
       .. " && cksum $(ls)"))
   end
 
-  -- One that is made of a member's directory, and takes its place.
+  -- Recovers a member's directory, and replaces it with the recovered
+  -- directory.
   local function recover(id, lost)
     local code, out, err = luaraft("recover --dir %s --into %s.new --lost %s"
       .. " --accept-loss", cluster:dir_of(id), cluster:dir_of(id),
@@ -89,7 +90,7 @@ describe("luaraft recover #once", function ()
     Cluster.sh(("rm -rf %s; mv %s %s.old"):format(cluster:dir_of(lost[1]),
       cluster:dir_of(lost[2]), cluster:dir_of(lost[2])))
     local before = sum(leader)
-    -- Looking changes nothing, and says what to do.
+    -- Without --into, recover changes nothing and prints the next step.
     local code, out, err = luaraft("recover --dir %s",
       cluster:dir_of(leader))
     assert.same({ 0, "" }, { code, err })
@@ -105,7 +106,7 @@ describe("luaraft recover #once", function ()
       .. '"term":%d+}\n$', out)
     assert.equal(before, sum(leader))
     local new_cluster = out:match '"cluster":"(%x+)"'
-    -- Who comes back with an old directory is refused, and says why.
+    -- A member that restarts with an old directory is refused and reports why.
     Cluster.sh(("mv %s %s.was; mv %s.new %s; mv %s.old %s"):format(
       cluster:dir_of(leader), cluster:dir_of(leader),
       cluster:dir_of(leader), cluster:dir_of(leader),
@@ -117,7 +118,8 @@ describe("luaraft recover #once", function ()
         { deadline = "20s" })
       assert.same({ true, i }, { ok, value })
     end
-    -- Another survivor would be another cluster.
+    -- Recovering a second survivor is refused, because it would create a second
+    -- cluster.
     code, out, err = recover(lost[2], { leader, lost[1] })
     assert.same({ 1, "" }, { code, out })
     assert.equal(("luaraft recover: cluster %s answers at %s, and was already "

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Wrong input at the doors of a real member: one clear line, and an exit code
--- that is not 0.
+-- Invalid input to a real member must give a one-line error and a non-zero exit
+-- code.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -18,7 +18,7 @@ describe("luaraft init and serve", function ()
     return folder .. "/" .. name
   end
 
-  -- One run of the command: its exit code and its lines.
+  -- Runs luaraft. Returns its exit code and its output lines.
   local function luaraft(...)
     local code, text = Cluster.sh(table.concat({ LUA, "scripts/luaraft", ... },
       " ") .. " < /dev/null")
@@ -29,7 +29,8 @@ describe("luaraft init and serve", function ()
     return code, lines
   end
 
-  -- The last line has the text; nothing but log lines comes before it.
+  -- Asserts that the last output line contains 'text', and that all earlier
+  -- lines are log records.
   local function refuses(expected_code, text, ...)
     local code, lines = luaraft(...)
     local last = lines[#lines] or ""
@@ -189,7 +190,7 @@ describe("raft.node", function ()
     assert.equal(7, status.id)
     assert.equal(16, #status.state_hash)
     assert.equal(24, #status.turn_us)
-    assert(node:step()) -- what was told before it said that it leads
+    assert(node:step()) -- delivers the log records of the election
     assert.truthy(table.concat(told, "\n"):find("to=leader", 1, true))
     assert.is_number(node:fd())
     node:close()

@@ -46,7 +46,8 @@ describe("a real member with an older copy of its directory", function ()
     copy(restored)
     cluster:start(restored)
     cluster:ready()
-    set "between" -- so the other follower has stored what the greeting said
+    -- Ensures that the other follower has stored the greeting's log position.
+    set "between"
     cluster:ready()
     stop(other)
     set "new"
@@ -93,7 +94,8 @@ describe("a real member with an older copy of its directory", function ()
     assert.equal(1, cluster:exit_code(restored))
     cluster:wait_end(restored)
 
-    -- The copy has promised nothing, so the right directory is still good.
+    -- The old copy acknowledged nothing, so the current directory is still
+    -- usable.
     cluster.sh(("rm -r %s; mv %s %s"):format(cluster:dir_of(restored), right,
       cluster:dir_of(restored)))
     cluster:start(restored)

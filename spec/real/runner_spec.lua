@@ -7,8 +7,9 @@ local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
 
 describe("the runner #tsan", function ()
-  -- On a busy computer any job can be long, and may then move later jobs to the
-  -- worker's thread. So the threads have to be right once, the jobs always.
+  -- On a busy computer any job can be slow, which moves later jobs to the
+  -- worker's thread. So every attempt must complete the right jobs, but only
+  -- one attempt must also run them on the expected threads.
   local function assert_order(pattern, first, second)
     local order
     for _ = 1, 200 do

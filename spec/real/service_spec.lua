@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Services that are not ours, under luaraft chaos: what Redis loses, what etcd
--- keeps, and how a driver is made.
+-- Runs third-party services under luaraft chaos: Redis, which loses writes,
+-- etcd, which does not, and services with custom drivers.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
@@ -70,7 +70,8 @@ return raft.scenario { nodes = 3, driver = "redis", duration = "1s",
     assert.truthy(said:find("faults: [kp]"), said)
   end)
 
-  -- Who is cut off: nobody hears it, it hears nobody; clients reach all.
+  -- An isolated member exchanges no messages with its peers, but clients can
+  -- still reach every member.
   local CUT_OFF = [[
 return raft.scenario { nodes = 3, driver = "etcd", run = function(cluster)
   local function own(id)
@@ -110,7 +111,8 @@ end }
     assert.equal(0, code, said)
   end)
 
-  -- The driver of docs/chaos.md, of a server in a few lines of Lua.
+  -- Uses the example driver of docs/chaos.md with a small server written in
+  -- Lua.
   it("runs a driver of the user's own, as the page has it", function ()
     local file = assert(io.open("docs/chaos.md", "rb"))
     local page = file:read "*a"
@@ -153,7 +155,8 @@ end
     assert.is_true(tonumber(said:match "(%d+) operations") > 50, said)
   end)
 
-  -- It listens late, and takes writes and answers reads once it was told to.
+  -- This server listens only after a delay, and serves writes and reads only
+  -- after it is instructed to.
   local LATE = [[
 local socket = require "socket"
 socket.sleep(0.5)
@@ -217,7 +220,8 @@ end }
     assert.equal(0, code, said)
   end)
 
-  -- A name for a process that nobody else has; and whether there is one.
+  -- Returns a unique sleep duration that identifies a process, and a function
+  -- that checks whether that process exists.
   local function new_sleep()
     local seconds = 1000000 + math.random(8000000)
     return seconds, function()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The session of a client that writes seldom, and of one that ends.
+-- Tests the sessions of clients that write rarely or that exit.
 
 local Cluster = require "spec.real.cluster"
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Others that vanish without a word, and names instead of numbers.
+-- Tests peers that disappear without closing their connections, and host names.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
@@ -45,7 +45,7 @@ describe("a real member", function ()
         local socket = probe.socket_accept(listener, milliseconds)
         return socket and probe.socket_close(socket) or socket ~= nil
       end
-      for _ = 1, 8 do -- then a pause takes half a second at least
+      for _ = 1, 8 do -- raises the reconnect delay to at least half a second
         assert.is_true(hang_up(60000))
       end
       local in_time = 0
@@ -62,7 +62,7 @@ describe("a real member", function ()
     cluster:start(1)
     cluster:leader()
     local socket = assert(probe.socket_connect(cluster.host, 7101))
-    assert(probe.socket_send(socket, "\147\2")) -- and then nothing
+    assert(probe.socket_send(socket, "\147\2")) -- an incomplete message
     assert.equal("", probe.socket_receive(socket, 20000))
     probe.socket_close(socket)
   end)

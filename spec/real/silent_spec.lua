@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.client and servers that accept connections and never say a word, as a
--- process that is stopped, or a computer that is gone.
+-- Tests raft.client against servers that accept connections but never respond,
+-- like a stopped process or a crashed computer.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
@@ -71,7 +71,7 @@ describe("a client of a server that never answers", function ()
     repeat
       bytes = probe.socket_receive(first, 1000)
     until not bytes or bytes == ""
-    assert.equal("", bytes) -- the client has ended it
+    assert.equal("", bytes) -- the client has closed the connection
     probe.socket_close(first)
     probe.socket_close(second)
   end)

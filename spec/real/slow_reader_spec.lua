@@ -6,8 +6,8 @@ local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
 local probe = require "raft.probe"
 
-local PORT = 7101 -- of member 1
-local ANSWERS, SIZE = 5, 1000000 -- more than sockets hold
+local PORT = 7101 -- the port of member 1
+local ANSWERS, SIZE = 5, 1000000 -- more than socket buffers hold
 
 local function request(id, method, params)
   return (select(2, assert(core.encode { 0, id, method, params })))

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A big state, and big sessions: written, sent, installed and restored, while
--- the engine's loop goes on. RAFT_FULL: of 1 GiB.
+-- A large state and large sessions are written, sent, installed and restored
+-- without stalling the event loop. With RAFT_FULL, the state has 1 GiB.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -11,7 +11,7 @@ local MIB = IS_FULL and 1024 or 32
 local RESULT = 1000000 -- bytes that a session keeps
 local SESSIONS = 60
 
--- A GiB may take its time.
+-- Waits longer than usual, because installing 1 GiB is slow.
 local function await_installed(cluster, id)
   local function is_there()
     local status = cluster:status(id)
@@ -23,23 +23,22 @@ local function await_installed(cluster, id)
   cluster:wait("the snapshot to be installed", is_there)
 end
 
--- What half of all results costs of the processor, copied once, here and under
--- the load that there is: no turn may take as long. One that does no more than
--- its part takes less than a tenth of that.
+-- Measures the CPU time for copying half of all results under the current load.
+-- This is the limit for one event loop iteration. A correct iteration takes
+-- less than a tenth of the limit.
 local function much_ms()
   local longest = 0
   for _ = 1, 3 do
     local from = os.clock()
-    assert(("v"):rep(SESSIONS * RESULT / 4)) -- it is copied twice
+    assert(("v"):rep(SESSIONS * RESULT / 4)) -- string.rep copies the data twice
     longest = math.max(longest, (os.clock() - from) * 1000)
   end
   return longest
 end
 
--- The longest turns since the process began, in milliseconds. What counts is
--- processor time, beside what other work takes of it: others run here, too,
--- and make every turn longer, and dearer. One that took too much is added to
--- 'long'.
+-- Reports a member's longest event loop iterations in milliseconds, and adds
+-- any that exceed the limit to 'long'. The limit applies to CPU time and is
+-- relative, because other processes slow down every iteration.
 local function reported(cluster, long, what, id)
   local status = cluster:wait("a status", function ()
     return cluster:status(id)
@@ -53,7 +52,7 @@ local function reported(cluster, long, what, id)
   return status
 end
 
--- A big state, and results that sessions keep. @return their clients
+-- Builds a large state and sessions with large results. @return their clients
 local function fill(cluster, client)
   local clients = {}
   for i = 1, MIB / 4 do
@@ -67,7 +66,7 @@ local function fill(cluster, client)
   return clients
 end
 
--- Turns are counted from a process' beginning: what follows is told apart.
+-- Restarts a member, which resets its event loop statistics for the next phase.
 local function restart(cluster, id)
   cluster:kill(id)
   cluster:wait_end(id)
@@ -81,8 +80,8 @@ local function await_applied(cluster, id)
   end)
 end
 
--- From a cluster without state to one of which every member has restored it.
--- @return the turns that took too much
+-- Fills an empty cluster, and makes every member restore the state.
+-- @return the event loop iterations that took too long
 local function run(cluster)
   local long = {}
   cluster:start_all()
@@ -113,7 +112,7 @@ local function run(cluster)
   end
   cluster:start(away)
   await_installed(cluster, away)
-  -- Who led then hears of it a little later.
+  -- The sender learns a little later that the snapshot was installed.
   cluster:wait("one to have sent it", function ()
     local sent = 0
     for _, id in ipairs(ids) do
@@ -126,7 +125,7 @@ local function run(cluster)
     report("sent by " .. id, id)
   end
   report("installed", away)
-  -- Whoever has it restores it, and nobody else led meanwhile.
+  -- Each member restores the snapshot when it restarts.
   assert.equal(16 * MIB, (select(2, client:query "count")))
   for _, id in ipairs(ids) do
     restart(cluster, id)
@@ -144,10 +143,9 @@ local function run(cluster)
 end
 
 describe("a snapshot of " .. MIB .. " MiB #once", function ()
-  -- A virtual machine that stands still counts that as processor time: a loop
-  -- that only reads the clock then sees 100 ms go by at once. So a long turn is
-  -- looked for again. What stalls only now and then is not found here; each
-  -- figure is printed.
+  -- A paused virtual machine counts the pause, often 100 ms, as CPU time. The
+  -- spec therefore repeats a run that had a long iteration. This can hide rare
+  -- stalls, so every measurement is printed.
   it("stalls no engine's loop", function ()
     local cluster, long
     finally(function () cluster:close() end)

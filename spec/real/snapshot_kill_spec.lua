@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Real members are killed while a snapshot is written, sent, received and
--- installed, and a file of one is damaged.
+-- Kills real members while a snapshot is written, sent, received or installed,
+-- and damages a snapshot file.
 
 local Cluster = require "spec.real.cluster"
 
@@ -48,7 +48,8 @@ describe("real snapshots #once", function ()
     return cluster:wait(pattern, function () return has(id, pattern) end)
   end
 
-  -- And the log has no beginning any more: who needs it needs the snapshot.
+  -- Takes a snapshot and waits for compaction, so that a lagging member needs
+  -- the snapshot.
   local function take_for_good(id)
     take(id)
     cluster:wait("the log's beginning to go", function ()
@@ -89,7 +90,8 @@ describe("real snapshots #once", function ()
         take(id)
       end
     end
-    -- While it receives; then its sender; then while it installs.
+    -- Kill the receiver during the transfer, then the sender, and then the
+    -- receiver during the installation.
     cluster:start(away)
     await(away, "snapshot%-new")
     kill(away)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Snapshots of real members, asked for through the command: started from,
--- sent, joined with.
+-- Tests luaraft snapshot on real members, and the use of its snapshots for
+-- restarting, catching up and joining.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -38,7 +38,7 @@ describe("luaraft snapshot #once", function ()
     return luaraft("snapshot %s", cluster:dir_of(id))
   end
 
-  -- Asks for one; its index.
+  -- Requests a snapshot and returns its index.
   local function taken(id)
     local code, out, err = snapshot(id)
     assert.same({ 0, "" }, { code, err })
@@ -106,7 +106,7 @@ describe("luaraft snapshot #once", function ()
     assert.equal(1, rows[4].snapshots_installed)
     assert.is_true(rows[4].log_base > 10)
     assert.equal(1, cluster:status(leader).bulk_links_up)
-    -- Who came that way can bring others.
+    -- A member that joined by snapshot can in turn serve a join.
     assert.equal(0, (luaraft("join --id 5 --dir %s --to %s",
       cluster:dir_of(5), at)))
   end)

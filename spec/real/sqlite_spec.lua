@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A replicated SQL database on real members: killed, restarted, joined. Each
--- has its database in a file, where the index of the last command is; what is
--- counted there must be what was acknowledged.
+-- Tests a replicated SQL database while real members are killed, restarted and
+-- added. Each member's database file also stores the last applied index. The
+-- counter in the database must equal the number of acknowledged commands.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -41,7 +41,7 @@ describe("sqlite: real members", function ()
     cluster:ready()
   end
 
-  -- What Debian's sqlite3 finds in the file of a member that has ended.
+  -- Reads the database file of a stopped member directly with SQLite.
   local function dump(id)
     local env = require("luasql.sqlite3").sqlite3()
     local connection = assert(env:connect(file_of(id)))
@@ -71,8 +71,8 @@ describe("sqlite: real members", function ()
     end
   end
 
-  -- Adds to the count and to the table, in one transaction; again, it would
-  -- add again.
+  -- Each command increments the counter and inserts a row in one transaction,
+  -- so a command applied twice would be noticed.
   local function add(client, first, last)
     for k = first, last do
       local ok, message = client:propose { { "UPDATE count SET n = n + 1" },
@@ -109,7 +109,8 @@ describe("sqlite: real members", function ()
     end
     start_all()
     local ok, message, code = pending:wait()
-    -- Where the database is ahead of who remembers results, none is known.
+    -- The result is lost if the database is ahead of the restored session
+    -- table.
     assert(ok or code == "result_lost", message)
     assert.equal(61, count_of(client))
     client:close()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A leader whose machine does not come back hands over to one whose does.
+-- A leader whose state machine hangs transfers leadership to a healthy member.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"

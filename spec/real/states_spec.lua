@@ -16,7 +16,8 @@ describe("real: states of members", function()
     end)
   end
 
-  -- Makes snapshots due until 'holds' is true: a busy member skips one.
+  -- Writes to trigger snapshots until holds() is true. One snapshot may not
+  -- suffice, because a busy member can skip it.
   local function write_until(what, holds)
     cluster:wait(what, function()
       return holds() or not assert(client:propose(("x"):rep(1000)))
@@ -184,8 +185,9 @@ describe("real: states of members", function()
 
     assert(client:propose "delete")
     await_agreement()
-    await_agreement() -- so the snapshot before is durable
-    restart(third) -- its state is equal, but has another form now
+    await_agreement() -- ensures that the previous snapshot is durable
+    -- The restored state is equal, but is represented differently.
+    restart(third)
     write_until("a difference in form", function()
       return differing(third) == 2
     end)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What members say of themselves: luaraft status and luaraft metrics, and the
--- same of a node in this process.
+-- Tests luaraft status and luaraft metrics, and the corresponding methods of a
+-- node in this process.
 
 local Cluster = require "spec.real.cluster"
 local exposition = require "spec.exposition"
@@ -12,7 +12,7 @@ local raft = require "raft"
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 local LIMITS = { snapshot_bytes = "4KiB", entry_bytes = "16KiB" }
 
--- Every key of every member; docs/inspect.md says what they are.
+-- The keys that every status must have, taken from docs/inspect.md.
 local KEYS = {}
 local page = assert(io.open "docs/inspect.md")
 for line in page:read "*a":match "\n## Status\n.-\n## ":gmatch "[^\n]+" do
@@ -21,7 +21,7 @@ for line in page:read "*a":match "\n## Status\n.-\n## ":gmatch "[^\n]+" do
   end
 end
 page:close()
--- Only when there is something to be said.
+-- These keys are optional.
 local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   machine_version_pending = true, upgrade = true, upgrade_trouble = true,
   certificate_expires = true, authority_expires = true, tls_connections = true,
@@ -172,7 +172,7 @@ describe("what members say of themselves #once", function ()
       for id = 1, 3 do
         local member = { member = tostring(id) }
         assert.is_true(exposition.value(read, "raft_term", member) >= 2)
-        -- One that has started again may have had nothing to write.
+        -- The restarted member may not have synced anything yet.
         assert.is_true(exposition.value(read,
           "raft_sync_duration_seconds_count", member)
           > (id == leader % 3 + 1 and -1 or 0))
@@ -185,7 +185,7 @@ describe("what members say of themselves #once", function ()
 
   it("metrics go into a file as a whole, again and again", function ()
     local path = cluster.dir .. "/raft.prom"
-    -- The first text goes away; the second run of the loop writes it again.
+    -- Remove the metrics file once, to check that --every writes it again.
     local code, text = Cluster.sh(([[
       %s scripts/luaraft metrics --to %s --file %s --every 100ms & it=$!
       for i in 1 2; do

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members whom the others refuse: one line on each side, and an end.
+-- When the cluster refuses a member, both sides log one line and the refused
+-- member exits.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -31,7 +32,7 @@ describe("a real member that the others refuse", function ()
     return cluster
   end
 
-  -- Member 3 gets a directory that was made anew.
+  -- Replaces the directory of member 3 with a freshly initialised one.
   local function remake(name)
     cluster.sh("rm -rf " .. cluster:dir_of(3))
     assert(raft.init { id = 3, dir = cluster:dir_of(3), name = name,
@@ -121,7 +122,7 @@ describe("two real processes with copies of one directory", function ()
       node:close()
       cluster:close()
     end)
-    -- If the copy was the first to write, the other members refuse this one.
+    -- If the copy wrote first, the other members refuse the original member 3.
     cluster:wait("the warning, or the end", function ()
       return cluster:log_of(3):find("another process with the id 3", 1, true)
         or cluster:log_of(3):find("rolled_back", 1, true)

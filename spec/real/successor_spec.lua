@@ -22,13 +22,14 @@ describe("a member that replays its log #once", function ()
         cluster:start(id, nil, { options = cluster.dir .. "/absent" })
       end
       local leader = cluster:ready()
-      local slow = leader == 1 and 2 or 1 -- the first choice among equals
+      -- The member that would win a tie for successor.
+      local slow = leader == 1 and 2 or 1
       assert(client:propose "hold")
       cluster:kill(slow)
       cluster:wait_end(slow)
       assert(io.open(held, "w")):close()
       cluster:start(slow, nil, { options = held })
-      assert(client:propose "hold") -- a snapshot may contain the first one
+      assert(client:propose "hold") -- a snapshot may cover the first "hold"
       cluster:wait("the restarted member to have all entries", function ()
         local row, other = cluster:status(slow), cluster:status(leader)
         return row and other and row.commit == other.last

@@ -1,15 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- A client's turn that begins at the very end of a millisecond. libuv counts
--- whole ones and runs timers before it waits, too: now and then the turn's
--- timer is over by then, and nothing but the turn itself would end the wait.
+-- Tests a client step that starts at the very end of a millisecond. libuv
+-- counts whole milliseconds and also runs timers before it polls. The step's
+-- timer can therefore fire before the poll, which must not then block forever.
 
 local Cluster = require "spec.real.cluster"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
--- In a process of its own, since a turn without an end would take this one
--- along. It meets the moment in one turn of some hundreds.
+-- This runs in a separate process, so that a hang does not block the specs.
+-- About one step in several hundred hits the critical moment.
 local TURNS = [[
 local raft = require "raft"
 local client = raft.client { "127.0.0.1:1" }

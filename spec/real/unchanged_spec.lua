@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- What real members refuse from Lua: each with its words, and nothing changed.
--- The same of the command: members_spec.lua, snapshot_spec.lua, reads_spec.lua.
+-- A Lua call that a real member refuses must return the right message and
+-- change nothing. members_spec.lua, snapshot_spec.lua and reads_spec.lua test
+-- the same for the luaraft command.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
 
-local WAIT = 60 -- seconds; no wait here is longer
+local WAIT = 60 -- seconds; the limit for every wait
 
 describe("raft.admin, raft.join and raft.client, refused #once", function ()
   local folder, host, nodes, client
@@ -24,7 +25,8 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
       machine = machine or "raft.kv", election_timeout = "1s" })
   end
 
-  -- Calls fn until it gives something, and turns the client's loop between.
+  -- Polls fn until it returns a true value, running the client's loop
+  -- meanwhile.
   local function wait(what, fn)
     local ends = Cluster.now() + WAIT
     repeat
@@ -78,7 +80,7 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     end)
   end
 
-  -- What nothing of this may change.
+  -- Returns the state that a refused call must leave unchanged.
   local function state(id)
     local ok, now = raft.admin(dir(id)):members()
     assert(ok, now)
@@ -90,13 +92,15 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     return shown
   end
 
-  -- A call came to nil, this message and code, and a member is as before.
+  -- Asserts that a call returned nil, message and code, and that the member's
+  -- state is unchanged.
   local function refused(id, before, given, message, code)
     assert.same({ nil, message, code }, { given[1], given[2], given[3] })
     assert.same(before, state(id))
   end
 
-  -- A new leader's own change has to end before.
+  -- Changes the members, retrying while a new leader's own change is in
+  -- progress.
   local function set(id, members)
     wait("the change", function ()
       local ok, message, code = raft.admin(dir(id)):set(members)
@@ -158,7 +162,8 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     local term = select(2, nodes[leader]:status()).term
     nodes[heir]:close()
     local admin, before = raft.admin(dir(leader)), state(leader)
-    -- It is asked at first: a leader gives everybody an election timeout.
+    -- The first attempts may time out, because the leader considers a member
+    -- unreachable only after an election timeout.
     local late = ("member %d has not taken over within an election timeout;"
       .. " this one leads on"):format(heir)
     wait("the heir to be missed", function ()

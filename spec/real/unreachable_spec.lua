@@ -52,7 +52,7 @@ describe("a member that cannot reach another one", function ()
     assert.same({ [2] = "the name does not resolve",
       [3] = "no process listens", [4] = "no response",
       [5] = "a member of another cluster answers there" }, reasons)
-    ends = Cluster.now() + 3 -- several further attempts
+    ends = Cluster.now() + 3 -- time for several more connection attempts
     while Cluster.now() < ends do
       assert(node:step "100ms")
     end
@@ -61,7 +61,8 @@ describe("a member that cannot reach another one", function ()
       if record.kind == "replica.opened" then
         opened = record.time
       elseif record.kind == "replica.unreachable" then
-        assert.truthy(record.time - opened >= 2000000) -- it may be restarting
+        -- The warning is delayed, because the peer may only be restarting.
+        assert.truthy(record.time - opened >= 2000000)
       end
       if record.kind == "replica.unreachable"
         or record.kind:find "^replica.refused" then

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft wal on directories of members: one that runs, one that has a
--- snapshot and has let go of old segments, one that was damaged.
+-- Tests luaraft wal on the directory of a running member, on a compacted log,
+-- and on a damaged log.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -82,7 +82,7 @@ describe("luaraft wal #once", function ()
     assert.is_true(found.log.base > 1)
     assert.is_true(found.snapshots[#found.snapshots].index >= found.log.base)
     local code, text = luaraft("%s dump --from %.0f --to %.0f", at,
-      found.log.last - 2, found.log.last - 1) -- the last one ends a session
+      found.log.last - 2, found.log.last - 1) -- the last entry closes a session
     assert.equal(0, code)
     local indexes = {}
     for line in text:gmatch "[^\n]+" do
@@ -108,7 +108,7 @@ describe("luaraft wal #once", function ()
     cluster:close_last(client)
     local last = select(2, raft.inspect(at)).log.last
     local values = {}
-    -- The client's end closes its session, which is an entry, too.
+    -- Closing the client ends its session, which appends one more entry.
     assert(found:each({ from = last - 1 }, function (entry)
       values[#values + 1] = entry.kind == "command" and entry.value[2] or nil
     end))
@@ -131,7 +131,8 @@ describe("luaraft wal #once", function ()
     assert.equal(1, code)
     assert.truthy(text:find(name .. ": the block at offset 512 is damaged", 1,
       true), text)
-    -- Without a snapshot the log begins in the middle of nowhere.
+    -- Without the snapshot, nothing covers the entries before the compacted
+    -- log.
     os.execute(("rm %s/snapshot-*"):format(copy))
     code, text = luaraft("%s", copy)
     assert.equal(1, code)

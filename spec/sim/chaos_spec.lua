@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- The ready scenarios: each passes, each does what its head says, and wrong
--- machines and stale reads are found by them.
+-- Each bundled scenario must pass and inject the faults that its header
+-- describes. The scenarios must also detect faulty machines and stale reads.
 
 local helper = require("spec.helper")
 local raft = require("raft")
 
 local nemesis, workload = raft.nemesis, raft.workload
 
--- Name -> verbs that a run of it must have used.
+-- Each row has a scenario's name and the fault actions that its run must use.
 local SCENARIOS = {
   { "partition_leader", "cut", "mend" },
   { "power_loss", "crash", "restart" },
@@ -29,7 +29,8 @@ local SEEDS = helper.full and 200 or 2
 
 local function load(name)
   local scenario = dofile("scripts/chaos/" .. name .. ".lua")
-  scenario.folder = "scripts/chaos/" -- where the path of its machine starts
+  -- The machine's path is relative to this folder.
+  scenario.folder = "scripts/chaos/"
   return scenario
 end
 
@@ -70,7 +71,7 @@ describe("chaos: ready scenarios", function ()
 end)
 
 describe("chaos: what is wrong is found", function ()
-  -- The violation of the first of some seeds that has one.
+  -- Tries 20 seeds and returns the first violation.
   local function first_failure(scenario)
     for seed = 1, 20 do
       local result = scenario:run { seed = seed }

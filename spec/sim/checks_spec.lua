@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks look, and never change what they look at.
+-- The simulator's checks must not influence the run that they check.
 
 local sim = require "raft.sim"
 
@@ -28,15 +28,15 @@ describe("sim: checks", function ()
     assert.is_true(sim.run(sim.mix(options, { checks = 0 })).ok)
   end)
 
-  -- In this run a member acknowledges its last entry, and is removed by it.
+  -- In this run, the last entry that a member acknowledges removes that member.
   it("hold nothing against who ended before it was looked at", function ()
     local result = sim.run(sim.mix(sim.profiles.everything, { seed = 87516 }))
     assert(result.ok, result.violation and result.violation.text)
   end)
 
   it("do not call a leader good that has lost its majority", function ()
-    -- Bridged to one of four others, it leads for as long as it takes to
-    -- notice; all are level, and calm would not last.
+    -- The leader reaches only one of four followers, but has not noticed yet.
+    -- All logs are equal, so the cluster looks stable although it is not.
     for seed = 1, 5 do
       local result = sim.run { seed = seed, members = 5, clients = 1,
         operation_us = 100000, duration_us = 1000000, heal = "bridged" }

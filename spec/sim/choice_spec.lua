@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Each choice of a world is for itself: one outcome less leaves the others as
--- they were, until the members themselves do something else.
+-- The simulator's random decisions are independent. Removing one decision
+-- leaves the others unchanged until the members behave differently.
 
 local sim = require "raft.sim"
 
@@ -15,7 +15,7 @@ local function record(more)
   return result.schedule
 end
 
--- What a choice is about and what came of it, in one word each.
+-- Maps the subject of each random decision of this kind to its outcome.
 local function by_matter(schedule, kind)
   local found = {}
   for _, row in ipairs(schedule.schedule) do

@@ -28,7 +28,7 @@ describe("sim: the answer to a client", function()
         for _, id in ipairs(others) do
           cluster:disk(id, { full = true })
         end
-        cluster:cut(leader, "clients") -- its answers are lost
+        cluster:cut(leader, "clients") -- the leader's answers are lost
         local calls, codes = {}, {}
         for i = 1, 3 do
           calls[i] = client:start("propose", { "set", "y" .. i, filler })

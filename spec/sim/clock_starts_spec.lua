@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs that differ only in where their clocks start are alike: each record at
--- the same time after the start, each counter the same.
+-- Runs that differ only in the initial clock value must have the same counters,
+-- and the same trace records at the same relative times.
 
 local sim = require "raft.sim"
 
 local MS, S = 1000, 1000 * 1000
 
--- What goes over 2^31 ms, 2^32 ms and 2^52 us a second after it has begun.
+-- These clocks pass 2^31 ms, 2^32 ms and 2^52 us one second after the start.
 local STARTS = { ["2^31 ms"] = 2 ^ 31 * MS - S, ["2^32 ms"] = 2 ^ 32 * MS - S,
                  ["2^52 us"] = 2 ^ 52 - S }
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Rings 0 and 1 as they are, in a pretended world: elections, replication,
--- restarts, over the real codec and the real log on pretended disks.
+-- Tests elections, replication and restarts in the simulator. The members use
+-- the production engine, codec and log, on simulated disks.
 
 local sim = require "raft.sim"
 
@@ -118,7 +118,7 @@ describe("sim: a cluster", function ()
     local old = world:await_leader()
     local client, reader = world:client(), world:client()
     set(client, "x", 1)
-    get(reader, "x") -- it believes in the old leader now
+    get(reader, "x") -- the reader now remembers the old leader
     world:partition({ old }, world:others(old))
     assert.is_true(world:run_until(function ()
       local leader = world:leader()
@@ -152,7 +152,8 @@ describe("sim: a cluster", function ()
     local world = started { members = 3, seed = 9 }
     local leader = world:await_leader()
     local other = world:others(leader)[1]
-    world:cut(other, leader) -- it hears, and is not heard
+    -- This member still receives from the leader, but cannot reply.
+    world:cut(other, leader)
     local term = world:status(leader).term
     local client = world:client()
     for i = 1, 10 do
@@ -192,7 +193,7 @@ describe("sim: a cluster", function ()
     local client = world:client()
     set(client, "x", 1)
     world:fail(leader, "disk")
-    set(client, "x", 2) -- through another one
+    set(client, "x", 2) -- succeeds through another member
     assert.equal("stopped", world:status(leader).state)
     assert.equal("io", world:status(leader).code)
     world:start(leader)

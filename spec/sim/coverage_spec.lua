@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- scripts/seeds --coverage lists what no run has taken, and spec/coverage.md
--- says why. What is named there is there.
+-- scripts/seeds --coverage lists the branches that no run takes, and
+-- spec/coverage.md explains them. The names on that page must exist.
 
 local PAGE = "spec/coverage.md"
 
@@ -19,7 +19,8 @@ local function said(command)
   return text:match "^(.*)status=(%d+)%s*$"
 end
 
--- As gcov writes them: one line in part, one of an assertion, one wholly.
+-- Sample gcov output with a partly covered line, an assertion, and a fully
+-- covered line.
 local GCOV = [[
         -:    0:Source:/there/core/raft/b.c
         5:    7:  if (both && never) {

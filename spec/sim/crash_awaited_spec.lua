@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Goal:   a member whose only snapshot is damaged gets its leader's, wherever
---         power is lost on the way, and forgets nothing that it acknowledged.
--- Method: three members, of which one is away: seven commands stand on the
---         leader and on the damaged one alone. Power is lost there after each
---         change of its disk, from its start on. Then the leader goes, and the
---         one that was away has to learn of the seven from it.
+-- A member whose only snapshot is damaged must obtain the leader's snapshot and
+-- keep all entries that it acknowledged, whenever its power fails.
+--
+-- One of three members is absent, so only the leader and the damaged member
+-- store the last seven commands. The damaged member loses power after each
+-- change to its disk. Then the leader stops, and the absent member must get the
+-- seven commands from the damaged member.
 
 local helper = require "spec.helper"
 local sim = require "raft.sim"
@@ -14,7 +15,7 @@ local MS = 1000
 local LIMITS = { segment_bytes = 8192, batch_bytes = 1024,
   retained_entries = 2, snapshot_bytes = 2 ^ 30 }
 local FIRST, LAST = 64, 70
-local SNAPSHOT = 3 -- of the files, after two segments and the next one
+local SNAPSHOT = 3 -- the snapshot's file number, after two segments and a spare
 local KEEPS = { "nothing", "everything", "some" }
 
 local function fill(client, from, to)
@@ -54,7 +55,7 @@ local function check_values(world)
   end
 end
 
--- Everybody is up, and comes to rest.
+-- Lets the running members settle, and checks the stored values.
 local function check(world)
   assert.is_true(world:settle(), (world:result().violation or {}).text)
   check_values(world)
@@ -67,7 +68,8 @@ local function has_state(world, id)
   return status.state == "up" and status.snapshot_index > 0
 end
 
--- Until its disk has changed so often. @return false when it has its state
+-- Runs until the member's disk has changed 'changes' times.
+-- @return false if the member has restored its state by then, or on timeout
 local function run_to(world, id, changes)
   local ends = world:now() + 2000 * MS
   while world:status(id).disk_changes < changes do
@@ -109,8 +111,8 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
     assert.is_true(runs > 30)
   end)
 
-  -- Whoever is up: members die and come back, also both of those that have the
-  -- seven, and the one without a state may be the only one that can win.
+  -- Random members crash and restart, including both that store the seven
+  -- commands. At times only the member without a snapshot can win an election.
   it("of whomever, again and again", function ()
     local led = 0
     for seed = 1, helper.full and 3000 or 200 do

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The enumeration of crash points sees bugs that lose what was acknowledged.
+-- Enumerating crash points must detect the bugs that lose acknowledged writes.
 
 local crash_points = require "spec.crash_points"
 local probe = require "raft.probe"
@@ -9,7 +9,7 @@ local BUGS = probe.bugs
   and { "ack_before_sync", "commit_unsynced", "skip_sync",
     "skip_directory_sync", "vote_before_sync" } or {}
 
--- The first point at which the bug shows, and how.
+-- Finds the first crash point that exposes the bug, and the resulting failure.
 local function first_failure(bug)
   local points = crash_points.list(bug)
   for at, point in ipairs(points) do

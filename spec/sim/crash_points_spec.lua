@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Faults are enumerated before they are drawn: power is lost after each
--- change of a disk. The story is in spec/crash_points.lua.
+-- Cuts the power after each disk change of the scenario in
+-- spec/crash_points.lua.
 
 local crash_points = require "spec.crash_points"
 local helper = require "spec.helper"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A run is decided by its options and the calls made, and by nothing else.
--- That all builds agree is in recorded_spec.lua.
+-- A run depends only on its options and on the calls made to the simulator.
+-- recorded_spec.lua checks that all builds produce the same runs.
 
 local sim = require "raft.sim"
 

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Machines without the sandbox that depend on what differs between members:
--- in a pretended world it does differ, and the first command is named.
+-- Unsandboxed machines can depend on values that differ between members. The
+-- simulator must make those values differ, and report the first command whose
+-- results diverge.
 
 local raft = require("raft")
 local workshop = require("spec.workshop")
@@ -10,8 +11,8 @@ local function machine_of(body, top)
   return workshop.write(workshop.around(body, top), os.tmpname() .. ".lua")
 end
 
--- Twelve commands to three members; the body sees self.held, a table that
--- every command adds a key to.
+-- Sends twelve commands to three members whose apply runs 'body'. Each command
+-- first adds a key to the table self.held.
 local function told(body, given)
   given = given or {}
   local path = machine_of("self.held[command] = true\n" .. body, given.top)

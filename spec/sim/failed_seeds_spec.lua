@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Seeds on which a simulation once found a bug of ours. Each is checked for the
--- reason that it failed for, as long as the same options lead there.
+-- Replays seeds that once exposed a bug in luaraft. A seed covers its bug only
+-- as long as its options still lead to the same situation.
 
 local sim = require "raft.sim"
 

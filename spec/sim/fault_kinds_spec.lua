@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Single faults of clocks, links and disks: what each does, and that it ends.
+-- Tests the effect of each clock, link and disk fault, and that the fault ends.
 
 local sim = require "raft.sim"
 local trace_fault = require "raft.trace.fault"
@@ -15,7 +15,7 @@ local function new(given)
   return world, assert(world:await_leader())
 end
 
--- The longest and the shortest way of a message of that direction.
+-- Measures the minimum and maximum delay of messages from 'from' to 'to'.
 local function ways(world, from, to, since)
   local sent, shortest, longest = {}, math.huge, 0
   for _, record in ipairs(world:records "^sim%.") do
@@ -124,7 +124,8 @@ describe("sim: a reset of clients' connections", function ()
 end)
 
 describe("sim: drift", function ()
-  -- How long a world needs for so many heartbeats of its leader.
+  -- Counts the leader's messages during 10 s in which its clock drifts by
+  -- 'ppm'.
   local function beats(ppm)
     local world, leader = new { heartbeat_us = 50 * MS }
     world:run_for(1000 * MS)
@@ -189,7 +190,8 @@ describe("sim: a directory entry that was not synced", function ()
 end)
 
 describe("sim: damage at rest", function ()
-  -- Sixty writes; meanwhile member 2 loses its power, rots, and is started.
+  -- During sixty writes, member 2 loses power, has a file damaged, and
+  -- restarts.
   local function damaged(how, file, place)
     local rows = { { at = "2500ms", "crash", 2 },
                    { at = "2600ms", "rot", 2, how, file = file,

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Every fault happens, and what it must cause is seen.
+-- Checks that every kind of fault occurs and has its expected effect.
 
 local sim = require "raft.sim"
 
@@ -19,7 +19,7 @@ local function sum_of(options, seeds)
   return sum
 end
 
--- Counters that a run of everything must reach.
+-- These counters must be non-zero after runs of the profile "everything".
 local REACHED = {
   "lost", "cut", "duplicated", "reordered", "corrupted", "refused",
   "strangers", "dials", "links", "judged", "resets", "client_resets",

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Idle clusters: few messages, and what still works on time.
+-- An idle cluster sends few messages, but must still react in time.
 
 local helper = require "spec.helper"
 local raft = require "raft"
@@ -12,7 +12,7 @@ local function write(client)
   return client:propose { "add", "x", 1 }
 end
 
--- Runs the story at a random moment of a cluster that has had time to idle.
+-- Lets a cluster become idle, and then calls 'story' at a random moment.
 local function when_idle(options, story)
   options.idle_after = "1s"
   local scenario = raft.scenario { sim_options = options, run = function (c)

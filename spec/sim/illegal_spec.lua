@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- What no disk may do is in no profile, and does lose data: so the checks
--- would see a log that believed in less than a sync.
+-- Disks that break the guarantees of sync are in no simulation profile. These
+-- specs show that the checks detect the resulting data loss, so they would also
+-- detect a log that omits a sync.
 
 local sim = require "raft.sim"
 
--- Power goes out everywhere, again and again; disks are otherwise sound.
+-- All members repeatedly lose power. The disks have no other faults.
 local DARK = { crash_all = 1, crash = 3, fault_us = 300000,
                fault_length_us = 600000, duration_us = 5000000 }
 
@@ -49,7 +50,7 @@ describe("sim: a disk that lies about its syncs", function ()
       failed = failed + (result.ok and 0 or 1)
       found[result.ok or result.violation.name] = true
     end
-    assert.is_true(found.must_start) -- a log that the disk has holed
+    assert.is_true(found.must_start) -- the disk left a gap in a log
     assert.is_true(failed >= 12, failed .. " of 20")
   end)
 

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- After the faults: a leader, and writes and reads of every client, within
--- the bound; also when only a majority is healed, and the rest stays dead,
--- deaf, bridged, … for ever.
+-- After the faults end, the cluster must elect a leader and serve every client
+-- within a time limit. This also holds if only a majority is healed and the
+-- other members stay down or partitioned.
 
 local core = require "raft.core"
 local helper = require "spec.helper"
@@ -43,8 +43,8 @@ describe("sim: when a majority is healed, and the rest is", function ()
     assert.is_true(partial > seeds / 5 and partial < seeds)
   end)
 
-  -- Who is cut off, hears its clients, and leads an older term with a full
-  -- disk, refuses until it steps down: in these seeds it did.
+  -- A partitioned old leader with a full disk rejects its clients' writes until
+  -- it steps down. These seeds produce that situation.
   it("leading an older term, it is waited for", function ()
     local seeds = { deaf = { 179, 194 }, mute = { 16, 179 } }
     for heal, some in pairs(seeds) do
@@ -58,7 +58,8 @@ describe("sim: when a majority is healed, and the rest is", function ()
     end
   end)
 
-  -- It would lead on between its cuts, and serve badly.
+  -- With a long quorum check, a member with a flapping link would stay leader
+  -- and serve clients poorly.
   it("flapping, it stays away where leaders wait for long", function ()
     for seed = 1, helper.full and 1000 or 30 do
       local result = run("partitions", seed, "flapping", { lease_us = 1500000,
@@ -77,7 +78,8 @@ describe("sim: when a majority is healed, and the rest is", function ()
 end)
 
 describe("sim: a majority that cannot elect is seen", function ()
-  -- Votes that bind pre-votes stop a majority for ever once they differ.
+  -- With this bug, a member's vote also restricts its pre-votes, so a split
+  -- vote blocks elections forever.
   it("with a known bug", function ()
     if not probe.bugs then
       return

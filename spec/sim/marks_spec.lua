@@ -1,17 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- What runs must sometimes reach: every mark of core/sim/trace/coverage.h, and
--- every change of roles that the rules know, by its cause; and no other.
+-- Simulations must reach every coverage point ("mark") of
+-- core/sim/trace/coverage.h. They must also make every legal role transition
+-- for each of its causes, and no other transition.
 
 local helper = require "spec.helper"
 local sim = require "raft.sim"
 
--- Seeds of each profile, in the short form and in the long one.
+-- The number of seeds per profile, without and with --full.
 local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 bulk = { 4, 30 }, contested = { 10, 30 }, members = { 10, 30 },
                 priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 } }
 
--- Marks that everything reaches by itself need no other profile.
+-- The profile "everything" need not reach these marks; other profiles do.
 local BY_OTHERS = {
   apply_stall = true, peer_stalled = true, session_evicted = true,
   session_expired = true, overloaded = true,
@@ -20,8 +21,8 @@ local BY_OTHERS = {
   stall_transfer = true, awaited = true, idle = true, idle_orphan = true,
 }
 
--- From, to, cause. A role is left for a lower one, or for the next step of an
--- election (raft_become_… in core/raft/role.c).
+-- Each transition is "old role, new role, cause". A member either steps down or
+-- advances one stage of an election (raft_become_… in core/raft/role.c).
 local MOVES = {
   "follower follower HIGHER_TERM", "follower follower LEADER_HEARD",
   "follower pre_candidate ELECTION_TIMEOUT", "follower candidate TRANSFER",
@@ -34,7 +35,7 @@ local MOVES = {
   "leader follower HIGHER_TERM", "leader follower QUORUM_LOST",
 }
 
--- Others that the rules know, and that need what comes seldom.
+-- These transitions are legal, but too rare to be required.
 local SELDOM = {
   ["leader follower REMOVED"] = true, ["leader follower TRANSFER"] = true,
   ["leader follower STALLED"] = true, ["leader follower DIVERGED"] = true,

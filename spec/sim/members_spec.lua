@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members come and go, and leaders hand over, in the pretended world.
+-- Tests membership changes and leadership transfers in the simulator.
 
 local sim = require "raft.sim"
 
@@ -88,7 +88,8 @@ describe("sim: members", function ()
     local near, out = leader % 5 + 1, (leader + 1) % 5 + 1
     local rest = world:others(leader, near)
     world:partition({ leader, near }, rest)
-    world:set_members(leader, world:others(out)) -- the two alone have it
+    -- Only 'leader' and 'near' store this change.
+    world:set_members(leader, world:others(out))
     assert(world:run_for(SECOND / 5))
     world:crash(leader)
     world:crash(near)
@@ -106,7 +107,8 @@ describe("sim: members", function ()
   it("say where they listen as soon as they are told", function ()
     local world, leader = new { members = 3, spares = 1 }
     local away = leader % 3 + 1
-    world:partition(away, world:others(away)) -- too short for links to end
+    -- Too brief for connections to time out.
+    world:partition(away, world:others(away))
     world:set_members(leader, { leader, away, 4 })
     assert(world:run_for(SECOND / 2))
     world:transfer(leader, 4)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The nemesis of members in the simulator: those who lose their vote and
--- regain it, and spares that take the place of others, while clients work.
+-- Tests the membership nemesis in the simulator, under client load. It demotes
+-- and promotes voters, and replaces members with spares.
 
 local helper = require("spec.helper")
 local raft = require("raft")
@@ -10,7 +10,7 @@ local nemesis, workload = raft.nemesis, raft.workload
 
 local SEEDS = helper.full and 100 or 4
 
--- Runs it under some seeds. @return how many configurations there were
+-- Runs a nemesis with several seeds. @return the total number of configurations
 local function attack(one, nodes, spares)
   local sum = 0
   for seed = 1, SEEDS do
@@ -29,7 +29,8 @@ end
 describe("chaos: membership", function ()
   it("takes votes and gives them back", function ()
     local sum = attack(nemesis.membership {}, 3, 0)
-    assert.is_true(sum >= 8 * SEEDS, sum) -- two of each of the seven
+    -- Each of up to seven faults makes two configurations.
+    assert.is_true(sum >= 8 * SEEDS, sum)
   end)
 
   it("replaces members for good, while there are spares", function ()

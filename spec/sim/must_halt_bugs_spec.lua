@@ -1,11 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- The check must_halt is shown what it must find: each kind of damage, in the
--- first, a middle and the last segment of a log, with a member that accepts
--- it. Without the bug the member halts, and names the file.
+-- The check must_halt has to detect a buggy member that accepts a damaged log.
+-- Each kind of damage is tried in the first, a middle and the last segment.
+-- Without the bug, the member halts and names the damaged file.
 --
--- Needs the build whose members can have a bug: in another there is nothing
--- to see but that they halt.
+-- Without the build of scripts/bugs, these specs only check that members halt.
 
 local probe = require "raft.probe"
 local sim = require "raft.sim"
@@ -13,7 +12,8 @@ local sim = require "raft.sim"
 local MEMBER = 1
 local WRITES = 70
 
--- Six segments with batches, the last with several, and a spare one.
+-- Damages a log of six used segments and a spare. The last used segment has
+-- several batches.
 local function damaged(row, place, bug)
   local rows = {}
   for i = 1, WRITES do
@@ -33,9 +33,9 @@ end
 
 local FIRST, MIDDLE, LAST = 0, 2, 5
 
--- The bug truncate_at_rot is not here: other members know positions that the
--- shortened log lacks, and refuse the member (rolled_back).
--- spec/fixture/mutants has a run in which it does harm.
+-- The bug truncate_at_rot is omitted, because the other members notice the
+-- shortened log and refuse the member (rolled_back). spec/fixture/mutants has a
+-- run in which that bug causes harm.
 local ROWS = {
   { how = "flip", segment = FIRST, where = "first", bug = "skip_checksum" },
   { how = "flip", segment = MIDDLE, where = "middle",
@@ -52,7 +52,8 @@ local ROWS = {
   { how = "gone", segment = LAST, where = "last", bug = "accept_gap" },
 }
 
--- Places in a segment: many, for a bug may live with one and not with another.
+-- Visits many offsets in a segment, because a bug may show only at some of
+-- them.
 local function each_place(visit)
   for place = 1001, 65000, 6001 do
     visit(place)

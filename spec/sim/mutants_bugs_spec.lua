@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Schedules that scripts/mutants --keep has shrunk and kept: with its bug each
--- one fails for one of its seeds at least, by the check of that time, and
--- without it passes for all of them.
+-- Replays the shrunk schedules saved by scripts/mutants --keep. With its bug
+-- on, a schedule must fail the recorded check for at least one of its seeds.
+-- With the bug off, it must pass for all its seeds.
 
 local core = require "raft.core"
 local keep = require "scripts.mutants_keep"
@@ -48,7 +48,7 @@ describe("sim: the kept schedule of a known bug", function ()
     end
   end)
 
-  if core.bugs[1] then -- else this build has none
+  if core.bugs[1] then -- only the build of scripts/bugs has bugs
     it("is there for more than half of them, and is short", function ()
       assert.is_true(count * 2 >= #core.bugs)
       table.sort(rows)

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Faults are enumerated before they are drawn: in one short story the Nth
--- allocation, the Nth write or sync, the Nth request of the machine fails,
--- and power is lost after the Nth event; for every N that the story has.
+-- Enumerates the faults of one short scenario. For every N, the Nth allocation,
+-- write, sync or state machine request fails, or power fails after the Nth
+-- event.
 
 local helper = require "spec.helper"
 local sim = require "raft.sim"

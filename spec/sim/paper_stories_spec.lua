@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The stories of scripts/paper: each holds on many seeds, and shows what it
--- says: with the bug that its head names it fails by the check that is named
--- here, and with the change that its head proposes it fails as it says.
+-- Each scenario of scripts/paper must pass on many seeds. With the bug that its
+-- header names, it must fail the check listed here. With the edit that its
+-- header suggests, it must fail as the header predicts.
 
 local core = require "raft.core"
 local helper = require "spec.helper"
@@ -10,11 +10,11 @@ local ordered = require "raft.ordered"
 local scenario_file = require "raft.scenario.file"
 
 local FOLDER, LINES = "scripts/paper/", 60
-local SEEDS = helper.full and 20 or 8 -- at most, to find a failure
-local GOOD_SEEDS = helper.full and 20 or 3 -- on which a story must hold
+local SEEDS = helper.full and 20 or 8 -- seeds tried to find a failure
+local GOOD_SEEDS = helper.full and 20 or 3 -- seeds that must pass
 
--- Name of a story -> { bug, check of the world that finds it; what is changed
--- into what, and the words of the failure then }.
+-- Maps a scenario's name to { bug, check that detects the bug, text to replace,
+-- replacement, failure message after the replacement }.
 local STORIES = {
   client_retry = { "no_deduplication", "exactly_once",
     "local client = cluster:client()",
@@ -102,7 +102,8 @@ local function load_story(name)
   return assert(scenario_file.load(FOLDER .. name .. ".lua"))
 end
 
--- The first failure of the seeds (with a check: by that one), or nil.
+-- Returns the first failure among the seeds, or nil. If 'check' is given, only
+-- failures of that check count.
 local function fails(story, bug, check, seeds)
   for seed = 1, seeds or SEEDS do
     local result = story:run { seed = seed, bug = bug }
@@ -131,8 +132,9 @@ describe("the paper's stories", function()
     end
   end)
 
-  -- Name -> at the last note but so many, how many entries some member has
-  -- that it does not know to be committed: what was written to it alone.
+  -- Maps a scenario's name to { n, counts }. At the nth note before the
+  -- scenario's last note, each count must be some member's number of
+  -- uncommitted entries.
   local TAILS = {
     figure_2 = { 0, { 5 } }, figure_3_leader_append_only = { 0, { 3 } },
     figure_3_log_matching = { 0, { 7 } }, figure_7 = { 0, { 2, 3, 5 } },

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The check of linear reads is not blind: with each bug of reads switched on
--- some seed of a general simulation is judged stale.
+-- With each known read bug switched on, the simulator must report a stale read
+-- for some seed.
 
 local probe = require("raft.probe")
 local sim = require("raft.sim")
@@ -9,7 +9,7 @@ local sim = require("raft.sim")
 local BUGS = probe.bugs
   and { "read_without_round", "read_before_noop", "read_old_round" } or {}
 
--- Where the search begins, for what is rare.
+-- The first seed to try, for bugs that few seeds expose.
 local FIRST = { read_old_round = 438 }
 
 describe("sim: stale reads", function()

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Linear reads under partitions and pauses, judged against the register's
--- order: a value has the index of its write as its version; a read must give
--- at least every version that was acknowledged, to anyone, before it began,
--- and none from the future.
+-- Tests linearizable reads under partitions and pauses. The version of a value
+-- is the log index of its write. A read must return a version at least as new
+-- as every write acknowledged before the read began, and never a future
+-- version.
 
 local helper = require("spec.helper")
 local sim = require("raft.sim")

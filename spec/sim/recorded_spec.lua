@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Recorded trace hashes: so every Lua, compiler and sanitizer that runs this
--- gives the same, to the bit. A change of behaviour records them anew with
--- RAFT_RECORD=1, which writes the fixture.
+-- Every Lua version, compiler and sanitizer must reproduce the recorded trace
+-- hashes. After an intended change of behaviour, run with RAFT_RECORD=1 to
+-- update the fixture.
 
 local sim = require("raft.sim")
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A recorded run, replayed from its schedule alone, is the same run to the
--- bit; and a schedule can be written down, read and changed by hand.
+-- Replaying a recorded schedule must reproduce the run exactly. A schedule can
+-- also be saved, loaded and edited by hand.
 
 local helper = require "spec.helper"
 local raft_schedule = require "raft.schedule"
@@ -17,7 +17,7 @@ local function same_run(result, again, what)
       tostring(two.text)))
 end
 
--- Reads a scenario file without raft.scenario: its table alone.
+-- Returns the table of a scenario file, without passing it to raft.scenario.
 local function read(text)
   local body = text:gsub("^.-return raft%.scenario ", "return ")
   return assert((rawget(_G, "loadstring") or load)(body))()
@@ -38,7 +38,7 @@ describe("sim: a schedule replayed", function ()
         recorded.schedule.redraw = true
         again = sim.replay(recorded.schedule, { record = 2 })
         same_run(plain, again, what .. ", drawn again")
-        assert.is_nil(again.schedule) -- of a run that fails only
+        assert.is_nil(again.schedule) -- record = 2 keeps only failing schedules
       end
     end)
   end
@@ -109,7 +109,7 @@ describe("sim: a schedule replayed", function ()
     local other = world:others(assert(world:await_leader()))[1]
     world:pause(other)
     world:run_for(300 * 1000)
-    world:resume(other) -- all that has waited comes now
+    world:resume(other) -- the queued messages arrive now
     world:step()
     world:step()
     world:crash(other)
@@ -131,7 +131,8 @@ describe("sim: a schedule replayed", function ()
     same_run(recorded, sim.replay(read(text)), "the text")
   end)
 
-  -- Who changed its role and when, after nobody heard anybody any more.
+  -- Isolates all members, and returns the role changes that follow, with their
+  -- times.
   local function elections(by_time, writes)
     local world = sim.new { seed = 7, members = 3, bits_by_time = by_time,
       keep_traces = 100000, delay_min_us = 1000, delay_max_us = 1000,
@@ -197,7 +198,7 @@ describe("sim: a schedule replayed", function ()
     local function append(row)
       row.from, row.to, row.nth = 1, 2, 2
       local result
-      for leader = 1, 3 do -- whoever it is
+      for leader = 1, 3 do -- any member may be the leader
         row.from, row.to = leader, leader % 3 + 1
         result = replay(row)
         if result.lost + result.reordered + result.duplicated > 0 then

@@ -36,7 +36,7 @@ return raft.scenario { run = function(cluster)
 end }
 ]]
 
--- A check of the world fails soon: shrinking is quick.
+-- This memory limit makes a run fail early, so shrinking is quick.
 local TIGHT = 'return { memory_bytes = 150000 }\n'
 
 describe("luaraft sim #once", function()
@@ -177,7 +177,7 @@ describe("luaraft sim #once", function()
     local function sizes(seeds, count, most)
       local list, from = {}, seeds.first
       for i, part in ipairs(parts(seeds, count, most)) do
-        assert.equal(from, part.first) -- none twice, none left out
+        assert.equal(from, part.first) -- no seed is repeated or skipped
         list[i], from = part.last - part.first + 1, part.last + 1
       end
       return list

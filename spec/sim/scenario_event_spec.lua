@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Operators in a scenario, events that it waits for, and notes that it leaves.
+-- Tests admin operations, waiting for events, and trace notes in scenarios.
 
 local blame = require("raft.support.user_line")
 local raft = require("raft")
@@ -250,7 +250,7 @@ describe("scenario: events and notes", function()
       assert(#logs == 3 and logs[other].down and not logs[leader].down)
       assert(logs[leader].last == cluster:status(leader).last)
       assert(logs[other].last == logs[leader].last - 1)
-      assert(logs[leader].terms[1] == 1) -- the first entry, of init
+      assert(logs[leader].terms[1] == 1) -- the entry written by init
       assert(logs[leader].terms[logs[leader].last]
              == cluster:status(leader).term)
       assert(logs[leader].commit == cluster:status(leader).commit)

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- One call of C that never comes back, in a file of a user's: luaraft sim,
--- chaos and check name it and end, with the code that such a mistake has. What
--- a turn may take is a fifth of a second here.
+-- If a user's file hangs inside a C function, luaraft sim, chaos and check must
+-- report the hang and exit with the code for a faulty file. These specs lower
+-- the time limit to 0.2 s.
 
 local sim_command = require "spec.sim_command"
 

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stale reads of a leader that asks nobody, seen by a workload's history only:
--- found, and made smaller.
+-- A buggy leader serves reads without confirming its leadership. Only the
+-- workload's history reveals the stale reads. The failure must be found and
+-- shrunk.
 
 local probe = require("raft.probe")
 local sim_command = require("spec.sim_command")

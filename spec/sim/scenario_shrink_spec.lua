@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Failures that only Lua sees are made smaller, too: what is written is a
--- scenario that fails the same way.
+-- Failures detected by Lua code are also shrunk. The output is a smaller
+-- scenario that fails in the same way.
 
 local sim_command = require("spec.sim_command")
 
--- From the seventh transfer on, what leaves account 2 is lost.
+-- From the seventh transfer on, this bank loses money sent from account 2.
 local BANK = [[
 local Bank = {}
 Bank.__index = Bank
@@ -34,8 +34,8 @@ return raft.scenario { nodes = 3, machine = "loses.lua", duration = "3s",
     raft.nemesis.partition {}, every = "500ms" } }
 ]]
 
--- A register that forgets every fifth write; a workload of the user's own,
--- whose history has a model.
+-- A register that drops every fifth write. It is tested with a custom workload
+-- that checks its history against a model.
 local FORGETS = [[
 local Register = {}
 Register.__index = Register
@@ -69,7 +69,7 @@ return raft.scenario { machine = "forgets.lua", duration = "2s",
   concurrency = 2, workload = workload }
 ]]
 
--- Only this code knows what is wrong.
+-- This scenario's failure is detected only by its own code.
 local STORY = [[
 local raft = require "raft"
 return raft.scenario { options = { loss = 200 }, run = function(cluster)
@@ -83,7 +83,7 @@ return raft.scenario { options = { loss = 200 }, run = function(cluster)
 end }
 ]]
 
--- A workload whose history cannot be told from its calls.
+-- A workload whose history cannot be reconstructed from its calls.
 local LIES = [[
 local raft = require "raft"
 local workload = {}
@@ -121,8 +121,9 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     command:close()
   end)
 
-  -- Runs until a seed fails. @return the name of the failure, the file that
-  -- was written, the rows there, those before
+  -- Runs until a seed fails.
+  -- @return the name of the failure, the shrunk scenario's file, and the number
+  --   of schedule rows after and before shrinking
   local function shrunk(path)
     local code, out = command:sim(path .. " --seeds 1..50")
     assert.equal(1, code, out)
@@ -183,7 +184,7 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     local text = command:read(small)
     assert.matches('duration = "%d+ms"', text)
     assert.matches("concurrency = %d", text)
-    local _, smaller = shrunk(small) -- which is run again, too
+    local _, smaller = shrunk(small) -- the shrunk scenario can itself be run
     assert.matches("too much was done", fails_alike(smaller, name))
   end)
 

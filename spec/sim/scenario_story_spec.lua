@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stories in the simulator, told with the verbs of a scenario.
+-- Tests the cluster methods that scripted scenarios use in the simulator.
 
 local raft = require("raft")
 local tell = require("spec.storyteller").tell
@@ -103,7 +103,7 @@ describe("scenario: clients", function()
       local one = cluster:others(leader)[1]
       local only = cluster:client(one, { only = true, deadline = "1s" })
       local get, bound = { "get", "x" }, { read = "stale", max_age = "3s" }
-      assert(only:query(get, bound) == 1) -- it asks the leader
+      assert(only:query(get, bound) == 1) -- the member has to ask the leader
       cluster:partition({ one }, cluster:others(one))
       client:propose { "set", "x", 2 }
       cluster:sleep "1s"
@@ -168,7 +168,8 @@ describe("scenario: members", function()
     tell(function(cluster)
       local leader = cluster:await_leader()
       cluster:client():propose { "set", "x", 1 }
-      assert(cluster:wipe(leader) == true) -- all others have met it
+      -- All other members know the leader's old incarnation.
+      assert(cluster:wipe(leader) == true)
       cluster:restart(leader)
       local ok, message = cluster:wipe(cluster:await_leader())
       assert(ok == nil and message == "a quorum might not recover")
@@ -276,7 +277,8 @@ describe("scenario: processes", function()
       one:wait()
       said[#said + 1] = "one"
     end)
-    -- Both are due at 60 ms; b fell asleep first.
+    -- Both processes wake at 60 ms, and b runs first because it went to sleep
+    -- first.
     assert.equal("a b a b a one b", table.concat(said, " "))
   end)
 
@@ -312,7 +314,7 @@ describe("scenario: processes", function()
       assert(not one:is_done())
       one:wait()
     end)
-    assert.same({ 1, 2 }, { ended, began }) -- the second is not sent
+    assert.same({ 1, 2 }, { ended, began }) -- the second call is not sent
   end)
 
   it("tell what happened", function()

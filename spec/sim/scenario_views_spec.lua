@@ -1,15 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- What luaraft sim shows while it runs and of a run that failed: progress, a
--- counterexample, histories, the end of a long run, two runs compared, and
--- how an interrupt ends it.
+-- Tests the output of luaraft sim: progress, counterexamples, histories, the
+-- tail of a long trace, the comparison of two runs, and interruption.
 
 local command_line = require("spec.command_line")
 local history = require("raft.history")
 local json = require("raft.support.json")
 local sim_command = require("spec.sim_command")
 
--- The fifth read is wrong, and nobody but a judge knows.
+-- The fifth read returns a wrong value, which only the history check detects.
 local WRONG = [[
 local raft = require "raft"
 local workload = { model = "register" }
@@ -42,7 +41,7 @@ end }
 describe("luaraft sim: progress", function()
   local path = os.tmpname()
 
-  -- Words to a world that is a terminal, or not.
+  -- Runs luaraft sim. Passing a 'progress' function simulates a terminal.
   local function run(progress, ...)
     local file = assert(io.open(path, "wb"))
     file:write(HOLDS)
@@ -123,7 +122,7 @@ describe("luaraft sim: what is shown #once", function()
     assert.is_true(#sim_command.lines(out) < 25, out)
     local page = command:read "w.html"
     assert.matches('"marked":true', page, 1, true)
-    -- A nemesis's band, by its own name.
+    -- The report labels the fault's time span with the name of the nemesis.
     assert.matches('"name":"partition halves"', page, 1, true)
     local _, text = command:sim "wrong.lua --no-shrink --trace text"
     local marked = 0
@@ -216,7 +215,7 @@ end }
     assert.equal(1, again)
     assert.equal(lines[1], sim_command.lines(replayed)[1])
     assert.equal(lines[2], sim_command.lines(replayed)[2])
-    -- The same run to the bit: the same events, and the same records.
+    -- The replay must have exactly the same events and trace records.
     assert.equal(out:match("%d+ events"), replayed:match("%d+ events"))
     local _, one = command:shell(lines[2] .. " --no-shrink --trace json")
     local _, two = command:shell(lines[2] .. " --no-shrink --trace json")
@@ -231,7 +230,7 @@ describe("luaraft sim: an interrupt", function()
   it("ends it with 3 and one line, whatever runs, and no process stays",
   function()
     local command = sim_command.open()
-    local own = command.folder:match("[^/]+$") .. ".lua" -- nobody else's
+    local own = command.folder:match("[^/]+$") .. ".lua" -- a unique name
     command:write(own, HOLDS)
     command:write("long" .. own, 'return require "raft".scenario { timeout ='
       .. ' "1000min", run = function(c) while true do c:sleep "1s" end end }')

@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Scenarios of a workload and a nemesis: what runs when, and who judges.
+-- Tests scenarios with a workload and a nemesis: their phases and their checks.
 
 local raft = require("raft")
 
--- One key, written and read; 'lies' is what a read makes of an answer.
+-- A workload that writes and reads one key. 'lies' can falsify the read
+-- results.
 local function register(lies)
   local workload = { model = "register", finished = 0, clients = 0 }
   function workload:client(cluster, process)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a schedule may say is told twice, in C and in Lua: both know the same
--- words.
+-- The keywords of schedules are defined both in C and in Lua. The two
+-- definitions must agree.
 
 local schedule_rows = require("raft.schedule.rows")
 
@@ -12,7 +12,7 @@ local function source(path)
   return text
 end
 
--- Why a row of this word is refused; nil when it is not, or for what it lacks.
+-- Returns the error if a row has an unknown keyword. Other errors give nil.
 local function unknown(row)
   local ok, message = schedule_rows.check(row, 3)
   return not ok and (message:match("^expected an action or a decision.*")

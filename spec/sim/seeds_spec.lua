@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Seeds of every profile, all checks on. More of them with #full.
+-- Runs seeds of every profile with all checks on. --full runs more seeds.
 
 local helper = require "spec.helper"
 local sim = require "raft.sim"
 
--- Seeds in the short form and in the long one. The short form ends after half
--- of its seeds if everything in MUST has happened.
+-- The number of seeds per profile, without and with --full. Without --full,
+-- half of the seeds suffice if everything in MUST has happened.
 local COUNTS = {
   quiet = { 5, 100 },
   messages = { 30, 1000 },
@@ -37,8 +37,8 @@ local COUNTS = {
   swarm = { 30, 3000 },
 }
 
--- What must have happened at least once in all runs of a profile: else the
--- profile says less than its name.
+-- Events that must occur in at least one run of each profile, to show that the
+-- profile tests what its name promises.
 local MUST = {
   quiet = { "acknowledged", "reads_done" },
   messages = { "lost", "duplicated", "reordered", "corrupted", "refused" },

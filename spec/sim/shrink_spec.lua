@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- The shrinker against failures that are made up: a schedule fails when it
--- has certain rows, and the smallest one that does is known.
+-- Tests the shrinker with artificial failures. A schedule fails if it contains
+-- certain rows, so the smallest failing schedule is known.
 
 local helper = require "spec.helper"
 local shrink = require "raft.shrink"
 
--- 'count' rows by chance, those of 'needed' at random places among them.
+-- Builds 'count' random rows, with the rows of 'needed' at random positions.
 local function schedule_of(random, count, needed)
   local rows = {}
   for i = 1, count do
@@ -82,7 +82,7 @@ describe("shrink", function ()
     assert.equal(1, best.schedule[1][2])
     assert.equal(1, best.schedule[2].from)
     assert.equal(2, best.schedule[2].to)
-    assert.equal(4, crash[2]) -- the first one is as it was
+    assert.equal(4, crash[2]) -- the original schedule is unchanged
   end)
 
   it("renumbers them in every action that names some", function ()
@@ -163,9 +163,9 @@ describe("shrink", function ()
     assert.is_true(#best.schedule >= 150)
   end)
 
-  -- As where one message less makes another run of it: a list of thousands of
-  -- choices fails as it is, or when chance is drawn anew, by some seeds, as
-  -- long as two actions are there.
+  -- Models a run that changes completely when one message is removed. The
+  -- schedule fails with all its thousands of random decisions intact. With
+  -- fresh decisions it fails for some seeds, provided that two actions remain.
   local function chaotic(kill_at)
     local whole = schedule_of(helper.random(1), 2000, {
       { at = kill_at or 900000, "kill", 1 }, { at = 950000, "start", 1 } })
@@ -210,7 +210,8 @@ describe("shrink", function ()
     end)
     assert.equal(3, #best.schedule)
     assert.is_true(info.runs < 1000)
-    assert.equal(1, by_time) -- what members draw does not hang on their past
+    -- Members' random numbers depend on the time, not on earlier events.
+    assert.equal(1, by_time)
   end)
 
   it("looks at parts of the time again when much is left", function ()
@@ -251,13 +252,13 @@ describe("shrink", function ()
         end
         return name, made, count
       end)
-      assert.is_true(seen[3000] and seen[200]) -- 200: the least delay
+      assert.is_true(seen[3000] and seen[200]) -- 200 is the minimum delay
       assert.equal(200, best.weather.delay_max_us)
-      assert.equal(10, best.weather.loss) -- without it nothing failed
+      assert.equal(10, best.weather.loss) -- the failure needs message loss
     end)
 
-  -- As where a change of members is asked for in the few milliseconds before
-  -- the first commit of a leader, and all that moves when a message is gone.
+  -- Models a membership change that must come just before a leader's first
+  -- commit. Removing any message shifts that moment.
   it("looks for the moment of some actions anew, without the rest", function ()
     local whole = schedule_of(helper.random(1), 3000, {})
     for i = 1, 300 do

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- One member whose disk or link is slow: what it costs the others, in virtual
--- time; and the leader, in bytes.
+-- Measures how one member's slow disk or link affects the write latency, in
+-- virtual time, and the leader's memory usage.
 
 local sim = require "raft.sim"
 
@@ -22,9 +22,9 @@ local function started(seed)
   return world, leader, leader % 3 + 1, client
 end
 
--- Writes one after the other. @return the longest that one took, in virtual
--- microseconds; the most memory that the leader had; and of the slow member's
--- window the most messages and bytes
+-- Makes 'count' sequential writes.
+-- @return the maxima of the write latency in virtual microseconds, the leader's
+--   memory, and the messages and bytes in flight to the slow member
 local function write(world, leader, slow, client, count, each)
   local most = { took = 0, memory = 0, messages = 0, bytes = 0 }
   for i = 1, count do
@@ -54,7 +54,7 @@ local function lag(world, leader, slow)
   return status.last - status.peers[slow].match
 end
 
--- What slows it, and ends it.
+-- Each function sets or removes one kind of slowdown.
 local kinds = {
   disk = function (world, _, slow, by)
     world:slow(slow, by)
@@ -87,7 +87,7 @@ describe("sim: a member that is far behind", function ()
         assert.is_true(most.messages <= LIMITS.inflight_messages)
         assert.is_true(most.bytes <= LIMITS.inflight_bytes, most.bytes)
       end
-      -- As many were on their way as may be.
+      -- The number of messages in flight reached its limit.
       assert.equal(LIMITS.inflight_messages, during.messages)
       assert.is_true(after.bytes > LIMITS.inflight_bytes / 2, after.bytes)
       world:close()

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A replicated SQL database in the pretended world: its members lose power,
--- start from snapshots, and compare every answer. Each life has a database of
--- its own, in a file without a name.
+-- Tests a replicated SQL database in the simulator. Members lose power, restart
+-- from snapshots and compare all results. Each start of a member gets a new
+-- database in an anonymous temporary file.
 
 local raft = require "raft"
 

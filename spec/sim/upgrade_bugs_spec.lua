@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A new member with another file replays commands from before version 1.
+-- A new member with a different machine file replays commands that were logged
+-- before machine version 1.
 
 local core = require "raft.core"
 local sim = require "raft.sim"
@@ -15,7 +16,8 @@ local function violation(bug)
     client:propose { "set", "x", i }
     assert(client:wait().ok)
   end
-  -- The third process of member 4 has another file (core/sim/faults/upgrade.c).
+  -- At its third start, member 4 gets a different machine file
+  -- (core/sim/faults/upgrade.c).
   for _, id in ipairs { 2, 4, 4, 4 } do
     world:kill(id)
     world:start(id)

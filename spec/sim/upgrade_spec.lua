@@ -35,7 +35,7 @@ describe("sim: an upgrade", function ()
     return world:status(id)
   end
 
-  -- Returns the number of the version that has applied it.
+  -- Makes a write, and returns the machine version that applied it.
   local function write()
     client:propose { "set", "x", world:now() }
     local done = client:wait()
@@ -86,7 +86,7 @@ describe("sim: an upgrade", function ()
     assert.equal(2, write())
     assert.equal("ok", outcome())
     assert.equal("ok", upgrade "third")
-    assert.equal(2, write()) -- repeating it has changed nothing
+    assert.equal(2, write()) -- repeating the upgrade changed nothing
   end)
 
   it("is refused if a conversion fails, differs or never ends", function ()
@@ -147,7 +147,8 @@ describe("sim: an upgrade", function ()
   it("is refused if only a minority has converted in time", function ()
     open()
     for _, id in ipairs(world:others(leader)) do
-      world:slow_link(leader, id, 100 * MS) -- they see the commit at 200 ms
+      -- Followers see the commit at 200 ms.
+      world:slow_link(leader, id, 100 * MS)
     end
     assert_refused(".* timeout of 150 ms %(member [^" .. leader .. "]", "third",
       "beside", 150 * MS)

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Builds of different age in one cluster, under faults: some members begin as
--- the build before (no features), and come back as a newer one (another
--- protocol, a feature more) when they first start again.
+-- Tests clusters of mixed builds under faults. Some members start as an older
+-- build without optional features. At their first restart they become a newer
+-- build, with another protocol version and an additional feature.
 
 local helper = require "spec.helper"
 local sim = require "raft.sim"
@@ -27,7 +27,7 @@ local function agreed(world, members)
 end
 
 describe("sim: builds of different age", function ()
-  -- Of each seed other members begin as older ones, spares as well.
+  -- The seed determines which members and spares start as the older build.
   local function run_seeds(older)
     local sums = { agreements = 0, judged = 0, follower_done = 0 }
     for seed = 1, SEEDS do

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Goal: everything that was acknowledged is there after a power cut of all.
--- Method: ten writes, then all crash at once, each disk keeps what it likes
--- of the unsynced sectors; all start again.
+-- Every acknowledged write must survive a power loss of all members. After ten
+-- writes, all members crash at once and restart. Each disk keeps a random
+-- subset of its unsynced sectors.
 
 local story = require("spec.story.story")
 
@@ -11,7 +11,7 @@ describe("story: all lose power at once #recorded", function()
     local world, _, client = story.begin { seed = 3, members = 3 }
     local last
     for i = 1, 10 do last = story.propose(client, { "set", "k" .. i, i }) end
-    client:propose { "set", "k11", 11 } -- nobody is told about this one
+    client:propose { "set", "k11", 11 } -- this write is never acknowledged
     for id = 1, 3 do world:crash(id) end
     for id = 1, 3 do
       assert.equal("down", world:status(id).state)

@@ -1,9 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Goal: what the leader had alone when its power failed is gone, what it had
--- told to a client is not.
--- Method: cut the leader off, propose to it in vain, crash it, write with the
--- others, start it again: its tail is cut.
+-- An entry that only the crashed leader had is lost, but acknowledged writes
+-- survive. The spec isolates the leader, proposes to it and crashes it. When
+-- the old leader restarts, the new leader overwrites its uncommitted entry.
 
 local story = require("spec.story.story")
 
@@ -21,7 +20,7 @@ describe("story: the leader crashes before it can commit #recorded", function()
     world:run_for(1500 * 1000)
     world:heal()
     local done = assert(client:wait(call))
-    assert.equal("timeout", done.code) -- nobody can know: it was not undone
+    assert.equal("timeout", done.code) -- the client cannot know the outcome
     world:start(leader)
     world:run_for(1000 * 1000)
     local value = story.query(client, { "get", "x" })

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Goal: the whole talk of a first election, vote by vote.
--- Method: three members start; nothing is lost; the clock is the world's.
+-- Checks every message of a first election. Three members start in the
+-- simulator, and no message is lost.
 
 local story = require("spec.story.story")
 

@@ -1,17 +1,17 @@
 -- SPDX-License-Identifier: MIT
 
---- story.lua: a world whose conversation is the test.
+--- story.lua - helpers for specs that compare a simulation with an expected
+-- trace.
 --
--- A story is told in the words of raft.sim and ends with what was said, to
--- the microsecond: the same on every Lua and every compiler. When a change of
--- the engine is meant to change the talk, RAFT_RECORD=1 writes it anew into the
--- spec file.
+-- Such a spec drives raft.sim and ends with the expected trace, which is the
+-- same to the microsecond on every Lua and compiler. If an engine change is
+-- meant to alter the trace, RAFT_RECORD=1 updates it in the spec file.
 
 local sim = require("raft.sim")
 
 local story = {}
 
---- A world that has a leader: world, leader, client.
+--- Starts a simulation and awaits a leader. @return simulation, leader, client
 function story.begin(options)
   local world = sim.new(options)
   world:start_all()
@@ -26,7 +26,7 @@ function story.propose(client, value)
   return done.result
 end
 
---- Reads linearly and waits. @return the machine's result
+--- Makes a linearizable read and waits. @return the machine's result
 function story.query(client, value)
   assert(client:query(value))
   local done = assert(client:wait())
@@ -34,7 +34,7 @@ function story.query(client, value)
   return done.result
 end
 
--- Long records go on in the next line, after a plus.
+-- Wraps a long record. Continuation lines start with a plus sign.
 local function fold(line)
   local folded, width = "", 0
   for word in line:gmatch("%S+") do
@@ -48,7 +48,7 @@ local function fold(line)
   return folded
 end
 
--- Puts what was said in the place of what was expected.
+-- Replaces the expected trace in the spec file with the actual trace.
 local function record(path, expected, said)
   local file = assert(io.open(path))
   local source = file:read("*a")
@@ -62,7 +62,8 @@ local function record(path, expected, said)
   file:close()
 end
 
---- Asserts that the records of a pattern were these, one a line.
+--- Asserts that the trace records matching 'pattern' equal the lines of
+-- 'expected'.
 function story.told(world, pattern, expected)
   local lines = {}
   for _, line in ipairs(world:conversation(pattern)) do

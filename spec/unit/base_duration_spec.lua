@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Durations, counted by powers of two.
+-- Tests the histogram of durations, whose bucket bounds are powers of two.
 
 local helper = require "spec.helper"
 local probe = require "raft.probe"
 
--- The first power of two that is not below.
+-- Returns the first bucket whose bound is at least 'took'.
 local function bucket_of(took)
   local bucket, bound = 1, 1
   while took > bound and bucket < 24 do

@@ -53,7 +53,8 @@ describe("raft_fail", function ()
     assert.equal("<segment 7>", text)
     assert.equal(probe.error_of_name("corrupt"), code)
     assert.equal("<" .. ("x"):rep(254), (probe.error_detail(("x"):rep(999))))
-    for size, sign in ipairs { "x", "é", "日", "😀" } do -- bytes of a character
+    -- 'size' is the character's length in bytes.
+    for size, sign in ipairs { "x", "é", "日", "😀" } do
       for before = 0, 3 do
         local count = math.floor((254 - before) / size)
         assert.equal("<" .. ("x"):rep(before) .. sign:rep(count),

@@ -22,7 +22,7 @@ local function reason_of(text)
   error("no reason " .. text)
 end
 
--- A code as rings 0 and 1 put it: the negative number, as 64 bits.
+-- Returns an error code as the C core traces it: a negative 64-bit number.
 local function code_of(name)
   return ("ffffffff%08x"):format(2 ^ 32 - core.errors[name].number)
 end
@@ -46,7 +46,7 @@ describe("raft_trace_text", function ()
   end)
 
   it("names roles and messages as ring 0 does", function ()
-    -- the words of bindings, which assert that they follow raft.h
+    -- These names come from the bindings, which assert that they match raft.h.
     local roles = { "follower", "pre_candidate", "candidate", "leader" }
     for number, role in ipairs(roles) do
       assert.matches("from=" .. role .. " ", probe.trace_text(

@@ -5,8 +5,8 @@
 local core = require "raft.core"
 local history = require "raft.history"
 
--- A register: one operation per row, { action, bytes }, called and returned in
--- the order of 'events'.
+-- Checks a register history. Each row { action, bytes } is an operation, and
+-- 'events' gives the order of their calls and returns.
 local function search(rows, events, more)
   local given = {
     actions = {}, firsts = {}, seconds = {}, components = {},
@@ -22,8 +22,7 @@ local function search(rows, events, more)
   return core.check(given)
 end
 
--- Writes and reads by three processes that are not quite in step: what is
--- read was written, by one of those under way.
+-- Builds a valid history of overlapping writes and reads by three processes.
 local function busy(count)
   local h = history.new { model = "register" }
   local running, value = {}, nil
@@ -176,7 +175,8 @@ describe("core/check: reductions", function ()
     h:ok(h:invoke(1, "get", "x"), "never")
     local result = h:check { counterexample = false }
     assert.equal("not", result.verdict)
-    assert.is_true(result.states < 600) -- 2^9, not 9!
+    -- About 2^9 subsets instead of 9! orders.
+    assert.is_true(result.states < 600)
   end)
 
   it("lets equal operations of unknown outcome stand in for each other",
@@ -207,7 +207,7 @@ describe("core/check: reductions", function ()
     h:ok(h:invoke(1, "read"), 1)
     local result = h:check { counterexample = false }
     assert.equal("not", result.verdict)
-    assert.is_true(result.states < 20) -- not 2^12
+    assert.is_true(result.states < 20) -- far fewer than the 2^12 subsets
   end)
 
   it("uses that of two equal operations which returns first", function ()

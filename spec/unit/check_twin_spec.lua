@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_twin_spec.lua - the search against trying every order, on thousands of
--- small histories of each model, most of them nearly right.
+-- check_twin_spec.lua - compares the linearizability search with brute force on
+-- thousands of small histories per model, most of them nearly linearizable.
 
 local helper = require "spec.helper"
 local history = require "raft.history"
 local naive = require "spec.naive_check"
 
--- One operation of each model: a word, what it is given, and what a run in
--- which everything happens at once answers.
+-- For each model, a function that generates a random operation and its
+-- argument.
 local DRAWN = {
   register = function (random)
     if random:boolean() then
@@ -60,7 +60,7 @@ local DRAWN = {
 local NAMES = { "append", "cas-register", "counter", "kv", "queue",
                 "register", "set" }
 
--- What an operation saw, a little wrong now and then.
+-- Returns an operation's result, which is occasionally falsified.
 local function answer(random, model, f, seen)
   if not random:one_in(8) then
     return seen
@@ -76,7 +76,7 @@ local function answer(random, model, f, seen)
   return seen
 end
 
--- It happens now: at some moment between call and return.
+-- Makes the operation take effect, at some moment between its call and return.
 local function happen(model, states, one)
   if one.done then
     return
@@ -84,7 +84,7 @@ local function happen(model, states, one)
   local _, next, seen = naive.models[model].step(states[one.key], one.f,
     one.value)
   one.done, one.seen = true, seen
-  if one.ends ~= 9 then -- what fails takes no effect
+  if one.ends ~= 9 then -- a failed operation has no effect
     states[one.key] = next
   end
 end
@@ -140,7 +140,7 @@ describe("core/check against every order", function ()
         assert.equal(expected, whole.verdict)
         seen[expected] = seen[expected] + 1
       end)
-      -- Both answers are common, or nothing was compared.
+      -- The comparison is meaningful only if both verdicts are common.
       assert.is_true(seen.linearizable > 100)
       assert.is_true(seen["not"] > 100)
     end)

@@ -70,7 +70,7 @@ describe("client: calls", function ()
     world.client:cancel(call)
     world:answer(endpoint, request.id, "late")
     assert.same({}, world:completed())
-    -- Nobody waits for it: the members may forget its result.
+    -- The earlier call is no longer awaited, so members may discard its result.
     world.client:propose(encode "y")
     local _, other = world:did_one "send"
     assert.same({ 3, 3 }, { other.params[3], other.params[4] })

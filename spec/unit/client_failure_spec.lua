@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a client's call is told that got no answer: who was asked, what each
--- of them said, and whether the outcome is known.
+-- Tests the error of a call that got no result. The error reports the members
+-- that were tried, their responses, and whether the outcome is known.
 
 local core = require "raft.core"
 local World = require "spec.client_world"
@@ -10,8 +10,8 @@ local encode = World.encode
 local new = World.new
 local ready = World.ready
 
--- Until the next call is done; 'answer' says what becomes of each thing that
--- the client does.
+-- Runs until the next call completes. 'answer' handles each network operation
+-- of the client.
 local function finish(world, answer)
   for _ = 1, 2000 do
     for _, row in ipairs(world:did()) do
@@ -27,7 +27,7 @@ local function finish(world, answer)
   error "the call never ended"
 end
 
--- Every member is there, and refuses everything.
+-- Simulates members that accept connections but refuse every request.
 local function all_refuse(world, code, detail)
   return finish(world, function (what, endpoint, request)
     if what == "connect" then
@@ -90,7 +90,7 @@ describe("client: failure", function ()
     world.client:ask(0, "status", encode {})
     done = all_refuse(world, "overloaded", { retry_ms = 9 })
     assert.same({ "overloaded", 9000 }, { done.code, done.retry_us })
-    world = new {} -- no session is to be had
+    world = new {} -- this client cannot open a session
     world.client:propose(encode "x")
     done = all_refuse(world, "overloaded", { retry_ms = 70 })
     assert.same({ "overloaded", 70000 }, { done.code, done.retry_us })
@@ -118,17 +118,20 @@ describe("client: failure", function ()
         local world, endpoint = ready()
         world.client:propose(encode "x")
         world:did_one "send"
-        world.client:disconnected(endpoint) -- the first attempt is in doubt
+        -- The first attempt's outcome is unknown.
+        world.client:disconnected(endpoint)
         local other = world:did_one "connect"
         world.client:connected(other)
         local _, again = world:did_one "send"
-        world:refuse(endpoint, again.id, code) -- late: of the first attempt
+        -- A late refusal of the first attempt.
+        world:refuse(endpoint, again.id, code)
         assert.same({}, world:completed())
         world:refuse(other, again.id, code)
         local done = world:completed_one()
         assert.same({ "unknown", "an earlier attempt may be applied; the last"
           .. " one was refused: refused" }, { done.code, done.detail })
-        world.client:propose(encode "y") -- with its first attempt only
+        -- This call is refused at its first attempt.
+        world.client:propose(encode "y")
         local at, request = world:did_one "send"
         world:refuse(at, request.id, code)
         assert.equal(code, world:completed_one().code)
@@ -169,7 +172,7 @@ describe("client: failure", function ()
     world.client:disconnected(0)
     world.client:advance(1e5)
     world:did_one "connect"
-    world.client:connected(0) -- no longer barred
+    world.client:connected(0) -- the client no longer avoids this member
     local _, request = world:did_one "send"
     silence "a:1: no response"
     world:did()

@@ -8,7 +8,7 @@ local World = require "spec.client_world"
 local encode = World.encode
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
--- When the client sends its request again, in ms, while nobody answers.
+-- Returns the times, in ms, at which the client resends an unanswered request.
 local function attempts(world, ms)
   local times = {}
   for time = 1, ms do

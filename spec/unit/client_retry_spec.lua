@@ -7,7 +7,7 @@ local encode = World.encode
 local new = World.new
 local ready = World.ready
 
--- The connection is silent, but a call waits on it that cannot be repeated.
+-- Leaves a call that cannot be retried waiting on a silent connection.
 local function stay_silent(world, endpoint)
   world.client:ask(endpoint, "status", encode {})
   world:did_one "send"
@@ -75,7 +75,7 @@ describe("client: retry", function ()
     world.client:propose(encode "x")
     local _, request = world:did_one "send"
     world:refuse(endpoint, request.id, "not_leader", core.map {})
-    assert.same({}, world:did()) -- a pause first
+    assert.same({}, world:did()) -- the client pauses before it retries
     world.client:advance(1e6)
     assert.not_equal(endpoint, (world:did_one "connect"))
   end)
@@ -121,7 +121,8 @@ describe("client: retry", function ()
       assert.is_true(sent <= 5, sent)
     end)
 
-  -- Until b is asked, who leads; 'names' has whom the others name.
+  -- Runs until the client asks the leader, b. 'names' gives the leader hint
+  -- that each other member returns.
   local function finds_leader(seed, names)
     local world = new { seed = seed }
     world.client:query(encode "q", "linear", 60e6)
@@ -249,7 +250,7 @@ describe("client: retry", function ()
     assert.equal("unknown", world:completed_one().code)
     world.client:advance(10e6)
     assert.same({}, world:did())
-    -- Silence is no answer either.
+    -- The same applies if the member stays silent.
     world.client:propose(encode "y")
     endpoint = world:did_one "connect"
     world.client:connected(endpoint)

@@ -4,7 +4,8 @@ local probe = require "raft.probe"
 local desk = require "spec.wal_desk"
 local with_bug = require "spec.with_bug"
 
--- A disk behind the decorator: names and contents of probe.disk look below.
+-- Creates a disk wrapped in fault_fs. disk:names() and disk:contents() bypass
+-- the wrapper and show the underlying disk.
 local function forgetful()
   local disk = probe.disk { forgets = true }
   disk:perform { operation = "make" }
@@ -162,7 +163,7 @@ describe("fault_fs: a rename", function ()
   end)
 end)
 
--- A log on the decorated disk loses at a kill what a power loss would take.
+-- With fault_fs, killing the process loses the same data as a power loss.
 describe("fault_fs under a log", function ()
   local function run(random)
     local disk = probe.disk { forgets = true }

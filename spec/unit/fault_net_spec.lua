@@ -9,7 +9,7 @@ local function new(settings)
   return net
 end
 
--- How many of 1000 messages go through at once.
+-- Sends 1000 messages and counts those that are forwarded without delay.
 local function count(net, peer)
   for _ = 1, 1000 do
     net:send(peer, "x")

@@ -55,7 +55,7 @@ describe("helper.check", function ()
     end)
     assert.is_false(ok)
     assert.matches("seed=%d+", said)
-    -- One number (choice 1), from the middle range (choice 1): 17.
+    -- The choices mean: a list of length 1, the middle range, and the value 17.
     assert.matches("smallest choices {1, 1, 17}", said)
     assert.matches("the sum is 17", said)
   end)

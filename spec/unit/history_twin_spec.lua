@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- history_twin_spec.lua - the parsers of core/history against simple ones in
--- Lua, on thousands of random texts, most of them nearly right.
+-- history_twin_spec.lua - compares the parsers of core/history with simple Lua
+-- parsers on thousands of random texts, most of them nearly valid.
 
 local core = require "raft.core"
 local helper = require "spec.helper"
@@ -30,7 +30,7 @@ local function pieces(random, form, depth)
   end)
 end
 
--- A list or set, or a map whose keys are different.
+-- Generates a list, a set, or a map with distinct keys.
 local function container_of(random, form, depth)
   local list = pieces(random, form, depth)
   if random:boolean() then
@@ -54,7 +54,7 @@ function text_of(random, form, depth)
   return random:pick(SPACE[form]) .. body .. random:pick(SPACE[form])
 end
 
--- Takes away or repeats a byte.
+-- Deletes or duplicates one byte.
 local function damaged(random, text)
   local at = random:integer(1, math.max(1, #text))
   return text:sub(1, at - (random:boolean() and 1 or 0))
@@ -77,7 +77,7 @@ describe("the parsers of histories", function ()
           local expected, value = twin(text)
           assert.is_true(expected, text)
           local can_be_encoded, bytes = core.encode(value)
-          if can_be_encoded then -- else: a list that is a key
+          if can_be_encoded then -- false if a list is used as a map key
             assert.equal(bytes, select(2, core.encode(got)), text)
           end
           read = read + 1

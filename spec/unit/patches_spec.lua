@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The patches of known bugs: which apply, alone and together, and what is made
--- of them.
+-- Tests how the patches of known bugs are applied, alone and together, and the
+-- source that is generated from them.
 
 local diff = require "scripts.patches.diff"
 local patches = require "scripts.patches.patches"

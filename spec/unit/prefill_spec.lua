@@ -3,7 +3,8 @@ local probe = require "raft.probe"
 
 local KIB = 1024
 
--- The file after these writes: its bytes without the last zeros, and its size.
+-- Makes the writes. Returns the file's contents without trailing zeros, and its
+-- size.
 local function written(reserved, ...)
   local path = os.tmpname()
   probe.prefill(path, reserved, ...)

@@ -1,15 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Who leads when the leader's process is gone: those whose connection to it
--- ended, and was refused when it was made again, wait for no timeout. Who is
--- only silent may be alive.
+-- Tests fast failover. If the connection to the leader closes and reconnecting
+-- is refused, followers campaign without waiting for the election timeout. A
+-- leader that is merely silent may still be alive.
 
 local round_table = require "spec.paper.round_table"
 local MS = round_table.MS
 
 local HEARTBEAT = 50 * MS
 
--- Member 1 leads; all have heard it just now.
+-- Creates a cluster in which all followers have just heard from leader 1.
 local function led(members)
   local t = round_table.new { members = members }
   t:elect(1)
@@ -44,7 +44,8 @@ describe("raft: a leader whose process is gone", function ()
     assert.is_true(due_in(t, 2) >= 200 * MS)
     gone(t, 2)
     assert.is_true(due_in(t, 2) <= HEARTBEAT)
-    t:step(3, { kind = "link_down", member = 1 }) -- it ended, or was silent
+    -- The link closed or timed out, but no connection was refused.
+    t:step(3, { kind = "link_down", member = 1 })
     assert.is_true(due_in(t, 3) >= 200 * MS)
   end)
 
@@ -56,7 +57,8 @@ describe("raft: a leader whose process is gone", function ()
     t:settle()
     assert.equal("pre_candidate", t:role(2))
     assert.equal(1, t:status(3).leader)
-    -- It asks again soon, not at once, and finds the other one knowing.
+    -- Member 2 retries after a short delay. By then, member 3 also knows that
+    -- the leader is gone.
     assert.is_true(due_in(t, 2) <= HEARTBEAT)
     assert.is_true(due_in(t, 2) >= HEARTBEAT / 2)
     gone(t, 3)
@@ -86,7 +88,7 @@ describe("raft: a leader whose process is gone", function ()
   it("is there again when it is heard", function ()
     local t = led(3)
     gone(t, 2)
-    t:timeout(1) -- a heartbeat that was under way
+    t:timeout(1) -- a heartbeat that was still in flight
     t:settle()
     assert.is_true(due_in(t, 2) >= 200 * MS)
     t:step(2, { kind = "message", message = { kind = "pre_vote", from = 3,

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft_hash and raft_violated_invariant: each field of an engine is changed by
--- itself, in the states of a life that has everything.
+-- Tests raft_hash and raft_violated_invariant by changing one engine field at a
+-- time, in the states of a run that uses every feature.
 
 local probe = require("raft.probe")
 local round_table = require("spec.paper.round_table")
@@ -11,8 +11,8 @@ local function is(kind)
   return function(m) return m.kind == kind end
 end
 
--- An election with held disks, windows that move, reads, a joint change, a
--- transfer, snapshots.
+-- Runs an election with delayed disk writes, pipelined replication, reads, a
+-- joint configuration change, a transfer and snapshots.
 local function live(watch)
   local t = round_table.new {
     members = 3, watch = watch, learners = { 4 },

@@ -3,8 +3,8 @@
 local helper = require("spec.helper")
 local probe = require("raft.probe")
 
--- The naive twin: a list of terms and sizes from base + 1 on, and the obvious
--- loops.
+-- A simple reference model of the log: a list of terms and sizes from index
+-- base + 1 on, searched linearly.
 local Twin = {}
 Twin.__index = Twin
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Who should lead: priorities of voters.
+-- Tests how the priorities of voters determine the leader.
 
 local round_table = require "spec.paper.round_table"
 local MS = round_table.MS
@@ -28,7 +28,7 @@ local function led_by(id, priorities, more)
   return t
 end
 
--- How often leadership moved meanwhile.
+-- Runs for 'us' microseconds and returns how often leadership changed.
 local function moves(t, us)
   local before = t:term(t:leader())
   t:run(us)
@@ -52,7 +52,7 @@ describe("raft: priorities", function ()
       t:run(400 * MS)
       assert.equal(3, t:leader())
       assert.equal("ok", t.members[1].transfer)
-      assert.equal(0, moves(t, 10 * SETTLE)) -- and it stays there
+      assert.equal(0, moves(t, 10 * SETTLE)) -- the leader does not change again
     end)
 
   it("among several to the one that should most", function ()
@@ -73,7 +73,7 @@ describe("raft: priorities", function ()
       for _ = 1, 10 do
         t:run(SETTLE / 2)
         t:isolate(3)
-        t:run(300 * MS) -- longer than it may be silent
+        t:run(300 * MS) -- long enough for the member to count as unresponsive
         t:heal()
       end
       assert.same({ 1, 2 }, { t:leader(), t:term(1) })
@@ -84,7 +84,7 @@ describe("raft: priorities", function ()
   it("one that does not take over is asked again, but not at once", function()
     local t, asked = led_by(1, { [3] = 200 }), {}
     local deliver = t.deliver
-    function t:deliver(wanted) -- each order is lost
+    function t:deliver(wanted) -- drops every TimeoutNow message
       self:drop(function(message) return message.kind == "timeout_now" end)
       return deliver(self, wanted)
     end
@@ -134,7 +134,8 @@ describe("raft: priorities", function ()
     t:cut(2, 3)
     t:propose(2, 1)
     t:settle()
-    assert.equal(4 + 1, t:commit(2)) -- 1 has it, 3 has not
+    -- Member 1 has the entry, member 3 does not.
+    assert.equal(4 + 1, t:commit(2))
     t:crash(2)
     t:heal()
     t:run(8000 * MS)
@@ -154,7 +155,7 @@ describe("raft: priorities", function ()
     assert.not_equal("leader", t:role(3))
     t:run(1200 * MS)
     assert.equal(2, t:leader())
-    t:run(SETTLE + 1000 * MS) -- … and now it has them
+    t:run(SETTLE + 1000 * MS) -- member 3 catches up and takes over
     assert.equal(3, t:leader())
     assert.equal(2, t:terms(3)[last])
   end)

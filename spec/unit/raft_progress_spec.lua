@@ -21,7 +21,7 @@ describe("raft_progress", function()
     assert.is_true(progress:may_send(64, 1000))
     progress:sent(4, 10)
     assert.is_false(progress:may_send(64, 1000))
-    assert.equal(4, state(progress).next) -- a guess is not moved on
+    assert.equal(4, state(progress).next) -- probing does not advance nextIndex
   end)
 
   it("replicates once the follower agrees with the guess", function()

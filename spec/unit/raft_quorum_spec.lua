@@ -3,7 +3,7 @@
 local helper = require("spec.helper")
 local probe = require("raft.probe")
 
--- The naive twin: tries every value that was reached.
+-- A simple reference implementation, which tries every value in 'reached'.
 local function reached_by_counting(reached)
   local best
   for _, value in ipairs(reached) do
@@ -92,7 +92,7 @@ describe("raft_configuration: members", function()
     assert.is_true(select(2, probe.configuration_members(a, b, {})))
     for i = 1, 8 do b[i] = i + 8 end
     assert.is_false(select(2, probe.configuration_members(a, b, {})))
-    for i = 9, 15 do a[i] = i end -- and they may be all of one kind
+    for i = 9, 15 do a[i] = i end -- all members may have the same role
     assert.is_true(select(2, probe.configuration_members(a, {}, {})))
   end)
 end)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What the engine does with measurements: timeouts, and who leads next.
+-- Tests how the engine uses members' measurements to set timeouts and to choose
+-- the next leader.
 
 local round_table = require "spec.paper.round_table"
 local MS = round_table.MS
@@ -15,7 +16,7 @@ local function led_by_1(options)
   return t
 end
 
--- Every running member receives the reports, by id, of all running members.
+-- Delivers reports[id] of each running member to all other running members.
 local function report(t, reports, round_trip_us)
   for id = 1, 3 do
     for other = 1, 3 do

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The bugs of spec/bugs that live in core/replica, brought back: the specs
--- beside this one would fail. Only the build with bugs can show it.
+-- Switches on the known bugs of core/replica (spec/bugs), to show that the
+-- other replica specs would detect them. Needs the build of scripts/bugs.
 
 local desk = require "spec.desk"
 local probe = require "raft.probe"
@@ -20,7 +20,8 @@ describe_bugs("replica: a member that has the bug", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     local session = client:open_session()
-    -- Both are in one batch, so the second does not wait for the first.
+    -- Both attempts are in one batch, so the second does not wait for the
+    -- first.
     client:propose("once", session, 1, 1)
     client:propose("once", session, 1, 1)
     made:settle()
@@ -37,7 +38,8 @@ describe_bugs("replica: a member that has the bug", function ()
     assert.same({ "once", "once" }, desk.applied(made, 1))
   end)
 
-  -- The members greet it, but it lacks the batches that they know.
+  -- The peers accept the wiped member's greeting, but its log lacks batches
+  -- that they know it had.
   it("wiped_accepted greets a wiped member", function ()
     probe.set_bug "wiped_accepted"
     local made = desk.new { members = 3 }

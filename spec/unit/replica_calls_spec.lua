@@ -168,7 +168,8 @@ describe("replica: calls", function ()
     local after = made:status(1)
     assert.equal(before.last + 300, after.last)
     assert.equal(before.syncs + 1, after.syncs)
-    -- The machine's works end where sessions are trimmed: at 256, too.
+    -- There are two apply batches, because a batch ends at index 256, where
+    -- sessions are trimmed.
     assert.equal(2, select(2, made:traces():gsub("replica.applied ", "")))
   end)
 
@@ -183,7 +184,8 @@ describe("replica: calls", function ()
     for i, answer in ipairs(desk.answers(made)) do
       assert.same({ i, i }, { answer.id, answer.result })
     end
-    -- The no-op, one of three, then 400 bytes at most, envelopes included.
+    -- The first append is the no-op, and the second reaches the limit of three
+    -- entries. Later appends are limited to 400 bytes, including headers.
     local counts = {}
     for count in made:traces():gmatch "raft.append first=%d+ count=(%d+)" do
       table.insert(counts, tonumber(count))

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- What the end of a link means: with the refusal of the next one, that the
--- other's process is gone; without it, nothing.
+-- A closed connection shows that the peer's process is gone only if the next
+-- connection attempt is refused.
 
 local desk = require "spec.desk"
 
--- How long the others need for a new leader after these ends of their links
--- to it; the leader itself is cut off.
+-- Isolates the leader and reports the given link failures to the followers.
+-- Returns how long they take to elect a new leader.
 local function time_to_lead(...)
   local made = desk.new { members = 3 }
   local old = desk.leader(made, 3)

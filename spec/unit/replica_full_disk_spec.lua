@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- One member with a full disk, and another one that is gone: what still goes,
--- and what is said of what does not.
+-- One member has a full disk and another is down. These specs test which
+-- operations still work, and the errors of those that do not.
 
 local desk = require "spec.desk"
 
@@ -9,8 +9,9 @@ local LIMITS = { segment_bytes = 8192, batch_bytes = 2048,
   entry_bytes = 1500 }
 local BIG = ("x"):rep(900)
 
--- Three members. @return desk, leader, the one whose disk is full: entries are
--- with its log that have no room; and the third, which has them all
+-- Creates three members, one of which cannot write its pending entries.
+-- @return the cluster, the leader, the follower with the full disk, and the
+--   follower that has all entries
 local function stuck()
   local made = desk.new { members = 3, traces = true, limits = LIMITS }
   local leader = desk.leader(made, 3)
@@ -44,7 +45,7 @@ describe("replica: on a full disk", function ()
     assert.same({ made:status(third).term, third, stable },
       { made:status(full).term, made:status(full).vote,
         made:status(full).stable })
-    made:crash(full) -- and it is no word that is forgotten
+    made:crash(full) -- the vote must survive a crash
     made:start(full)
     made:run(1e4)
     assert.same({ made:status(third).term, third },

@@ -58,7 +58,8 @@ describe("replica: keep-alives", function ()
       local counts = counted(made)
       assert.equal(1, counts["1 unknown"])
       assert.is_nil(counts["1 result"])
-      assert.is_nil(counts["2 unknown"]) -- it asked for no keep-alives
+      -- This client did not request keep-alives.
+      assert.is_nil(counts["2 unknown"])
       desk.cut_off(made, leader, false)
       made:run(2e6)
       assert.equal(1, counted(made)["1 unknown"]) -- its entry was replaced

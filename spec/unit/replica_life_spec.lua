@@ -112,7 +112,7 @@ describe("replica: life", function ()
   it("has the entries that are cached, none before and none after", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
-    for _ = 1, 40 do -- its ring is full, and grows
+    for _ = 1, 40 do -- makes the ring buffer fill up and grow
       client:apply "command"
       assert.has_error(function ()
         made:rot(1, made:status(1).last + 1)

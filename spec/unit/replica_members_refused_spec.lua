@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Changes of the members that are refused, and change nothing.
+-- Tests membership changes that are refused and must have no effect.
 
 local desk = require "spec.desk"
 local members_desk = require "spec.members_desk"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Operators change who the members are: one call, step by step.
+-- Tests membership changes, in which one admin request causes several steps.
 
 local desk = require "spec.desk"
 local members_desk = require "spec.members_desk"
@@ -227,7 +227,8 @@ describe("replica: a change of members", function ()
     local others = { leader % 3 + 1, (leader + 1) % 3 + 1 }
     assert.is_table(set(made, operator, { voters = { 1, 2, 3 },
       learners = members { 4, 5, 6 } }).result)
-    -- The old half has the joint configuration, and not durably.
+    -- The old voters receive the joint configuration, but cannot make it
+    -- durable.
     for _, other in ipairs(others) do
       made:hold_disk(other, true)
     end
@@ -240,7 +241,8 @@ describe("replica: a change of members", function ()
     made:kill(leader)
     made:traces()
     made:run(3e6)
-    assert.same({ "3/0/0" }, steps(made)) -- by one, and once
+    -- The final configuration is appended exactly once.
+    assert.same({ "3/0/0" }, steps(made))
     for id = 4, 6 do
       local sets = configuration(made, id)
       assert.same({ { 4, 5, 6 }, {} }, { sets.voters, sets.outgoing })

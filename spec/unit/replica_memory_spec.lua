@@ -17,7 +17,7 @@ describe("replica: memory", function ()
         assert.equal(100, #made:answers())
       end
     end
-    burst(20) -- tables grow to their size
+    burst(20) -- warm up, so that tables reach their final size
     local before = made:memory(1)
     burst(100)
     local calls = made:memory(1) - before
@@ -67,13 +67,13 @@ describe("replica: memory", function ()
   end)
 end)
 
--- What a life with failing memory may look like from outside: every call is
--- answered at most once, a result is right, a member is up, or stopped and
--- says why; and what was acknowledged is there after a restart.
+-- A Life is one run with failing allocations. Each call must get at most one
+-- answer, and results must be correct. A member must stay up or stop with a
+-- reason, and acknowledged commands must survive a restart.
 local Life = {}
 Life.__index = Life
 
--- A desk whose member 1 has not started yet.
+-- Creates a test cluster in which member 1 has not started yet.
 function Life.new(members, seed)
   local self = setmetatable({ members = members, acknowledged = {},
     seen = {} }, Life)
@@ -96,8 +96,8 @@ function Life:look()
   end
 end
 
--- Requests at member 'to', while the nth allocation of member 1 fails, and
--- 'count' - 1 after it. Returns how many there were.
+-- Sends requests to member 'to' while 'count' allocations of member 1 fail,
+-- starting with the nth. Returns the number of allocations made.
 function Life:play(to, nth, count)
   local made = self.desk
   made:fail_memory(1, nth, count)
@@ -127,7 +127,7 @@ function Life:play(to, nth, count)
   return needed
 end
 
--- Afterwards, without failures.
+-- Checks the cluster after allocations have stopped failing.
 function Life:check()
   local made = self.desk
   local state, code, text = made:state(1)
@@ -151,7 +151,8 @@ function Life:check()
 end
 
 describe("replica: the Nth allocation fails", function ()
-  -- The first seed with which member 1 leads, or does not.
+  -- Finds the first seed that makes member 1 the leader, or a follower if
+  -- 'leads' is false.
   local function seed_with(members, leads)
     for seed = 1, 50 do
       local life = Life.new(members, seed)

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- However much sessions keep: no turn of the engine's loop does more than a
--- part of it.
+-- However much data the sessions hold, each event loop iteration processes only
+-- a bounded part of it.
 
 local desk = require "spec.desk"
 local probe = require "raft.probe"
 
--- A session with so many results of 'size' bytes.
+-- Creates a session with 'count' results of 'size' bytes.
 local function filled(count, size)
   local sessions = probe.session_table { bytes = 2 ^ 40, result = 2 ^ 20 }
   sessions:open(1)
@@ -95,7 +95,7 @@ describe("session table: of very many results", function ()
     assert.equal(0, look(sessions).memory)
   end)
 
-  -- Its sessions have forgotten them while it was written.
+  -- The sessions discarded these results while the snapshot was being written.
   it("what only a snapshot has goes by parts", function ()
     local left, memory = probe.meta_sheds(1000, 1000)
     local before = 1000
@@ -108,7 +108,7 @@ describe("session table: of very many results", function ()
 end)
 
 describe("replica: large results", function ()
-  local BIG = "big" .. ("x"):rep(997) -- gives 1,000,000 bytes
+  local BIG = "big" .. ("x"):rep(997) -- its result has 1,000,000 bytes
   local LIMITS = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
     segment_bytes = 4096, batch_bytes = 1024, snapshot_rate = 2 ^ 30 }
 
@@ -186,7 +186,8 @@ describe("replica: large results", function ()
       end
       assert.equal(made:status(leader).snapshot, made:status(away).snapshot)
       assert.is_true(made:status(away).session_bytes > 12e6)
-      -- The sessions of before, those that come, and not a third time.
+      -- Memory holds the old sessions and the received sessions, but no third
+      -- copy.
       assert.is_true(most < before + 12e6 + 6e6, most)
       assert.is_true(select(2, made:memory(away)) < before + 1e6)
     end)

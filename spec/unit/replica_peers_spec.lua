@@ -3,7 +3,7 @@
 local desk = require "spec.desk"
 local probe = require "raft.probe"
 
--- What the leader knows of another member.
+-- Returns the leader's matchIndex for member 'id'.
 local function match_of(made, leader, id)
   local client = desk.client(made, leader, 900)
   return client:ask("status", {}).result.members[id].match
@@ -73,7 +73,7 @@ describe("replica: peers", function ()
   end)
 
   it("share the tickets of the log with the engine", function ()
-    -- Peers are met one by one while terms and entries are written.
+    -- Peers connect one by one while terms and entries are being written.
     local made = probe.desk { members = 5 }
     assert(made:init())
     for id = 1, 5 do
@@ -196,7 +196,8 @@ describe("replica: results that differ", function ()
 
   it("name the first entry, whichever of an interval it is", function ()
     for index = 5, 9 do
-      for behind = 0, 1 do -- who is wrong: the leader, a follower
+      -- The faulty member is first the leader, then a follower.
+      for behind = 0, 1 do
         local made, leader = skewed(3, function (made, leader)
           made:skew((leader + behind - 1) % 3 + 1, index)
         end)

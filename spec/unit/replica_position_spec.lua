@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- replica_position_spec - what recognising older directories costs, and whom it
--- leaves alone.
+-- replica_position_spec - detecting a rolled-back directory must be cheap and
+-- must not affect healthy members.
 
 local desk = require "spec.desk"
 

@@ -11,7 +11,7 @@ describe("replica: reads", function ()
     made:hold_machine(1, true)
     for _ = 1, 5 do
       client:propose "command"
-      made:settle() -- the machine has the first, the others wait
+      made:settle() -- the machine runs the first request while the others wait
     end
     local read = client:send("query", { "question", "linear" })
     made:settle()
@@ -218,9 +218,11 @@ describe("replica: stalls", function ()
       assert.is_true(made:step_machine(1))
     end
     made:run(700000)
-    assert.is_false(made:status(1).stalled) -- 1.45 s, what is left about 0.8
+    -- 1.45 s have passed, but the remaining entries have waited only about 0.8
+    -- s.
+    assert.is_false(made:status(1).stalled)
     made:run(300000)
-    for _ = 1, 100 do -- more do not make it younger
+    for _ = 1, 100 do -- new commands do not reset the stall
       assert.is_true(made:status(1).stalled)
       made:run(20000)
       client:propose "command"

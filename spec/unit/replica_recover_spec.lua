@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Going on with one member when the majority is lost: a new directory is made
--- of the old one, and is a cluster of its own.
+-- Tests recovery from a lost majority. One survivor's directory is converted
+-- into the directory of a new single-member cluster.
 
 local core = require "raft.core"
 local desk = require "spec.desk"
@@ -11,7 +11,7 @@ local probe = require "raft.probe"
 local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
   segment_bytes = 4096, batch_bytes = 1024 }
 
--- Three members, of whom 'id' follows or leads; the first commands applied.
+-- Creates a cluster, by default of three members, and applies 'count' commands.
 local function new(count, given)
   local made = desk.new { members = given and given.members or 3,
     voters = given and given.voters, limits = SMALL, hash_interval = 4,
@@ -66,7 +66,7 @@ describe("replica: a survivor", function ()
     assert.equal(1, found.configuration_index)
     assert.equal(3, #value.members)
     assert.is_nil(value.recovered)
-    made:start(2) -- as if nobody had looked
+    made:start(2) -- the inspection has not affected the member
     assert.equal("up", (made:state(2)))
   end)
 
@@ -118,7 +118,7 @@ describe("replica: a survivor", function ()
     local made = desk.new { members = 3, limits = { snapshot_bytes = 500,
       retained_entries = 1, apply_entries = 2, apply_bytes = 2 ^ 20 } }
     local client = desk.client(made, desk.leader(made, 3))
-    for i = 1, 9 do -- in one turn, so in one batch
+    for i = 1, 9 do -- proposed together, so they form one batch
       client:propose("command" .. i)
     end
     made:run(1e6)
@@ -219,7 +219,7 @@ describe("replica: a survivor whose configuration is", function ()
     assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
       learners = learners }).result)
     made:run(1e6)
-    for id = 1, 3 do -- nobody else of the old ones has it on the disk
+    for id = 1, 3 do -- no other old member stores the configuration
       made:hold_disk(id, id ~= leader)
     end
     operator:administer("set_members", { { voters = { 4, 5, 6 } } })
@@ -298,8 +298,9 @@ describe("replica: members of before", function ()
     assert.equal("leader", made:status(leader).role)
     assert.equal(0, made:status(other).leader)
     assert.is_true(made:status(leader).last > found.last)
-    -- The same the other way round: who greets first does not matter.
+    -- The refusal does not depend on which member greets first.
     assert.equal(11, desk.client(made, leader):apply("more").result)
-    assert.same({}, desk.applied(made, other)) -- it follows nobody
+    -- The old member follows no leader.
+    assert.same({}, desk.applied(made, other))
   end)
 end)

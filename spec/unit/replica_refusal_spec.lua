@@ -1,14 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Who refuses whom: told once, and no reason to stop for whoever is asked by
--- strangers.
+-- Tests refusals between members. A refusal is logged once, and a member does
+-- not stop because a member of another cluster contacts it.
 
 local canonical = require "spec.canonical"
 local core = require "raft.core"
 local desk = require "spec.desk"
 local probe = require "raft.probe"
 
-local OTHER = "00000000000000ff" -- a cluster
+local OTHER = "00000000000000ff" -- the id of another cluster
 
 -- A number of 64 bits, as MessagePack.
 local function wide(hex)
@@ -39,7 +39,7 @@ local function count_of(text, pattern)
 end
 
 describe("replica: a refusal", function ()
-  -- Member 1 of three, alone and traced.
+  -- Only member 1 of three runs, with tracing on.
   local made, own
 
   before_each(function ()

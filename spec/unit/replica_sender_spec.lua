@@ -89,7 +89,7 @@ describe("replica: the name of a client", function ()
       made:start(id)
     end
     made:run(3e6)
-    made:crash(3) -- so it announces nothing to the next leader
+    made:crash(3) -- so that member 3 announces nothing to the next leader
     for id = 1, 2 do
       made:crash(id)
       made:start(id)

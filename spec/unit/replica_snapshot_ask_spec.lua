@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What is asked of a member about snapshots: one now, by an operator; and the
--- first entry, by one who joins, however far the log was cut.
+-- Tests two requests: an operator's request for a snapshot, and a joining
+-- member's request for entry 1, which must work even after compaction.
 
 local desk = require "spec.desk"
 
@@ -95,7 +95,7 @@ describe("replica: sessions that are many bytes", function ()
       local made = desk.new { limits = { snapshot_bytes = 2 ^ 30 } }
       local client = desk.client(made, 1)
       local session = client:open_session()
-      for i = 1, 300 do -- a result is a thousand times as long
+      for i = 1, 300 do -- each result is 1000 times as long as its command
         assert.is_nil(client:apply("big!", session, i, 1).code)
       end
       assert.is_true(made:status(1).session_bytes > 1200000)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members whose snapshots are all damaged, and whose logs are not: they take
--- part with what they have, and get a snapshot of their leader (Paper 7).
+-- A member whose snapshots are all damaged, but whose log is intact, keeps
+-- participating and gets a new snapshot from the leader (Paper 7).
 
 local desk = require "spec.desk"
 
@@ -11,7 +11,8 @@ local MS = 1000
 
 local cut, fill, snapshots = desk.cut_off, desk.fill, desk.snapshots
 
--- Member 'broken' has a snapshot and a log that begins behind what all know.
+-- Creates a cluster in which member 'broken' has a snapshot and a compacted
+-- log.
 local function new(members)
   local made = desk.new { members = members or 3, limits = SMALL,
     traces = true }
@@ -25,8 +26,8 @@ local function new(members)
   return made, leader, broken
 end
 
--- One bit of each of its snapshots is wrong, and it starts again; first 'fail'
--- is called.
+-- Flips one bit in each snapshot of a member, calls 'fail', and restarts the
+-- member.
 local function damage(made, id, offset, fail)
   made:crash(id)
   for _, name in ipairs(snapshots(made, id)) do
@@ -40,7 +41,8 @@ local function damage(made, id, offset, fail)
 end
 
 describe("replica: a member whose snapshots are damaged", function ()
-  for _, place in ipairs { 40, 520 } do -- the head; the first block
+  -- Offsets in the header and the first block.
+  for _, place in ipairs { 40, 520 } do
     it("gets its leader's, damaged at " .. place, function ()
       local made, leader, broken = new()
       local before = desk.applied(made, leader)
@@ -67,7 +69,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       made:cut(leader, broken, true)
       made:cut(other, broken, true)
       damage(made, broken)
-      made:run(1300 * MS) -- it waits for the greetings of silent members
+      made:run(1300 * MS) -- the member waits for the greetings of silent peers
       made:crash(other)
       made:hold_machine(leader, true) -- so that no snapshot is taken
       made:cut(leader, broken, false)
@@ -103,7 +105,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     made:run(300 * MS)
     assert.equal(made:status(leader).last, made:status(broken).commit)
     assert.is_true(made:status(other).last < made:status(broken).commit)
-    made:crash(leader) -- for ever
+    made:crash(leader) -- the leader never restarts
     cut(made, other, false)
     for _ = 1, 200 do
       if made:status(broken).role == "leader" then break end
@@ -126,7 +128,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     local other = 6 - leader - broken
     made:snapshot(leader)
     made:crash(other)
-    fill(made, leader, 6) -- only these two have it
+    fill(made, leader, 6) -- only two members store these entries
     made:run(200 * MS)
     local last = made:status(leader).last
     damage(made, broken)
@@ -140,7 +142,8 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.equal(51, #desk.applied(made, other))
   end)
 
-  -- What the machine keeps is beyond the leader's snapshot, at it, before it.
+  -- The machine's own stored state is newer than, equal to, or older than the
+  -- leader's snapshot.
   for place, more in pairs { beyond = { 0, 5 }, at = { 5, 0 },
                              before = { 5, 20 } } do
     it("has a machine that keeps its own state, " .. place .. " the snapshot",
@@ -170,7 +173,7 @@ describe("replica: a member whose snapshots are damaged", function ()
         local status = made:status(broken)
         assert.is_false(status.awaits_snapshot)
         assert.equal(made:status(leader).snapshot, status.snapshot)
-        fill(made, leader, 8) -- over a point at which results are compared
+        fill(made, leader, 8) -- passes an index at which results are compared
         made:run(1e6)
         assert.equal("up", (made:state(broken)))
         assert.same(desk.applied(made, leader), desk.applied(made, broken))
@@ -201,7 +204,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       made:run(2e6)
       assert.equal("up", (made:state(broken)))
       assert.same(desk.applied(made, leader), desk.applied(made, broken))
-      -- and when segments have followed, each with what the last one said
+      -- Repeat the test after the log has started further segments.
       cut(made, broken, true)
       fill(made, leader, 20)
       made:snapshot(leader)
@@ -255,7 +258,8 @@ describe("replica: a member whose snapshots are damaged", function ()
     local made, leader, broken = new()
     change(made, leader, broken, { broken })
     made:crash(broken)
-    made:start(broken) -- that configuration may still be cut from its log
+    -- That configuration is uncommitted and may still be truncated.
+    made:start(broken)
     made:run(300 * MS)
     assert.is_true(made:status(broken).awaits_snapshot)
     made:hold_machine(leader, false)
@@ -270,7 +274,8 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.equal("removed", select(2, made:state(broken)))
   end)
 
-  -- Without them nothing says what may have left the log (snapshot/choose.c).
+  -- Only the damaged snapshots show which entries may have been compacted
+  -- (snapshot/choose.c).
   it("keeps the damaged ones until it has another", function ()
     local made, leader, broken = new()
     made:snapshot(broken)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A snapshot whose way is cut goes on with the blocks that are missing.
+-- An interrupted snapshot transfer resumes with the missing blocks.
 
 local desk = require "spec.desk"
 

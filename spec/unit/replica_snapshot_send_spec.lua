@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A snapshot on its way: a member that was away for too long is sent one
--- (Paper 7).
+-- Tests sending a snapshot to a member that has fallen too far behind (Paper
+-- 7).
 
 local desk = require "spec.desk"
 
@@ -126,7 +126,7 @@ describe("replica: a member whose entries are gone", function ()
 end)
 
 describe("replica: the blocks of a snapshot", function ()
-  -- How many are sent once the follower's disk writes none any more.
+  -- Counts the blocks that are sent after the follower's disk stops writing.
   local function unanswered(window)
     local made, leader, away = lagging(80, 16000, { snapshot_window = window,
       snapshot_rate = 4 * 1024 * 1024 })
@@ -154,7 +154,7 @@ describe("replica: the blocks of a snapshot", function ()
     for _, window in ipairs { 1, 3, 8 } do
       local count, all = unanswered(window)
       assert.equal(window, count)
-      assert.is_true(all <= 20 + window, all) -- asked again after a while
+      assert.is_true(all <= 20 + window, all) -- unanswered blocks are resent
     end
   end)
 end)
@@ -172,9 +172,10 @@ describe("replica: the pace of a snapshot", function ()
       seconds = seconds + 0.1
       assert.is_true(seconds < 10)
     end
-    -- 1.28 MB, and what a follower waits for besides
+    -- The time covers sending 1.28 MB at the rate limit, plus the follower's
+    -- delays.
     assert.is_true(seconds > 4.5 and seconds < 7, seconds)
-    assert.equal(20, made:status(leader).blocks_sent) -- each goes once
+    assert.equal(20, made:status(leader).blocks_sent) -- each block is sent once
   end)
 
   it("is kept when it is written, and commands go on", function ()

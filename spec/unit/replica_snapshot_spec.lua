@@ -5,7 +5,7 @@
 
 local desk = require "spec.desk"
 
--- Small enough that a few commands are a reason, and segments change often.
+-- With these limits, a few commands trigger a snapshot and fill a segment.
 local SMALL = { snapshot_bytes = 1000, retained_entries = 2,
   segment_bytes = 4096, batch_bytes = 1024 }
 
@@ -223,7 +223,8 @@ describe("replica: a member that starts from a snapshot", function ()
     assert.same({ "refused", "corrupt" }, { state, code })
     assert.matches(found[2] .. ": the head at offset 0 is damaged: the state "
       .. "is lost: remove this member", text, 1, true)
-    -- The log was not touched: with its snapshot it starts, and has all.
+    -- The log is untouched, so the member has all data once the snapshot is
+    -- repaired.
     assert(made:flip(1, found[2], 50))
     made:start(1)
     made:run(2e6)

@@ -1,15 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Members of different builds: what they speak, and when the cluster uses
--- what only some of them can.
+-- Tests members of different builds: which protocol they use, and when the
+-- cluster enables a feature that only some builds support.
 
 local desk = require "spec.desk"
 local probe = require "raft.probe"
 
--- Features: bits 0 and 1 of this build, bit 5 of a next one.
+-- Feature bits 0 and 1 exist in this build. Bit 5 stands for a future feature.
 local AGREE, READ, NEW = 1, 2, 32
 
--- Three members; 'builds' by id: { protocol, oldest, features }.
+-- Starts three members. builds[id] is { protocol, oldest protocol, features }.
 local function cluster(builds)
   local made = probe.desk { members = 3, traces = true }
   assert(made:init())
@@ -170,7 +170,9 @@ describe("replica: versions", function ()
     end
     cut_off(true)
     desk.client(made, one, 30):send("query", { "question", "follower" })
-    made:settle() -- it has asked, and two of five have answered the leader
+    -- The read is pending, because only two of five members confirmed the
+    -- leader.
+    made:settle()
     made:kill(one)
     made:set_version(one, OLDER[1], OLDER[2], OLDER[3])
     made:start(one)

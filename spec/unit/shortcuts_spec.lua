@@ -13,7 +13,7 @@ describe("a shortcut of an assertion", function ()
         return pcall(assert[name], ...) == pcall(assert.state()[name], ...)
       end
       assert(agrees())
-      for i = 0, #VALUES do -- 0 gives nil
+      for i = 0, #VALUES do -- index 0 tests nil
         assert(agrees(VALUES[i]), i)
         for j = 0, #VALUES do
           assert(agrees(VALUES[i], VALUES[j]), i .. ", " .. j)

@@ -13,7 +13,8 @@ local function sectors(letters)
   return table.concat(parts)
 end
 
--- The letters of a file's sectors; "." for zeros.
+-- Summarises a file with one letter per sector, using "." for a sector of
+-- zeros.
 local function letters(bytes)
   local out = {}
   for at = 1, #bytes, SECTOR do
@@ -190,9 +191,9 @@ describe("sim_disk: lengths", function ()
     assert.equal("....x", it_:seen())
     assert.equal("....", it_:stored())
     local lost = it_.disk:copy()
-    lost:crash(2) -- the sector without the length
+    lost:crash(2) -- keeps the sector, but not the new file length
     assert.equal("....", letters(lost:contents "a"))
-    it_.disk:crash(1) -- the length without the sector
+    it_.disk:crash(1) -- keeps the new file length, but not the sector
     assert.equal(".....", it_:seen())
   end)
 end)
@@ -226,7 +227,7 @@ describe("sim_disk: names", function ()
     it_:ask { operation = "rename", name = "a", target = "b" }
     assert.same({ "b" }, it_.disk:names())
     assert.equal("x...", letters(it_.disk:contents "b"))
-    it_:write(0, sectors "y") -- the handle follows
+    it_:write(0, sectors "y") -- the handle still refers to the file
     assert.equal("y...", letters(it_.disk:contents "b"))
   end)
 
@@ -310,7 +311,7 @@ describe("sim_disk: requests", function ()
   function ()
     local it_ = new_disk()
     it_:ask { operation = "lock" }
-    it_:ask { operation = "lock" } -- the same process may ask again
+    it_:ask { operation = "lock" } -- the same process may lock again
     it_.disk:become(2)
     assert.equal("locked", it_.disk:perform { operation = "lock" }.status)
     it_.disk:release(1)

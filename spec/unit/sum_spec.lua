@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- scripts/test may not say that all is well when it is not.
+-- scripts/test must never report success when a stage has failed.
 
 -- What scripts/sum prints for these stages, and its exit code.
 -- stages: { ["specs-5.4"] = { status = 0, log = "…" } }

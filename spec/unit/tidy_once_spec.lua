@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- The rules about what one module does for all others: good and bad samples.
+-- Tests the tidy rules that reserve an operation for a single module.
 local once = require "scripts.rules.once"
 
--- What a rule says to a file, as "line: text" lines.
+-- Returns a rule's complaints about a file, each as "line: text".
 local function said(rule, path, content)
   local lines = {}
   for _, one in ipairs(once[rule] { path = path, text = content }) do

@@ -1,12 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- State that only one directory changes: scripts/rules/owner.lua.
+-- Tests scripts/rules/owner.lua, which lets only one directory modify a struct.
 local owner = require "scripts.rules.owner"
 
 describe("tidy: owners of state", function ()
   local HEADER = "\nstruct thing {\n  int count;\n  struct part *part;\n};\n"
 
-  -- Complaints about one file beside core/a/inside.h, which has struct thing.
+  -- Returns the complaints about a file, given that core/a/inside.h defines
+  -- struct thing.
   local function check(path, content)
     local lines = {}
     for i, one in ipairs(owner.check {

@@ -7,7 +7,7 @@ local object = require "scripts.rules.object"
 local source = require "scripts.rules.source"
 local text = require "scripts.rules.text"
 
--- What a rule says to a file, as "line: text" lines.
+-- Returns a rule's complaints about a file, each as "line: text".
 local function said(rule, path, content)
   local lines = {}
   for _, one in ipairs(rule { path = path, text = content }) do
@@ -206,7 +206,7 @@ describe("tidy: includes", function ()
 | `lua/raft/check` | histories | bindings |
 ]]
 
-  -- Complaints about files, given as path = text, as one text.
+  -- Returns all complaints as one string. 'texts' maps paths to file contents.
   local function dependencies(texts, document)
     local files, lines = {}, {}
     for path, content in pairs(texts) do

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The B-tree of compact maps against a Lua table. Every change first meets
--- failing allocations (spec/probe/tree.c).
+-- Compares the B-tree of compact maps with a Lua table. Every change is first
+-- attempted with failing allocations (spec/probe/tree.c).
 
 local helper = require "spec.helper"
 local probe = require "raft.probe"
@@ -21,7 +21,8 @@ local function sorted(twin)
   return keys, values
 end
 
--- Changes the tree and its twin while a copy is read, then compares them.
+-- Changes the tree and the reference table 'twin' while a copy of the tree is
+-- being read, and then compares them.
 local function round(tree, twin, steps, choose)
   local keys, values = sorted(twin)
   tree:freeze()
@@ -72,7 +73,7 @@ describe("the tree of a compact map", function()
             step % 3 > 0 and tostring(step) or nil
         end)
         local keys = sorted(twin)
-        tree:freeze() -- this copy is dropped before its end
+        tree:freeze() -- this copy is dropped before it is fully read
         tree:read()
         assert.equal(0, round(tree, twin, #keys, function()
           return table.remove(keys, random:integer(1, #keys))

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_fixture_spec - the log as it was first written opens for ever.
+-- wal_fixture_spec - a log in the first released format must always open.
 
 local desk = require "spec.wal_desk"
 local fixture = require "spec.fixture.log"

@@ -57,7 +57,8 @@ describe("wal: entries of both formats in one batch", function ()
     local final = { desk.first_entry(), desk.entry(2, 2), compact(3, 2),
       compact(4, 2), compact(5, 3), desk.entry(6, 3), compact(7, 3),
       compact(8, 3) }
-    log:persist { ticket = 1, term = 2 } -- the next three wait for its sync
+    -- The next three writes wait for this write's sync.
+    log:persist { ticket = 1, term = 2 }
     log:persist { ticket = 2, term = 2, first = 2,
       entries = { final[2], final[3], final[4], compact(5, 2) } }
     log:persist { ticket = 3, term = 3, first = 5,

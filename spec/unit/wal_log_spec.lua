@@ -104,7 +104,8 @@ describe("wal: open", function ()
   end)
 
   it("refuses a segment of another life of the directory", function ()
-    -- Both fill segment 1 with two batches, but not with the same entries.
+    -- Each run fills segment 1 with two batches, whose entries depend on
+    -- 'last'.
     local function life(last)
       local log, disk = desk.fresh()
       desk.write(log, disk, 1, 2, { 2, last, 100 })
@@ -123,7 +124,8 @@ describe("wal: open", function ()
   it("refuses a kind of entry below 128 that it does not know", function ()
     local log, disk = desk.fresh()
     log:persist { ticket = 1, term = 2, first = 2,
-      entries = { desk.entry(2, 2, 10, 200) } } -- may be skipped
+      -- An unknown entry kind that may be skipped.
+      entries = { desk.entry(2, 2, 10, 200) } }
     disk:drain()
     desk.close(log, disk)
     log = desk.opened(disk, { seed = 2 })
@@ -156,8 +158,9 @@ describe("wal: a batch", function ()
     assert.equal(2, log:events().durable_calls)
     assert.equal(2, after.writes - before.writes)
     assert.equal(2, after.syncs - before.syncs)
-    assert.equal(1, log:status().batch_records[0]) -- [1, 2) records
-    assert.equal(1, log:status().batch_records[4]) -- [16, 32)
+    assert.equal(1, log:status().batch_records[0]) -- batches of one record
+    -- Batches of 16 to 31 records.
+    assert.equal(1, log:status().batch_records[4])
   end)
 
   it("is written only after the sync of the one before", function ()
@@ -165,7 +168,7 @@ describe("wal: a batch", function ()
     disk:drain()
     log:persist { ticket = 1, term = 2 }
     log:persist { ticket = 2, term = 3 }
-    assert.equal(2, disk:pending()) -- write and sync of the first
+    assert.equal(2, disk:pending()) -- the first batch's write and sync
     disk:step()
     assert.equal(1, disk:pending())
     assert.equal(0, log:events().durable)
@@ -206,7 +209,8 @@ describe("wal: a batch", function ()
       index = index + count
       disk:drain()
     end
-    for _ = 1, 70 do -- places grow to 128
+    -- Warm up, so that the table of batch offsets grows to 128 slots.
+    for _ = 1, 70 do
       round(50)
     end
     local before = log:allocations()

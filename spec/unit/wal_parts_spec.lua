@@ -1,15 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- However large a segment is: no turn of the engine's loop reads and judges
--- more than a MiB of it when the log is opened.
+-- While a log is opened, each event loop iteration reads and verifies at most 1
+-- MiB, however large the segments are.
 
 local probe = require "raft.probe"
 local desk = require "spec.wal_desk"
 
 local MIB = 1024 * 1024
 
--- Requests until a log is open whose segments, the first and a next one
--- without a batch, have this size.
+-- Counts the disk requests needed to open a log with one used and one empty
+-- segment of this size.
 local function count_requests(segment_bytes)
   local limits = { segment_bytes = segment_bytes }
   local log, disk = desk.fresh(limits)
@@ -23,7 +23,7 @@ local function count_requests(segment_bytes)
 end
 
 describe("wal: a segment of many MiB", function ()
-  -- Six batches, most of which begin in one part and end in another.
+  -- There are six batches, and most of them cross a 1 MiB boundary.
   local LIMITS = { segment_bytes = 5 * MIB, batch_bytes = MIB }
   local SIZE, LAST = 700000, 7
 

@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_position_spec - positions show whether a directory is an older copy.
+-- wal_position_spec - log positions reveal that a directory is an older copy.
 
 local desk = require "spec.wal_desk"
 
--- Opens the log as the start with this random number.
+-- Opens the log. 'start' is the random number that identifies this process
+-- start.
 local function started(disk, start, options)
   local all = { start = start }
   for key, value in pairs(options or {}) do all[key] = value end

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Old entries read back from a log, and a log that is closed.
+-- Tests reading old entries back from a log, and closing a log.
 
 local probe = require "raft.probe"
 local desk = require "spec.wal_desk"
@@ -121,7 +121,7 @@ describe("wal: close", function ()
     assert.is_true(steps > 10)
   end)
 
-  -- A log whose reader has another segment open than it will need.
+  -- Creates a log whose reader must switch segments for the next read.
   local function read_before()
     local log, disk = desk.fresh()
     for i = 2, 30 do

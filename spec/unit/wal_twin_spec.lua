@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_twin_spec - the log against a naive twin: a list of strings, a term, a
--- vote, and peers, over random writes, cuts, rests, kills and reopenings.
+-- wal_twin_spec - compares the log with a simple reference model under random
+-- writes, truncations, idle periods, kills and reopenings.
 
 local helper = require "spec.helper"
 local desk = require "spec.wal_desk"
@@ -33,10 +33,10 @@ function Twin:configuration()
       return index
     end
   end
-  return 0 -- entry 1 can be cut here; it cannot in a cluster
+  return 0 -- unlike a cluster, this spec can truncate entry 1
 end
 
--- Writes of one random choice; returns what persist needs.
+-- Generates a random write, and returns it as the argument for log:persist.
 local function random_write(random, twin, ticket)
   local write = { ticket = ticket, vote = random:integer(0, 3),
     term = twin.term + (random:one_in(4) and 1 or 0) }
@@ -134,7 +134,7 @@ function Run:act(random)
     compare_range(self.log, self.twin, first,
       random:integer(1, self.twin.last - first + 1))
   elseif what == 9 then
-    self:settle() -- then power is lost, and nothing of it
+    self:settle() -- everything is durable, so the crash must lose nothing
     self:reopen_after_crash()
   else
     self.log:close()

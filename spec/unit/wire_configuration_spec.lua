@@ -13,7 +13,8 @@ local function configuration(...)
   return { name = "blue", lease_us = 0, members = { ... } }
 end
 
--- As a Lua value, with members as triples.
+-- Returns the error from decoding a configuration, given as bytes or as a Lua
+-- value.
 local function refusal(value)
   local ok, message, code = probe.configuration_decode(
     type(value) == "string" and value or pack(value))
@@ -143,7 +144,8 @@ describe("wire_configuration: what is refused", function ()
       ["member 5: invalid role"] = { 5, "a:1", 8 },
       ["member 6: invalid role"] = { 6, "a:1", "voter" },
       ["member 7: expected an address"] = { 7, 70, 1 },
-      ["member 8: invalid priority"] = { 8, "a:1", 1, 100 }, -- is not written
+      -- The default priority, 100, is never encoded.
+      ["member 8: invalid priority"] = { 8, "a:1", 1, 100 },
       ["member 9: invalid priority"] = { 9, "a:1", 1, 1001 },
       ["member 10: invalid priority"] = { 10, "a:1", 1, "high" },
     } do

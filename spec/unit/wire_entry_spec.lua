@@ -51,7 +51,7 @@ describe("wire_entry", function ()
       entry.payload_checksum = probe.checksum(payload, 0)
       local read = probe.entry_decode(probe.entry_encode(entry, payload))
       entry.payload, entry.intact = payload, true
-      -- what is below 2^53 comes back as a number
+      -- A checksum below 2^53 is decoded as a number.
       if type(read.payload_checksum) == "number" then
         entry.payload_checksum = read.payload_checksum
       end

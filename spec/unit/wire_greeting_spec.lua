@@ -12,7 +12,7 @@ local CLIENT = { role = "client", protocol = 1, features = 0, cluster = 0,
   group = 0, member = 0, incarnation = 0, machine_hash = 0, vm = "",
   bulk = false }
 
--- The least that each role must say.
+-- The smallest valid greeting of each role.
 local LEAST_MEMBER = { role = "member", protocol = 1, cluster = 5,
   member = 1, incarnation = 9 }
 local LEAST_CLIENT = { role = "client", protocol = 1 }
@@ -138,7 +138,8 @@ describe("wire_greeting", function ()
           refusal(with(LEAST_MEMBER, key, value)))
       end
     end
-    local function with_raw(key, hex) -- a number that Lua 5.1 cannot write
+    -- Inserts raw bytes, for numbers that Lua 5.1 cannot represent.
+    local function with_raw(key, hex)
       local params = pack { with(LEAST_MEMBER, key, "@@@@") }
       return params:gsub("\164@@@@", canonical.bytes(hex))
     end

@@ -2,13 +2,13 @@
 local helper = require "spec.helper"
 local probe = require "raft.probe"
 
--- Which answers a run must have seen, so that it proves something.
+-- Each of these outcomes must occur, or the run has not tested every parser.
 local SEEN = { "scanned", "scan_refused", "values", "canonical", "rpcs",
   "proposes", "queries", "messages", "entries", "greetings",
   "configurations", "leaders", "decoded" }
 
 local function run(count)
-  local warm_up = 5000 -- what is kept for reuse has its size after it
+  local warm_up = 5000 -- lets reused buffers reach their final size
   local seen = probe.hostile_run(helper.seed, warm_up, count)
   local seed = ("seed=%.0f"):format(helper.seed)
   assert.equal(warm_up + count, seen.inputs)

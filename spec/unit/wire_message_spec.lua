@@ -12,7 +12,8 @@ local function room()
 end
 
 local function encode(message, entries)
-  for i = 1, entries and #entries or 0 do -- ring 0's view, not encoded
+  -- Entry metadata for the engine, which is not encoded.
+  for i = 1, entries and #entries or 0 do
     message.entries = message.entries or {}
     message.entries[i] = { term = 1, kind = "command", size = 80 }
     message.entry_count = i
@@ -32,7 +33,8 @@ local function decode(bytes)
   return probe.message_decode(params_of(bytes), room())
 end
 
--- A body under a true checksum: what a buggy or evil member could send.
+-- Decodes a body with a valid checksum, as a buggy or malicious member could
+-- send it.
 local function decode_body(body, head)
   head = head or { group = GROUP, from = 1, to = 2 }
   local checksum = probe.message_checksum(head, body)
@@ -61,7 +63,8 @@ local CONFIGURATION = probe.configuration_encode { name = "c",
   members = { { id = 1, address = "a:1", roles = 1 },
     { id = 2, address = "b:1", roles = 1 } } }
 
--- "\198" .. size .. bytes would be longer; the codec writes the shortest.
+-- Encodes bytes as a MessagePack bin with the shortest header, as the codec
+-- does.
 local function bin(bytes)
   assert(#bytes < 65536)
   if #bytes < 256 then
@@ -309,7 +312,7 @@ describe("wire_message: what no honest member sends", function ()
       local code = refusal(append_body(fields, { bytes }))
       assert.equal("malformed", code)
     end
-    -- a count that no bytes stand behind
+    -- The array header announces entries that do not follow.
     local body = append_body(fields, {}):sub(1, -2) .. "\221\255\255\255\255"
     assert.equal("malformed", (refusal(body)))
     body = append_body(fields, {}):sub(1, -2) .. "\146" .. ("\192"):rep(40)
@@ -373,7 +376,8 @@ describe("wire_message: room", function ()
       end
       assert.equal(0, probe.message_room_free(shared))
     until ok
-    assert.equal(3, failures) -- entries, views, configurations
+    -- One allocation each for entries, views and configurations.
+    assert.equal(3, failures)
   end)
 
   it("does not grow for a count that lies", function ()

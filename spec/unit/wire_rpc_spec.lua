@@ -35,7 +35,7 @@ describe("wire_rpc: requests and notifications", function ()
       params = pack { 1, "x" } }, decode { 0, 7, "query", { 1, "x" } })
     assert.same({ type = "notification", method = "m", params = "\144" },
       decode { 2, "m", {} })
-    -- not canonical, as a foreign library may write it
+    -- A third-party library may use a non-canonical encoding.
     assert.equal(bytes_of "dc0001cc05",
       probe.rpc_decode(bytes_of "9400cc01a16d dc0001cc05").params)
   end)
@@ -102,7 +102,7 @@ describe("wire_rpc: what is no RPC", function ()
       { 1, 1, core.null }, { 1.5, 1, "m", {} }, { true, 1, "m", {} } } do
       assert.equal("malformed", (refused(decode, value)))
     end
-    -- heads that claim one value less, or one more, than there is
+    -- These array headers announce one element too few or too many.
     for _, hex in ipairs { "930001a16d90", "950001a16d90", "9202a16d90",
       "9402a16d90", "930101c0c0", "950101c0c0" } do
       assert.equal("malformed", (refused(probe.rpc_decode, bytes_of(hex))))

@@ -6,8 +6,8 @@ local probe = require "raft.probe"
 local scan = probe.wire_scan
 local bytes_of = canonical.bytes
 
--- The size of the object at the front, by plain recursion: the twin. Knows
--- only complete objects.
+-- A simple recursive reference for the scanner. It computes the size of the
+-- first object, which must be complete.
 local FIXED = { [0xc0] = 0, [0xc2] = 0, [0xc3] = 0, [0xca] = 4, [0xcb] = 8,
   [0xcc] = 1, [0xcd] = 2, [0xce] = 4, [0xcf] = 8, [0xd0] = 1, [0xd1] = 2,
   [0xd2] = 4, [0xd3] = 8, [0xd4] = 2, [0xd5] = 3, [0xd6] = 5, [0xd7] = 9,
@@ -52,7 +52,8 @@ local function size_of(bytes, at)
   return size
 end
 
--- A random object with every kind of head, also ext and long forms.
+-- Generates a random object using all header types, including ext and long
+-- forms.
 local function random_object(random, depth)
   local kind = random:integer(1, depth < 5 and 6 or 4)
   if kind == 1 then
@@ -153,9 +154,11 @@ describe("wire_scan: what is too large", function ()
   it("is known from the head, before the bytes have come", function ()
     for hex, limits in pairs {
       ["dbffffffff"] = { bytes = 1000 },     -- a string of 4 GiB
-      ["c600001000"] = { bytes = 4096 },     -- with its head one too many
-      ["ddffffffff"] = { elements = 1000 },  -- an array of 2^32
-      ["ddfffffffe"] = { bytes = 1000 },     -- whose elements need bytes
+      -- Too large once the header is counted.
+      ["c600001000"] = { bytes = 4096 },
+      ["ddffffffff"] = { elements = 1000 },  -- an array of 2^32 - 1 elements
+      -- Each element needs at least one byte.
+      ["ddfffffffe"] = { bytes = 1000 },
       ["dfffffffff"] = { elements = 1000 },
       ["df7fffffff"] = { bytes = 1000 },
       ["9493dd00000100"] = { elements = 256 },
@@ -180,7 +183,8 @@ describe("wire_scan: what is too large", function ()
   end)
 
   it("counts what siblings of open containers still need", function ()
-    -- four elements are promised, each of which has at least one byte
+    -- The header announces four elements, each of which needs at least one
+    -- byte.
     local _, code, at = scan(bytes_of "94a3616263", 1, { bytes = 7 })
     assert.equal("too_large", code)
     assert.equal(1, at)

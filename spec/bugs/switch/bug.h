@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** bug.h - which known bug the members have that this thread calls.
+** bug.h - the known bug that is switched on for the current thread.
 **
-** Only the copy of the sources that scripts/bugs makes has this file. Each
-** function that a patch of spec/bugs changes asks there with raft_bug (NAME)
-** whether to behave as the patch says.
-**
-** A simulation and a real member keep the bug that was set when they were
-** made, and set it again on the thread that calls their members. */
+** This file exists only in the copy of the sources that scripts/bugs makes. In
+** that copy, each function that a patch of spec/bugs changes calls raft_bug
+** (NAME) to decide whether to run the patched code. A simulation or real member
+** remembers the bug that was set at its creation, and sets that bug again on
+** the thread that runs the member code. */
 
 #ifndef RAFT_BASE_BUG_H
 #define RAFT_BASE_BUG_H

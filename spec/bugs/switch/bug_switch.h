@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** bug_switch.h - the switch for Lua, in raft.core and in raft.probe:
+** bug_switch.h - Lua access to known bugs, in raft.core and raft.probe:
 **
 **   bugs             { { name = "stale_vote", seen = "Xraft#33",
 **                        text = "votes of …" } }
 **   set_bug (name)   simulations, members and engines made from now on
-**                    have it; nil: none. An error when there is no such bug. */
+**                    have this bug (none if nil). Unknown names raise. */
 
 #ifndef RAFT_BINDINGS_BUG_SWITCH_H
 #define RAFT_BINDINGS_BUG_SWITCH_H
@@ -46,7 +46,7 @@ static int set_bug (lua_State *L) {
   return luaL_error (L, "there is no bug \"%s\"", name);
 }
 
-/* Adds both to the module, a table at the top of the stack. */
+/* Adds 'bugs' and 'set_bug' to the module table at the top of the stack. */
 static void bug_switch_open (lua_State *L) {
   lua_createtable (L, BUG_ROWS - 1, 0);
   for (int i = 1; i < BUG_ROWS; i++) {

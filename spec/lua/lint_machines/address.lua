@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- address.lua - answers with an address.
+-- address.lua - returns a result that contains a memory address.
 
 local Machine = {}
 Machine.__index = Machine

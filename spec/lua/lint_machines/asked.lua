@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- asked.lua - counts questions in its state.
+-- asked.lua - changes its state in queries, by counting them.
 
 local Machine = {}
 Machine.__index = Machine

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- broken.lua - cannot be made.
+-- broken.lua - raises an error when it is created.
 
 local Machine = {}
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- chance.lua - draws its own numbers from the sixth command on.
+-- chance.lua - calls math.random from the sixth command on.
 
 local Machine = {}
 Machine.__index = Machine

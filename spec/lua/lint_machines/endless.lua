@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- endless.lua - never comes back from its third key.
+-- endless.lua - loops forever on its third key.
 
 local Machine = {}
 Machine.__index = Machine

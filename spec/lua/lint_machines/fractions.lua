@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- fractions.lua - has keys that no state can have.
+-- fractions.lua - uses fractions as table keys, which cannot be encoded.
 
 local Machine = {}
 Machine.__index = Machine

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- memory.lua - keeps how much memory it took, and answers nothing.
+-- memory.lua - stores its memory usage in the state, but not in results.
 
 local Machine = {}
 Machine.__index = Machine

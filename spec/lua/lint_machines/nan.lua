@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- nan.lua - takes nought by nought for a key.
+-- nan.lua - uses NaN (0/0) as a table key.
 
 local Machine = {}
 Machine.__index = Machine

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- order.lua - answers in the order of a hash table.
+-- order.lua - returns results that depend on table iteration order.
 
 local Machine = {}
 Machine.__index = Machine

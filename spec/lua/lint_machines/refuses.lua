@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- refuses.lua - does not like any command.
+-- refuses.lua - raises an error for every command.
 
 local Machine = {}
 Machine.__index = Machine

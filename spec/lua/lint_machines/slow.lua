@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- slow.lua - counts to half a million for an answer.
+-- slow.lua - counts to half a million before it returns a result.
 
 local Machine = {}
 Machine.__index = Machine

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- unencodable.lua - answers with a function.
+-- unencodable.lua - returns a function, which cannot be encoded.
 
 local Machine = {}
 Machine.__index = Machine

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- weak.lua - counts what the collector has left.
+-- weak.lua - counts the entries of a weak table, which depend on the GC.
 
 local Machine = {}
 Machine.__index = Machine

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- yields.lua - waits inside of a command.
+-- yields.lua - yields while it applies a command.
 
 local Machine = {}
 Machine.__index = Machine

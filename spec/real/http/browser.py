@@ -88,4 +88,4 @@ class Browser:
                     self.call("Page.captureScreenshot")["data"]))
 
     def close(self):
-        self.process.communicate()  # Chromium ends with its pipe
+        self.process.communicate()  # Chromium exits when its pipe is closed

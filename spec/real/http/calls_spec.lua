@@ -199,7 +199,8 @@ describe("HTTP", function ()
     cluster:wait("the command", function ()
       return (cluster:status(1) or {}).pending_proposals == 1
     end)
-    cluster:wait("/cluster to miss member 2", function () -- it has a cache
+    -- The response of /cluster is cached.
+    cluster:wait("/cluster to miss member 2", function ()
       local members = get(leader .. "/cluster").json.members
       return members and members[2].error
     end)

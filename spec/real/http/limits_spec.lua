@@ -6,7 +6,7 @@ local web = require "spec.real.http.web"
 
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
--- From version 1 on, the library refuses more requests itself, without JSON.
+-- From version 1 on, libmicrohttpd rejects more requests itself, without JSON.
 local BAD_FORM = web.run { "pkg-config", "--atleast-version=1",
   "libmicrohttpd" } and "400" or "400 malformed"
 
@@ -19,7 +19,7 @@ local function expect(cluster, outcomes)
     web.python("hostile", cluster.addresses[1], unpack(names)))
 end
 
--- Runs fn(cluster). Nothing of it may reach the log.
+-- Runs fn(cluster), whose requests must not reach the member's log.
 local function with_member(limits, fn)
   local cluster = web.cluster(1, function ()
     return { limits = limits }

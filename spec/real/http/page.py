@@ -30,7 +30,7 @@ CONTRAST = """(() => {
 KEEP_COMPLETE = """Boolean(window.complete
   ??= samples.findLast(view => view.members.every(m => m.status)))"""
 
-# Shows that answer with troubles, and markup wherever text can be.
+# Renders the saved answer with failures added and HTML in every text field.
 TROUBLES = """{
   const view = structuredClone(complete);
   const markup = "<img src=x onerror=alert(1)></script>" + "W".repeat(40);

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- HTTP with TLS: roles, the token, and what Prometheus makes of the metrics.
+-- Tests HTTP with TLS: roles, the token, and the metrics as Prometheus reads
+-- them.
 
 local exposition = require "spec.exposition"
 local json = require "raft.support.json"
@@ -17,7 +18,8 @@ describe("HTTPS", function ()
     assert.equal(0, code, err)
   end
 
-  -- Options of curl, for the client with this role or for none.
+  -- Returns curl options with the certificate of 'role', or without a client
+  -- certificate.
   local function as(role)
     local stem = tls .. "/client-" .. tostring(role)
     return { "--cacert", tls .. "/ca.crt",
@@ -45,7 +47,8 @@ describe("HTTPS", function ()
     cluster:close()
   end)
 
-  -- Of /health, /metrics, /cluster, /, /status, /members, /query and /propose.
+  -- Returns the HTTP status codes of /health, /metrics, /cluster, /, /status,
+  -- /members, /query and /propose.
   local function statuses(base, options)
     local each = { "-s", "--noproxy", "*", "-o", cluster.dir .. "/body", "-w",
       "%{http_code} ", options }

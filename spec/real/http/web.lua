@@ -37,7 +37,7 @@ function web.post(url, body, ...)
     body, ...)
 end
 
---- "403 denied", or "200"
+--- Summarises a response, for example as "403 denied" or "200".
 function web.outcome(response)
   return table.concat({ response.status, response.json.error }, " ")
 end

@@ -10,13 +10,13 @@ function Busy.new()
   return setmetatable({ rows = {}, count = 0 }, Busy)
 end
 
--- Takes up to a second longer, however little of a processor it gets.
+-- Spins for 'seconds' of wall time, plus at most one second.
 local function spin(seconds)
   local ends = os.time() + seconds
   repeat until os.time() > ends
 end
 
--- Many small tables, as a collector dislikes them: some 120 bytes each.
+-- Allocates many tables of about 120 bytes, to slow the garbage collector.
 function Busy:grow(mebibytes)
   local goal = collectgarbage "count" / 1024 + mebibytes
   while collectgarbage "count" / 1024 < goal do

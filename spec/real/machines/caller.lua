@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- caller.lua - a machine without a sandbox that tries to be a client of its
--- own cluster; answers what it was told.
+-- caller.lua - an unsandboxed machine that tries to call its own cluster as a
+-- client, and returns the outcome of that attempt.
 
 local Caller = {}
 Caller.__index = Caller

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A machine whose state a spec can spoil on one member: the query "drift"
--- changes it. Only the command "value" shows that. Restoring drops the field
--- 'deleted', which the command "delete" sets.
+-- A spec can corrupt this machine's state on one member with the query "drift".
+-- Only the command "value" reveals the corruption. Restoring a snapshot drops
+-- the field 'deleted', which the command "delete" sets.
 
 local Drifting = {}
 Drifting.__index = Drifting

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- held.lua - a machine without a sandbox whose "hold" takes as long as the
--- file is there that its options name.
+-- held.lua - an unsandboxed machine whose command "hold" blocks for as long as
+-- the file named in the machine's options exists.
 
 local Held = {}
 Held.__index = Held

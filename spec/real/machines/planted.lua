@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- planted.lua - answers with the index of the entry, and lies about command
--- 200 where the environment says so. Only without the sandbox.
+-- planted.lua - returns each entry's index. An environment variable makes the
+-- result of command 200 wrong. The machine needs sandbox = false.
 
 local Planted = {}
 Planted.__index = Planted

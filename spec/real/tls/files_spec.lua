@@ -24,7 +24,8 @@ describe("certificates", function ()
     return code .. " " .. out .. err
   end
 
-  -- Replaces the authority by one of openssl, and makes another below it.
+  -- Replaces the CA with a root CA and an intermediate CA, both made by
+  -- openssl.
   local function intermediate()
     local code, out = site:sh("openssl req -x509 -noenc -newkey ed25519"
       .. " -subj /CN=root -keyout ca.key -out ca.crt")

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Who is let in. Member 1 of three runs; Python's ssl and openssl s_client
--- connect to it as clients and as other members.
+-- Tests authentication. Only member 1 of three runs. Python's ssl module and
+-- openssl s_client connect to it, posing as clients and as other members.
 
 local Site = require "spec.real.tls.site"
 local raft = require "raft"
@@ -9,7 +9,8 @@ local raft = require "raft"
 describe("a member with TLS", function ()
   local site, got
 
-  -- Name of the case, the attempt, what it receives, what the member traces.
+  -- Each row has a name, a connection attempt, the expected response, and the
+  -- expected text in the member's trace.
   local REFUSED = {
     { "no certificate", function () return {} end,
       "[30, 'status: expected TLS with a client certificate",

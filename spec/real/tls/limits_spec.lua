@@ -68,7 +68,8 @@ describe("connections that are not authenticated", function ()
     site:traced(1, "(limit connections)")
     await_link()
     assert(raft.admin(site:dir_of(1)):members())
-    assert(site:client(site:crt "read"):status(1)) -- has the only place now
+    -- This client now occupies the only connection slot.
+    assert(site:client(site:crt "read"):status(1))
     assert.is_nil((site:ask(site:crt "read", "status")))
     assert(site:ask(site:crt "admin", "members"))
   end)

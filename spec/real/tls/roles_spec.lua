@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a client may do, and for how long.
+-- Tests the permissions of client roles, and when they expire.
 
 local Site = require "spec.real.tls.site"
 local raft = require "raft"
@@ -57,7 +57,8 @@ describe("a client with a certificate", function ()
   it("loses its open connection when it is revoked or expires", function ()
     local seconds = 1
     local brief
-    repeat -- on a slow computer it may expire before its first call
+    -- On a slow computer, the certificate may expire before the first call.
+    repeat
       seconds = seconds * 2
       brief = raft.client { site.addresses[1],
         tls = site:issue("brief" .. seconds, "read", seconds .. "s") }

@@ -2,7 +2,7 @@
 --
 -- site.lua - a folder of certificates, and members in this process that use it.
 --
--- Whoever makes a site closes it. Only Site:sh and its users need a shell.
+-- The caller must close each Site. Only Site:sh and its callers start a shell.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -77,8 +77,8 @@ end
 
 -- ---- certificates ----------------------------------------------------------
 
---- The certificate of a member's id, or of the client that is named as its
--- role. That of a client is issued at its first use.
+--- Returns the certificate path for a member id or a client role. A client's
+-- certificate is issued on first use.
 function Site:crt(who)
   local path = ("%s/%s-%s.crt"):format(self.tls,
     type(who) == "number" and "member" or "client", who)
@@ -91,7 +91,8 @@ function Site:issue(name, role, valid)
   return made.certificate, made.expires
 end
 
---- A certificate of our authority's key that raft.cert would not make.
+--- Uses the site's CA to sign a certificate that raft.cert would refuse to
+-- issue.
 -- @param order as for core.cert_issue
 function Site:forge(stem, order)
   local base = self.tls .. "/" .. stem
@@ -117,7 +118,8 @@ function Site:openssl(stem, extensions, issuer)
   return ("%s/%s.crt"):format(self.tls, stem)
 end
 
---- Another authority for the same name, with member 1 and the client "admin".
+--- Creates a second CA with the same cluster name, and its certificates for
+-- member 1 and the client "admin".
 function Site:foreign()
   local tls = self.dir .. "/foreign"
   if raft.cert.authority { tls = tls, name = "spec" } then
@@ -191,7 +193,8 @@ function Site:wait(what, fn)
   end
 end
 
---- Waits for a record with this text, and forgets the log up to there.
+--- Waits for a log record with this text, and discards the log up to that
+-- record.
 function Site:traced(id, text, kind)
   local pattern = (kind or "server.denied") .. "[^\n]*"
     .. text:gsub("%p", "%%%0") .. "(.*)"
@@ -218,7 +221,7 @@ function Site:ask(tls, method, params)
     select(2, assert(core.encode(params or {}))), 60e6, tls)
 end
 
---- Runs a foreign program in the folder of certificates.
+--- Runs an external program in the folder of certificates.
 function Site:sh(command)
   return Cluster.sh(("unset LD_PRELOAD; root=$PWD; cd %s && %s"):format(
     self.tls, command))
@@ -226,7 +229,7 @@ end
 
 local OUTSIDER = "/usr/bin/python3 $root/spec/real/tls/outsider.py %s:7101 '%s'"
 
---- Runs attempts of outsider.py against member 1. @return what each got
+--- Runs outsider.py against member 1. @return the response to each attempt
 function Site:outsider(attempts)
   local code, out = self:sh(OUTSIDER:format(self.host, json.encode(attempts)))
   assert(code == 0, out)

@@ -236,7 +236,7 @@ describe("a real member", function ()
     start(member)
     propose "CREATE TABLE stock (name)"
     propose "INSERT INTO stock VALUES ('tea')"
-    -- It has changed the file when it is cancelled.
+    -- This migration has already changed the file when it is cancelled.
     assert_refused("machine", "version 1 stays", { timeout = "300ms",
       machine = workshop.write(text:gsub("\nend", " while true do"
         .. " pcall(function () while true do end end) end end"), path) })

@@ -41,8 +41,9 @@ function ledger.write(cluster, number, more)
     cluster.dir .. "/ledger.lua")
 end
 
---- Upgrades at member 'id' or the leader, again while the outcome is open.
--- @return what admin:upgrade returns
+--- Requests an upgrade from member 'id' or the leader, and retries while the
+-- outcome is unknown.
+-- @return the results of admin:upgrade
 function ledger.upgrade(cluster, given, id)
   local ok, result, code
   cluster:wait("the outcome of an upgrade", function ()

@@ -202,7 +202,8 @@ describe("the change to format 2 under load #full", function ()
       local leader, status = cluster:leader()
       assert.equal(1, status.format)
       local victims = round % 2 == 0 and { 1, 2, 3 } or { leader }
-      cluster:start(3, nil, member) -- its greeting begins the change
+      -- The greeting of member 3 triggers the change.
+      cluster:start(3, nil, member)
       cluster:wait("member 3", function ()
         return cluster:status(3)
       end)
@@ -279,7 +280,7 @@ describe("a cluster of the first release #full #once", function ()
     restart(cluster, 3, { machine = path })
     ledger.await(cluster, 1)
     ledger.write(cluster, 2)
-    for id = 1, 3 do -- the changed file must not replay anything
+    for id = 1, 3 do -- old entries must not be replayed with the changed file
       restart(cluster, id, { machine = path })
       load:advance(300)
     end

@@ -1,15 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a member's directory keeps of versions: session limits, the history,
--- snapshots around version 1, and files of a machine's own.
+-- Tests what a member stores about machine versions: session limits, the
+-- version history, snapshots before and after version 1, and files that a
+-- machine writes itself.
 
 local Cluster = require "spec.real.cluster"
 local ledger = require "spec.real.upgrade.ledger"
 local raft = require "raft"
 local workshop = require "spec.workshop"
 
--- A sum in a file of its own. migrate multiplies it by 10, and then hangs while
--- a file NAME.hang exists.
+-- This machine keeps a sum in its own file. Its migrate multiplies the sum by
+-- 10, and then hangs while the file NAME.hang exists.
 local OWN_FILE = [[
 local M = {}
 M.__index = M
@@ -198,7 +199,7 @@ describe("the directory of a member", function ()
     local second = workshop.write(OWN_FILE .. "\n", cluster.dir .. "/two.lua")
     start(member)
     assert.equal(1, propose(1))
-    -- It is killed after the conversion, and before the verdict.
+    -- Kill the member after the migration, but before the upgrade is decided.
     workshop.write("", path .. ".hang")
     local command = assert(io.popen(("%s upgrade %s --dir %s 2>&1"):format(
       Cluster.COMMAND, second, dir)))
@@ -209,7 +210,8 @@ describe("the directory of a member", function ()
     os.remove(path .. ".hang")
     start(member)
     assert.equal(2, propose(1))
-    -- It is killed after a yes and a command, without the next snapshot.
+    -- Kill the member after a successful upgrade and one command, and restart
+    -- it without the newer snapshot.
     assert(ledger.upgrade(cluster, { machine = second }))
     local snapshot = await_snapshot(2)
     assert.equal(21, propose(1))
