@@ -190,7 +190,7 @@ static void stop_member (void) {
 }
 
 static void start_member (void) {
-  static struct machine machine = { perform, keep };
+  static struct machine machine = { .perform = perform, .free = keep };
   struct wire_configuration alone = { .name = "fuzz", .member_count = 1,
     .members = { { 1, WIRE_VOTER, RAFT_PRIORITY_DEFAULT, "" } } };
   char path[64], host[20];
