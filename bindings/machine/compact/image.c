@@ -72,8 +72,9 @@ static void decode (lua_State *L, struct machine_compact *shared,
   lua_replace (L, pattern);
 }
 
-/* Replaces a new instance on top of the stack by its snapshot. It may be unable
-** to take one. The text of its error is then a pattern without maps. */
+/* Replaces the new instance on top of the stack with the result of its
+** snapshot(). If snapshot() fails, the error message takes its place and acts
+** as a pattern that contains no compact maps. */
 static void take_pattern (lua_State *L, struct lua_machine *self) {
   lua_getfield (L, -1, "snapshot");
   lua_insert (L, -2);
@@ -99,7 +100,8 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
 }
 
 /* Whether a value has a plain table where the pattern has a compact map. The
-** value can be encoded, which limits the depth. */
+** recursion is bounded, because the value is within the nesting limit of the
+** encoding. */
 static bool lacks_map (lua_State *L, int value, int pattern) {
   int top = lua_gettop (L);
   bool is_lacking = false;

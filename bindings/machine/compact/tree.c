@@ -129,8 +129,9 @@ static void rotate (struct tree_node *parent, unsigned at,
                     other);
 }
 
-/* The smaller of the children beside the record at 'at' gets a record from the
-** other one. Equal children must have NODE_MIN records each, and are merged. */
+/* Rebalances the two children of the record at 'at'. The smaller child takes a
+** record from its sibling. Children of equal size must have NODE_MIN records
+** each, and are merged. */
 static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   struct tree_node *left, *right;
   if (!tree_node_unshare (tree->memory, &parent->children[at])
@@ -151,9 +152,9 @@ static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   return true;
 }
 
-/* Makes room in the full child at 'at'. A restore puts keys in ascending order.
-** Splits alone would leave its nodes half empty, so that a state which fitted
-** the memory limit might no longer fit it. */
+/* Makes room in the full child at 'at'. Always splitting would leave nodes half
+** empty during a restore, which inserts keys in ascending order. The restored
+** state could then exceed a memory limit that the original met. */
 static bool make_room (struct tree *tree, struct tree_node *parent,
                        unsigned at) {
   if (at == parent->count && parent->children[at - 1]->count < NODE_MAX - 1) {
