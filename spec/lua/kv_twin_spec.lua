@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- raft.kv with a compact map and its commands in C, against the same Lua code
--- with a plain table, which it has under semantics 1.
+-- Compares two implementations of raft.kv: the compact map with commands in C,
+-- and the plain Lua table that semantics version 1 uses.
 
 local core = require "raft.core"
 local helper = require "spec.helper"

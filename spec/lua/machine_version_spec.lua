@@ -326,7 +326,7 @@ describe("a version", function()
       assert.equal("busy", (select(3, upgrade(machine, code))))
       assert.matches("no such table", (select(2, upgrade(machine, code, true))))
       assert.same({ 4, 1 }, held())
-      for _ = 1, 2 do -- the second time as after a restart
+      for _ = 1, 2 do -- the second pass simulates a restart
         assert(machine:reopen())
         assert(upgrade(machine, sqlite_code(CHANGED:format ""), true))
         assert.same({ { k = 1, n = 3 } }, query(machine, "SELECT * FROM t"))

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft chaos: what is ordered to go wrong does, in real members. A run whose
--- faults did nothing would pass, whatever it looks for.
+-- Checks that the faults of luaraft chaos really affect the members. If the
+-- faults did nothing, every run would pass.
 
 local Runs = require "spec.real.chaos_runs"
 
--- What a proposal returns is the time of its entry.
+-- This machine returns the timestamp of each command's entry.
 local MACHINE = [[
 local Clock = {}
 Clock.__index = Clock

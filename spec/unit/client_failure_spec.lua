@@ -172,7 +172,7 @@ describe("client: failure", function ()
     world.client:disconnected(0)
     world.client:advance(1e5)
     world:did_one "connect"
-    world.client:connected(0) -- the client no longer avoids this member
+    world.client:connected(0) -- the member is reachable again
     local _, request = world:did_one "send"
     silence "a:1: no response"
     world:did()

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A log on a disk that asks for reading ahead, as a real disk does.
+-- Tests the log with read-ahead enabled, as it is on a real disk.
 
 local desk = require "spec.wal_desk"
 local helper = require "spec.helper"
