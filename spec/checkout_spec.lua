@@ -66,7 +66,7 @@ describe("a checkout #once", function ()
       return set, count
     end
 
-    it("misses more for each group", function ()
+    it("lists more missing packages for each larger group", function ()
       local last, last_count = {}, 0
       for _, group in ipairs { "demo", "build", "test" } do
         local set, count = missing(group)
@@ -80,7 +80,7 @@ describe("a checkout #once", function ()
       assert.is_true(last["chromium-headless-shell"])
     end)
 
-    it("misses as many for the demo as the README says", function ()
+    it("lacks as many packages for the demo as the README says", function ()
       assert.matches("# install " .. select(2, missing "demo") .. " packages,",
         read "README.md")
     end)
@@ -144,7 +144,7 @@ describe("a checkout #once", function ()
       end)
     end
 
-    it("runs by a Lua that is named, too", function ()
+    it("also runs with an explicitly named Lua", function ()
       sh(("ln -s %s/scripts/luaraft %s/link"):format(HERE, dir))
       for _, command in ipairs { "lua5.4 scripts/luaraft",
         "lua5.4 " .. dir .. "/link" } do
@@ -155,7 +155,7 @@ describe("a checkout #once", function ()
         .. "lua5.4 luaraft --version") })
     end)
 
-    it("says what builds for another Lua", function ()
+    it("says how to build for another Lua", function ()
       assert.same({ 1, ("luaraft: nothing is built for Lua jit in %s/build;"
         .. " run %s/scripts/build jit\n"):format(dir, HERE) },
         { sh(environment .. "RAFT_LUA=jit scripts/lua example.lua") })
@@ -183,12 +183,12 @@ describe("a checkout #once", function ()
     end)
   end)
 
-  it("without busted says what installs it", function ()
+  it("without busted says how to install it", function ()
     assert.same({ 1, "scripts/spec: none/busted is missing; run scripts/setup"
       .. " test\n" }, { sh "BUSTED=none/busted scripts/spec 5.4" })
   end)
 
-  it("that was not built says what builds it", function ()
+  it("that was not built says how to build it", function ()
     assert.same({ 1, ("luaraft: nothing is built in %s/none; run"
       .. " %s/scripts/build\n"):format(dir, HERE) },
       { sh("RAFT_BUILD=" .. dir .. "/none scripts/luaraft --version") })

@@ -26,7 +26,7 @@ local function live(watch)
 end
 
 describe("raft_step: out of memory", function()
-  it("changes nothing, wherever it strikes", function()
+  it("changes nothing, whichever allocation fails", function()
     local failures = 0
     live(function(engine, event)
       local before = engine:hash()
@@ -51,7 +51,7 @@ describe("raft_step: out of memory", function()
 end)
 
 describe("raft_new, raft_copy: out of memory", function()
-  it("say so and leave nothing behind, wherever it strikes", function()
+  it("report it and leak nothing, whichever allocation fails", function()
     for nth = 1, 100 do
       local failed, bytes = probe.state_new_fails(nth)
       assert.equal(0, bytes)
@@ -64,7 +64,7 @@ describe("raft_new, raft_copy: out of memory", function()
 end)
 
 describe("raft_copy", function()
-  it("goes the same way as its original, and shares nothing", function()
+  it("behaves like the original and shares no memory", function()
     local steps = 0
     live(function(engine, event)
       local copy = engine:copy()

@@ -136,7 +136,7 @@ for _, has_base in ipairs { false, true } do
       end, "io")
     end)
 
-    it("allocation fails is refused, and nothing is forgotten", function ()
+    it("allocation fails is refused and leaks nothing", function ()
       local made, commands = new(has_base)
       enumerate(made, commands, function (nth)
         return { memory = nth }
@@ -158,7 +158,7 @@ for _, has_base in ipairs { false, true } do
       kept[#kept + 1] = { keep = "power", mask = 2 ^ 32 - 1 - 2 ^ bit }
     end
     for _, how in ipairs(kept) do
-      it(("request is its last leaves what nobody opens, %s, mask %.0f")
+      it(("request is its last leaves no usable directory, %s, mask %.0f")
         :format(how.keep, how.mask or 0), function ()
           die_at_each(has_base, how)
         end)
@@ -192,7 +192,7 @@ describe("replica: a recovery", function ()
     assert.equal("corrupt", found.status)
   end)
 
-  it("refuses a log whose beginning only damaged snapshots have", function ()
+  it("refuses a compacted log whose snapshots are all damaged", function ()
     local made = new(true)
     local name = made:files(1):match "snapshot%-%d+"
     assert(made:flip(1, name, 600))
@@ -241,7 +241,7 @@ describe("replica: a recovery", function ()
     return made, leader, away
   end
 
-  it("ends an installation that has not come to its end", function ()
+  it("completes an interrupted snapshot installation", function ()
     local made, leader, away, name
     local nth = 0
     repeat -- until the snapshot file is renamed but the log is not yet reset

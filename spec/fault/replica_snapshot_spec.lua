@@ -119,7 +119,7 @@ describe("a snapshot is taken while", function ()
   end
 
   -- The failed sync may also have lost the directory entry of the next segment.
-  it("the sync of the directory fails: it does not go on, and no name stays",
+  it("the directory sync fails: the member stops",
     function ()
       local ends = {}
       for nth = 0, 2 do
@@ -135,7 +135,7 @@ describe("a snapshot is taken while", function ()
       assert.same({ "up", "stopped", "stopped, named" }, ends)
     end)
 
-  it("the disk is full: it stays, and the file goes", function ()
+  it("the disk is full: the member stays up and removes the file", function ()
     local made = alone()
     made:set_capacity(1, 60000)
     made:snapshot(1)
@@ -224,7 +224,7 @@ describe("a member starts from a snapshot", function ()
     assert.is_true(refused > 0)
   end)
 
-  it("and removes what a broken off one left", function ()
+  it("and removes the remains of an interrupted snapshot", function ()
     local made = alone { snapshot_rate = 65536 }
     made:snapshot(1)
     made:run(1e5)
@@ -238,7 +238,7 @@ describe("a member starts from a snapshot", function ()
     assert.equal(made:status(1).applied, made:status(1).snapshot)
   end)
 
-  it("and removes those that are too old", function ()
+  it("and removes outdated snapshots", function ()
     local made = desk.new { members = 2, limits = LIMITS }
     local client = desk.client(made, desk.leader(made, 2))
     local function more(id)

@@ -35,7 +35,7 @@ local function read_back(log, first, last)
 end
 
 describe("wal: compact", function()
-  it("removes the segments that hold nothing else, oldest first", function()
+  it("removes fully covered segments, oldest first", function()
     local log, disk = filled(30)
     local before = segments(disk)
     assert.is_true(#before > 6)
@@ -90,7 +90,7 @@ describe("wal: compact", function()
     desk.close(log, disk)
   end)
 
-  it("removes one that is open because it was read", function()
+  it("removes a segment that is open for reading", function()
     local log, disk = filled(30)
     local before = segments(disk)
     read_back(log, 2, 2)
@@ -117,7 +117,7 @@ describe("wal: compact", function()
     desk.close(log, disk)
   end)
 
-  it("without a snapshot that covers them missing segments are damage",
+  it("treats missing segments as damage unless a snapshot covers them",
     function()
       local log, disk = filled(30)
       log:compact(12)
@@ -146,7 +146,7 @@ describe("wal: compact", function()
       desk.close(log, disk)
     end)
 
-  it("what was cut does not count, also when its segments are gone",
+  it("keeps truncations in effect after their segments are removed",
     function()
       local log, disk = filled(30)
       desk.write(log, disk, 31, 4, { 20, 24, 700 })
@@ -159,7 +159,7 @@ describe("wal: compact", function()
       assert.equal("corrupt", (desk.refused(disk, { covered = 18 })))
     end)
 
-  it("a configuration that was cut is not missed, wherever segments end",
+  it("does not need a truncated configuration, wherever segments end",
     function()
       for at = 8, 14 do
         local log, disk = filled(at)
@@ -180,7 +180,7 @@ describe("wal: compact", function()
       end
     end)
 
-  it("what is being read is not taken away", function()
+  it("does not remove a segment during a read", function()
     local log, disk = filled(30)
     assert.equal(1, read_back(log, 5, 5))
     log:compact(12)
@@ -191,7 +191,7 @@ describe("wal: compact", function()
 end)
 
 describe("wal: reset", function()
-  it("empties the log, which goes on behind the snapshot", function()
+  it("empties the log, which continues after the snapshot", function()
     local log, disk = filled(10)
     assert.equal("ok", log:persist { ticket = 11, term = 5, first = 101,
       reset = true, entries = {} })
@@ -207,7 +207,7 @@ describe("wal: reset", function()
     desk.close(log, disk)
   end)
 
-  it("and the segments before it go", function()
+  it("removes the earlier segments", function()
     local log, disk = filled(30)
     log:persist { ticket = 31, term = 5, first = 101, reset = true,
       entries = {} }
@@ -223,7 +223,7 @@ describe("wal: reset", function()
     desk.close(log, disk)
   end)
 
-  it("to an index that no log comes near is damage", function()
+  it("to an implausibly high index counts as damage", function()
     for _, case in ipairs { { 2 ^ 52, "ok" }, { 2 ^ 52 + 1, "corrupt" } } do
       local log, disk = filled(10)
       log:persist { ticket = 11, term = 5, first = case[1], reset = true,
@@ -260,7 +260,7 @@ local function crash_everywhere(story)
 end
 
 describe("wal: every crash while", function()
-  it("segments are removed leaves a log that opens, and all that is left",
+  it("segments are removed preserves the remaining entries",
     function()
       local judged = crash_everywhere {
         covered = 9,

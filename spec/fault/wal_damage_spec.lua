@@ -34,7 +34,7 @@ describe("wal: a closed log", function ()
     assert.is_true(result.opened > 10000)
   end)
 
-  it("is refused or whole when it was only made", function ()
+  it("is refused or intact when damaged right after its creation", function ()
     assert.equal(4096, run("truncate", "made", 1).refused)
     assert.is_true(run("flip", "made", 1).refused > 512 * 8)
   end)

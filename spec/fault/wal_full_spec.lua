@@ -22,7 +22,7 @@ local function filled()
 end
 
 describe("wal: a full disk", function ()
-  it("is told while nearly a whole segment is left", function ()
+  it("is reported while nearly a whole segment is left", function ()
     local log, disk, index = filled()
     assert.is_true(log:status().full)
     assert.equal(1, log:events().full_calls)
@@ -60,7 +60,7 @@ describe("wal: a full disk", function ()
     assert.equal(1, log:told().vote)
   end)
 
-  it("lets a vote go before an entry that has no room, whatever comes then",
+  it("lets a vote overtake an entry that does not fit",
     function ()
       local log, disk, index = filled()
       local i = index
@@ -94,7 +94,8 @@ describe("wal: a full disk", function ()
         { log:told().term, log:told().vote, log:told().last })
     end)
 
-  it("does not write an older vote with what has waited", function ()
+  it("does not restore an older vote when delayed entries are written",
+      function ()
     local seen = {}
     for nth = 0, 7 do -- number of writes before the disk fails
       local log, disk, index = filled()
@@ -143,8 +144,7 @@ describe("wal: a full disk", function ()
     assert.equal(1, log:events().durable)
   end)
 
-  it("is tried again every second, and told when there is room",
-  function ()
+  it("is retried every second, and reports when there is space", function ()
     local log, disk, index = filled()
     assert.is_true(log:deadline() <= 1000000)
     log:pass(1000000)

@@ -49,7 +49,7 @@ local function tell(log, disk)
 end
 
 describe("wal: the Nth allocation that fails", function ()
-  it("is told by init, open and persist, and by nothing else", function ()
+  it("is reported only by init, open and persist", function ()
     local nth, refused, ended = 0, 0, false
     while not ended do
       nth = nth + 1
@@ -116,7 +116,7 @@ end
 
 for _, kind in ipairs { "write", "sync", "any" } do
   describe("wal: the Nth request that fails, of kind " .. kind, function ()
-    it("is told once, by name, and nothing is durable after it", function ()
+    it("is reported once, and nothing becomes durable afterwards", function ()
       local nth, failures = 0, 0
       while true do
         local disk = desk.made()

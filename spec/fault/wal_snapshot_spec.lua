@@ -57,7 +57,7 @@ describe("wal: a snapshot file", function()
     end)
   end
 
-  it("is the same however its content came in pieces", function()
+  it("is the same however its content is split into pieces", function()
     local whole = content(2 * BLOCK + 5000)
     local pieces, at = {}, 1
     for _, size in ipairs { 1, 99, 70000, 3, 60000, 1e6 } do
@@ -81,7 +81,7 @@ describe("wal: a snapshot file", function()
     assert.equal("", names(disk))
   end)
 
-  it("takes the place of a leftover", function()
+  it("replaces a leftover file", function()
     local disk = new_disk()
     disk:put("snapshot-new", "rubbish")
     assert.equal("ok",
@@ -110,7 +110,7 @@ describe("wal: a snapshot file", function()
       assert.equal("ok", (probe.snapshot_read(disk, 5)))
     end)
 
-  it("is refused when it is cut, and when its name lies", function()
+  it("is refused when it is truncated or misnamed", function()
     local disk = new_disk()
     write(disk, { index = 5, term = 1 }, { content(1000) })
     local name = names(disk)
@@ -126,7 +126,7 @@ describe("wal: a snapshot file", function()
     assert.equal("not_found", (probe.snapshot_read(disk, 7)))
   end)
 
-  it("a failed request ends it, and says which",
+  it("is aborted by a failed disk request, which the error names",
     function()
       local nth = 1
       while true do
@@ -186,7 +186,7 @@ describe("wal: every crash while a snapshot is written", function()
     end
   end
 
-  it("leaves it whole, or not there", function()
+  it("leaves the file complete or absent", function()
     local crashes = crash_everywhere({ index = 5, term = 1 },
       whole_or_nothing)
     print(crashes .. " crashes")
@@ -194,7 +194,7 @@ describe("wal: every crash while a snapshot is written", function()
   end)
 
   if probe.bugs then
-    it("is seen by this spec when it is not synced before it is named",
+    it("exposes a rename that precedes the sync",
       function()
         assert.is_false(pcall(with_bug, "snapshot_not_synced",
           crash_everywhere, { index = 5, term = 1 }, whole_or_nothing))

@@ -30,7 +30,7 @@ describe("address.parse", function ()
     end
   end)
 
-  it("refuses what is no string", function ()
+  it("refuses a value that is not a string", function ()
     assert.is_nil((address.parse(7101)))
     assert.is_nil((address.parse(nil)))
   end)
@@ -105,7 +105,7 @@ describe("address.list", function ()
     assert.same({ "a:1" }, address.list { "a:1" })
   end)
 
-  it("refuses none, and one that is not an address", function ()
+  it("refuses an empty list and an invalid address", function ()
     assert.is_nil((address.list("")))
     assert.is_nil((address.list {}))
     assert.is_nil((address.list("a:1,b")))

@@ -87,7 +87,7 @@ describe("admin:set", function ()
     assert.is_nil(sent)
   end)
 
-  it("is like raft.join: no address is passed over", function ()
+  it("ignores no address, like raft.join", function ()
     for message, to in pairs {
       ["expected addresses without holes, got 2 up to number 3"]
         = { "h:1", nil, "h:3" },

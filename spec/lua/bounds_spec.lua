@@ -26,7 +26,7 @@ local function node(given)
 end
 
 describe("raft.node: timings", function ()
-  it("must stand to each other as an election needs it", function ()
+  it("must be in a ratio that allows elections", function ()
     refuses("raft.node: option heartbeat: expected less than election_timeout "
       .. "(250ms), got 300ms", node, { heartbeat = "300ms" })
     refuses("raft.node: option election_timeout: expected more than heartbeat "
@@ -69,7 +69,7 @@ describe("raft.node: timings", function ()
 end)
 
 describe("raft.node and raft.init: limits", function ()
-  it("have bounds, each of them", function ()
+  it("all have bounds", function ()
     for _, limit in ipairs(core.limits) do
       refuses("raft.node: limits: option " .. limit.name .. ": expected a ",
         node, { limits = { [limit.name] = limit.unit == "microseconds"
@@ -81,7 +81,7 @@ describe("raft.node and raft.init: limits", function ()
     end
   end)
 
-  it("name the bound and what came", function ()
+  it("name the bound and the given value in errors", function ()
     refuses("limits: option entry_bytes: expected a size of at least 1KiB, "
       .. "got the number 1", node, { limits = { entry_bytes = 1 } })
     refuses("limits: option reads: expected a whole number from 1 to 1000000,"
@@ -91,7 +91,7 @@ describe("raft.node and raft.init: limits", function ()
       members = { "127.0.0.1:7101" }, limits = { segment_bytes = "2GiB" } })
   end)
 
-  it("are read as people write them", function ()
+  it("accept human-readable values", function ()
     assert.same({ entry_bytes = 65536, sync_stall_us = 2000000, reads = 3 },
       bounds.limits("raft.node", { entry_bytes = "64KiB",
         sync_stall_us = "2s", reads = 3 }, 1))

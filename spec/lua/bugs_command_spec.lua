@@ -30,7 +30,7 @@ describe("luaraft bugs", function ()
     assert.matches("\n@@ [^\n]+ @@ static bool vote_is_mine ", out)
   end)
 
-  it("says which one was meant, and where they are", function ()
+  it("suggests a name for an unknown bug", function ()
     local code, _, err = run { verb = "show", name = "stale_votes" }
     assert.equal(2, code)
     assert.matches('there is no "stale_votes", did you mean "stale_vote"?', err,

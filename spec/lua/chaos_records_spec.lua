@@ -33,7 +33,7 @@ describe("chaos_records", function ()
     end
   end)
 
-  it("reads logs as they grow, half lines too", function ()
+  it("reads growing logs, including incomplete lines", function ()
     append(1, line(1010, 1, 2, "raft.leader leader=2"):sub(1, 12))
     list:read()
     assert.same({}, told)
@@ -45,7 +45,7 @@ describe("chaos_records", function ()
     assert.same({ 1, 2 }, { list:span() })
   end)
 
-  it("keeps the last, at the places that they have", function ()
+  it("keeps the latest records at their original positions", function ()
     for i = 1, 8 do
       append(1, line(1000 + i, 1, 1, "raft.commit index=" .. i))
     end
@@ -55,7 +55,7 @@ describe("chaos_records", function ()
     assert.equal("raft.commit index=4", (list:at(4)))
   end)
 
-  it("reads again what was around a moment and is kept no more", function ()
+  it("rereads discarded records around a given time", function ()
     local json = '{"time":1,"kind":"raft.commit","level":"debug",'
       .. '"fields":{"index":%d}}'
     list:note(2, "sim.cut", 0, { from = 1, to = 2 })
@@ -79,7 +79,7 @@ describe("chaos_records", function ()
       keep = 5 }:merged(3)))
   end)
 
-  it("merges members by time, with what the world did", function ()
+  it("merges members' records and fault events by time", function ()
     append(2, line(1030, 2, 1, "raft.commit index=1",
       '{"time":1,"kind":"raft.commit","level":"debug","fields":{"index":1}}'))
     append(1, line(1010, 1, 1, "x", '{"time":1,"kind":"replica.refused",'

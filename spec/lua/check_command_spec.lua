@@ -21,7 +21,7 @@ describe("luaraft check", function ()
       true), out)
   end)
 
-  it("shows why not, and ends with 1", function ()
+  it("shows a counterexample and exits with 1", function ()
     local code, out = run(FIXTURES .. "etcd_002.log",
       FIXTURES .. "etcd_000.log")
     assert.equal(1, code)
@@ -46,7 +46,8 @@ describe("luaraft check", function ()
     assert.truthy(err:find("c10-ok.txt:1: ", 1, true), err)
   end)
 
-  it("says that a model was guessed when words do not fit it", function ()
+  it("says that the model was guessed when operations do not fit it",
+      function ()
     local path = os.tmpname()
     local file = assert(io.open(path, "w"))
     file:write '{"process":1,"type":"invoke","f":"lock"}\n'
@@ -121,7 +122,7 @@ describe("luaraft check", function ()
     assert.same({ "kv not", "kv linearizable" }, verdicts)
   end)
 
-  it("judges each workload of a history that several have made", function ()
+  it("checks each workload of a combined history", function ()
     local path = os.tmpname()
     local file = assert(io.open(path, "w"))
     for _, row in ipairs {

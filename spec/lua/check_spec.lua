@@ -31,7 +31,7 @@ local BANK = {
 }
 
 describe("history:check", function ()
-  it("goes by a model of one's own", function ()
+  it("uses a custom model", function ()
     local move = { from = "a", to = "b", amount = 3 }
     assert.equal("linearizable", one_by_one(BANK, { { "transfer", move },
       { "read", nil, { a = 7, b = 3 } } }):check().verdict)
@@ -62,7 +62,7 @@ describe("history:check", function ()
     assert.same({ "not", "y" }, { result.verdict, result.key })
   end)
 
-  it("takes two lists that say the same for one key", function ()
+  it("treats two equal lists as the same key", function ()
     assert.equal("linearizable", one_by_one("register", {
       { "write", 1, key = { "a", 1 } }, { "read", nil, nil, key = { "a", 2 } },
       { "read", nil, 1, key = { "a", 1 } } }):check().verdict)
@@ -70,7 +70,7 @@ describe("history:check", function ()
 
   -- The write of 1 ends at 20 ms, the write of 2 lasts from 30 to 40 ms, and
   -- the read begins at 100 ms.
-  it("lets a read see what was there so long before its call", function ()
+  it("lets a read return an old value within its allowed age", function ()
     local h = history.new { model = "register" }
     h:ok(h:invoke(1, "write", nil, 1, 10000), nil, 20000)
     h:ok(h:invoke(1, "write", nil, 2, 30000), nil, 40000)
@@ -91,7 +91,7 @@ describe("history:check", function ()
     assert.equal("linearizable", at_its_end:check().verdict)
   end)
 
-  it("wants the time of each event where a read has an age", function ()
+  it("requires event times if a read has an allowed age", function ()
     local h = history.new { model = "register" }
     h:ok(h:invoke(1, "write", nil, 1, 10000), nil)
     h:allow_age(h:invoke(2, "read", nil, nil, 20000), 5)
@@ -109,7 +109,7 @@ describe("history:check", function ()
     assert.equal("not", h:check().verdict)
   end)
 
-  it("refuses words and values that the model does not know", function ()
+  it("refuses operations and values that the model does not know", function ()
     for _, row in ipairs {
       { "register", { "add", 1 }, "expected one of get, put, read, write of"
         .. ' model register, got the string "add"' },
@@ -179,7 +179,8 @@ describe("a counterexample", function ()
     return h:check()
   end
 
-  it("holds only what matters, of the shortest prefix", function ()
+  it("has only the relevant operations of the shortest failing prefix",
+      function ()
     local found = stale().counterexample
     -- Two operations suffice to show that the value 7 had been overwritten.
     assert.is_true(#found.operations <= 3)
@@ -188,7 +189,7 @@ describe("a counterexample", function ()
     assert.equal(41, found.operations[#found.operations].number)
   end)
 
-  it("stays unexplainable without the others", function ()
+  it("is still not linearizable on its own", function ()
     local found = stale().counterexample
     local h = history.new { model = "register" }
     for _, one in ipairs(found.operations) do
@@ -211,7 +212,7 @@ describe("a counterexample", function ()
     assert.same({ 2, 2 }, { #found.order, found.state })
   end)
 
-  it("needs no looks where each change counts, and is printed from its end",
+  it("omits reads when every write matters, and prints its last part",
     function ()
       local h = history.new { model = {
         init = function () return 0 end,
@@ -262,7 +263,7 @@ The longest order that explains what was seen:
       check_report.text(h:check()))
   end)
 
-  it("says what a change got, where that is not what it was given", function ()
+  it("shows a write's result if it differs from the argument", function ()
     local h = history.new { model = {
       init = function ()
         return 0

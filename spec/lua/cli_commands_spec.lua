@@ -57,12 +57,12 @@ describe("luaraft", function()
     assert.equal(1, (run("serve", "kv.lua", "--dir", "d")))
   end)
 
-  it("serve says where it listens in JSON, too, when told", function()
+  it("serve can report its address in JSON", function()
     assert.same({ 0, "", '{"address":"h:1","kind":"serve.listening"}\n' },
       { run("serve", "raft.kv", "--dir", "d", "--log", "json") })
   end)
 
-  it("serve says why it ended, code 1, and 4 when a check of ours failed",
+  it("serve exits with 1 and a reason, or 4 for an internal error",
     function()
       fake.answers.run = { nil, "the disk failed", "io" }
       assert.same({ 1, "", "luaraft serve: listening at h:1\n"
@@ -135,7 +135,7 @@ describe("luaraft", function()
         { run(unpack(words)) })
     end)
 
-    it("waits no longer than it may", function()
+    it("gives up at its timeout", function()
       fake.answers.set = { nil, "not now", "busy" }
       local told = { run("join", "--timeout", "120ms", unpack(words, 2)) }
       assert.same({ 1, "", "luaraft join: not now (busy)\n" }, told)

@@ -82,7 +82,7 @@ describe("luaraft", function()
     check_refused(cases)
   end)
 
-  it("uses it for limits and members that cannot be, too", function()
+  it("uses exit code 2 for invalid limits and members", function()
     check_refused {
       { { "serve", "kv", "--dir", "d", "--limits", "7" },
         "--limits: expected limits such as" },
@@ -145,8 +145,7 @@ describe("luaraft", function()
       { run("propose", "--to", "a:1", "-5", "-6") })
   end)
 
-  it("what begins like a negative number is no option, wherever it stands",
-  function()
+  it("never treats a negative-looking argument as an option", function()
     fake.answers.propose = { true, 1 }
     assert.equal(0, (run("propose", "-.5", "--to", "a:1")))
     assert.equal(-0.5, fake.asked[2][2])

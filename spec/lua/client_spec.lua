@@ -106,7 +106,7 @@ describe("raft.client: a dot in place of a colon", function()
     assert.truthy(message:find(text, 1, true), message)
   end
 
-  it("is told as such by every method of a client", function()
+  it("is reported by every method of a client", function()
     for _, name in ipairs { "propose", "query", "status", "send_propose",
       "send_query", "send_status", "step", "run", "go", "fd", "timeout",
       "outstanding", "close" } do
@@ -121,7 +121,7 @@ describe("raft.client: a dot in place of a colon", function()
     assert.truthy(message:find("^[^\n]*client_spec.lua:%d+: "), message)
   end)
 
-  it("is told as such by every method of a call", function()
+  it("is reported by every method of a call", function()
     local call = client:send_query { "get", "x" }
     for _, name in ipairs { "wait", "cancel", "is_done" } do
       refuses("call:" .. name .. ": expected a call as self, got the number 7",
@@ -130,7 +130,7 @@ describe("raft.client: a dot in place of a colon", function()
   end)
 end)
 
-describe("raft.client: without anybody there", function()
+describe("raft.client: without a reachable member", function()
   local client
 
   before_each(function()
@@ -202,7 +202,7 @@ describe("raft.client: without anybody there", function()
     assert.same({ "cancelled" }, codes)
   end)
 
-  it("closing ends what was under way, each once", function()
+  it("closing completes each pending call once", function()
     local codes = {}
     for i = 1, 3 do
       client:propose(i, function(_, _, code)
@@ -217,7 +217,7 @@ describe("raft.client: without anybody there", function()
     assert.equal(0, client:outstanding())
   end)
 
-  it("collected while calls are under way, calls nothing", function()
+  it("runs no callback when it is collected with pending calls", function()
     local told = 0
     local other = raft.client { NOBODY }
     other:propose(1, function()
@@ -242,7 +242,7 @@ describe("raft.client: without anybody there", function()
       .. " got one more"] = "overloaded" }, refused)
   end)
 
-  it("a coroutine lets others go on, and an error in one is raised by run",
+  it("a waiting coroutine yields, and run raises its errors",
     function()
       local order = {}
       for i = 1, 2 do
@@ -265,7 +265,7 @@ describe("raft.client: without anybody there", function()
       client:run()
     end)
 
-  it("each who waits for a call goes on: two coroutines, and a callback",
+  it("a call resumes all its waiters: two coroutines and a callback",
     function()
       local told = 0
       local call = client:propose(1, function()
@@ -281,7 +281,7 @@ describe("raft.client: without anybody there", function()
       assert.equal(3, told)
     end)
 
-  it("a callback that raises takes no other's end away", function()
+  it("a callback that raises does not lose other completions", function()
     local told = 0
     for _ = 1, 1024 do
       client:propose(1, { timeout = "600s" }, function() end)

@@ -172,7 +172,7 @@ describe("raft.core", function()
     assert.equal(102, engine:status().last)
   end)
 
-  it("names the field, what was expected and what came", function()
+  it("names the field, the expected value and the given value", function()
     local engine = single()
     local function step(event)
       return function()
@@ -210,7 +210,7 @@ describe("raft.core", function()
       step { kind = "time", now = 1, random = "12" })
   end)
 
-  it("raises where the caller is", function()
+  it("raises at the caller's line", function()
     local line = debug.getinfo(1, "l").currentline + 2
     local message = raises("event.kind", function()
       single():step { now = 1 }

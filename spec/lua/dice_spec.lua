@@ -24,7 +24,7 @@ describe("raft.support.random", function()
       assert.not_equal(first(11), first(12))
     end)
 
-  it("refuses a bound that it cannot draw below, and does not wait", function()
+  it("refuses an unsupported bound instead of hanging", function()
     for _, bound in ipairs { 0, -1, 2 ^ 31, 0 / 0 } do
       local ok, message = pcall(function() dice.new(1):number(bound) end)
       assert.is_false(ok)

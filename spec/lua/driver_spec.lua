@@ -16,8 +16,7 @@ local function http(code, body)
 end
 
 describe("the driver of etcd", function ()
-  it("knows a value that was compared and set from one that was not",
-  function ()
+  it("distinguishes a successful cas from a failed one", function ()
     local cas = { "cas", "x", 1, 2 }
     assert.same({ "ok", true, "rest" }, { etcd.decode(http("200 OK",
       '{"succeeded":true}') .. "rest", cas) })
@@ -25,7 +24,7 @@ describe("the driver of etcd", function ()
       '{"header":{}}'), cas) })
   end)
 
-  it("reads values, and nothing where there is none", function ()
+  it("reads values, and nil for a missing key", function ()
     local get = { "get", "x" }
     assert.same({ "ok", 7, "" }, { etcd.decode(http("200 OK",
       '{"kvs":[{"value":"Nw=="}]}'), get) })
@@ -35,14 +34,14 @@ describe("the driver of etcd", function ()
     assert.equal("more", (etcd.decode(chunks:sub(1, -8), get)))
   end)
 
-  it("does not know what an error has done", function ()
+  it("treats the outcome of an error as unknown", function ()
     assert.equal("failed", (etcd.decode(http("503 Unavailable", "{}"),
       { "set", "x", 1 })))
   end)
 end)
 
 describe("the driver of Redis", function ()
-  it("asks another one only where nothing was done", function ()
+  it("tries another server only if the request had no effect", function ()
     assert.equal("refused", (redis.decode "-READONLY a replica\r\n"))
     assert.equal("failed", (redis.decode "-ERR who knows\r\n"))
   end)
@@ -58,7 +57,7 @@ describe("the driver of Redis", function ()
       < seconds["--repl-timeout"])
   end)
 
-  it("reads values that have come whole", function ()
+  it("reads only complete values", function ()
     assert.same({ "ok", 12, "+" }, { redis.decode "$2\r\n12\r\n+" })
     assert.same({ "ok", nil, "" }, { redis.decode "$-1\r\n" })
     assert.equal("more", (redis.decode "$2\r\n12\r"))
@@ -66,8 +65,7 @@ describe("the driver of Redis", function ()
 end)
 
 describe("the driver of command lines", function ()
-  it("has words for what was done, what was not, and what nobody knows",
-  function ()
+  it("distinguishes success, failure and an unknown outcome", function ()
     local lines = driver_command { start = "true", get = "cat {key}" }
     local get = { "get", "it's" }
     assert.equal([[cat 'it'\''s']], lines.encode(get))
@@ -76,7 +74,7 @@ describe("the driver of command lines", function ()
     assert.equal("failed", (lines.decode("1\n7", get)))
   end)
 
-  it("keeps what stands in braces in a value", function ()
+  it("preserves text in braces inside a value", function ()
     local lines = driver_command { start = "true", get = "printf %s {key}" }
     local path, key = os.tmpname(), "{dir} $(echo {host})"
     finally(function () os.remove(path) end)
@@ -133,7 +131,7 @@ describe("values in a service that stores text", function ()
   end)
 end)
 
-describe("a driver of a user's own", function ()
+describe("a custom driver", function ()
   -- Each row has a driver method, invalid return values, and the expected
   -- error.
   local WRONG = {
@@ -148,7 +146,8 @@ describe("a driver of a user's own", function ()
       .. " table" },
   }
 
-  it("is told where a function of it returns what it must not", function ()
+  it("gets an error if one of its functions returns an invalid value",
+      function ()
     local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
     for _, row in ipairs(WRONG) do
       local method, returned, told = unpack(row)
@@ -165,8 +164,8 @@ describe("a driver of a user's own", function ()
 end)
 
 describe("a client of a service", function ()
-  it("hears nothing of a member that it is cut off from, and counts for how"
-    .. " long", function ()
+  it("receives nothing from a member during a partition, and times it",
+      function ()
     local now, is_cut, answer = 0, false, ""
     local calls = service_calls.new { nodes = 1, driver = {
         encode = tostring, decode = redis.decode,
@@ -190,7 +189,7 @@ describe("a client of a service", function ()
     assert.equal(1000, calls.longest)
   end)
 
-  it("is named without an address of the memory where it has no name",
+  it("without a name is described without a memory address",
     function ()
       assert.equal("driver of the scenario: expected a function 'start', got"
         .. " nothing", select(2, pcall(driver.load, {})))

@@ -209,7 +209,7 @@ describe("history: files", function ()
       { h ~= nil, message:find("/nowhere/at/all", 1, true) ~= nil, code })
   end)
 
-  it("of hostile EDN are refused, not followed without end", function ()
+  it("of hostile EDN are refused without hanging", function ()
     assert.truthy(message_of("{:a " .. ("["):rep(100000))
       :find("expected at most 64 levels", 1, true))
     assert.matches("expected at most 64 tags",

@@ -25,7 +25,7 @@ describe('require "raft"', function ()
     assert.equal("luaraft " .. raft.version, raft._VERSION)
   end)
 
-  it("has the marks of the codec", function ()
+  it("exports the codec's special values", function ()
     assert.equal(raft.core.null, raft.null)
     assert.is_not_nil(raft.null)
     assert.same({}, raft.map {})

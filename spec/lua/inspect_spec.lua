@@ -121,7 +121,7 @@ describe("raft.inspect", function ()
       { found.log.cluster_id, found.log.incarnation_id })
   end)
 
-  it("tells the entries that stand, and on demand those that were cut",
+  it("lists the current entries, and truncated entries on request",
     function ()
       local found = inspected()
       assert.equal("1.1 2.2 3.3 4.3 5.3", indexes(found))
@@ -129,7 +129,7 @@ describe("raft.inspect", function ()
       assert.equal("3.3 4.3", indexes(found, { from = 3, to = 4 }))
     end)
 
-  it("refuses misuse where it is called", function ()
+  it("reports misuse at the caller's line", function ()
     assert.error_matches(function ()
       raft.inspect(7)
     end, "raft.inspect: option dir: expected a path")
@@ -165,13 +165,13 @@ describe("raft.inspect", function ()
     return count, #found.problems
   end
 
-  it("believes in damage of a log in use when it stays", function ()
+  it("reports damage in a live log only if it persists", function ()
     assert.same({ 3, 0 }, { readings(2, 4711) })
     assert.same({ 5, 1 }, { readings(9, 4711) })
     assert.same({ 1, 1 }, { readings(9, nil) })
   end)
 
-  it("names file and offset of damage, and what stands before it",
+  it("reports the file and offset of damage, and the intact prefix",
     function ()
       local second = inspected().segments[1].first_batch
       assert.equal(1, second)
@@ -195,7 +195,7 @@ describe("raft.inspect", function ()
       assert.truthy(err:find("log-0000000001: damaged at offset", 1, true))
     end)
 
-  it("judges segments behind a damaged one, too", function ()
+  it("also checks the segments after a damaged segment", function ()
     flip("log-0000000001", SECTOR + 70)
     flip("log-0000000002", SECTOR + 70)
     local found = inspected()
@@ -224,7 +224,7 @@ describe("raft.inspect", function ()
     assert.equal("1.1 2.1", indexes(found))
   end)
 
-  it("tells a missing segment and a short one", function ()
+  it("reports missing and short segments", function ()
     os.execute("rm " .. dir .. "/log-0000000001")
     assert.truthy(inspected().problems[1].message:find("log-0000000001: "
       .. "expected at offset 0, the file is missing", 1, true))

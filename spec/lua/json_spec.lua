@@ -39,7 +39,7 @@ describe("json", function()
     assert.equal("[" .. digits .. ',1]', back("[" .. digits .. ",1]"))
   end)
 
-  it("says bytes and odd numbers in objects", function()
+  it("encodes binary data and special numbers as objects", function()
     assert.equal('{"$bytes":"00ff61"}', json.encode "\0\255a")
     assert.equal("\0\255a", (select(2, json.decode '{"$bytes":"00Ff61"}')))
     assert.equal('[{"$number":"nan"},{"$number":"inf"},{"$number":"-inf"}]',
@@ -64,7 +64,7 @@ describe("json", function()
     assert.is_nil(value)
   end)
 
-  it("says where the mistake is and what stands there", function()
+  it("reports the position and text of a syntax error", function()
     for text, told in pairs {
       ['{"a":}'] = 'invalid JSON: no valid JSON value at byte 6: {"a": >>> }',
       ["[1"] = "invalid JSON: unterminated array at byte 3: [1 >>> the end",
@@ -81,7 +81,7 @@ describe("json", function()
     end
   end)
 
-  it("takes no comma or colon for granted, and none too many", function()
+  it("refuses missing and extra commas and colons", function()
     for text, at in pairs { ["[1 2]"] = 4, ["[1,]"] = 4, ["[,1]"] = 2,
       ["[1,,2]"] = 4, ['{"a" 1}'] = 6, ['["a" "b"]'] = 6, ["[[1][2]]"] = 5,
       ['{"a":1,}'] = 8, ['{"a":[] "b":1}'] = 9, ["[true false]"] = 7 } do
@@ -94,7 +94,7 @@ describe("json", function()
       { json.decode '["a,,b 1 2", "x\\" \\"y" , [ -2e-7 , true ] ]' })
   end)
 
-  it("refuses what is no JSON in one line", function()
+  it("refuses invalid JSON with a one-line error", function()
     for _, text in ipairs { "", "{", "[1", "1 2", "nul", "[1]x", '{"a"}',
       "{1:2}", '[{"set","x"}]' } do
       local ok, message = json.decode(text)
@@ -132,7 +132,7 @@ describe("json", function()
     end, "a function cannot be written as JSON")
   end)
 
-  it("brings every random value back to the same bytes", function()
+  it("round-trips random values to the same bytes", function()
     local function random_value(random, depth)
       local kind = random:integer(1, depth > 3 and 4 or 6)
       if kind == 1 then

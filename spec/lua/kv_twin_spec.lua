@@ -112,7 +112,7 @@ describe("raft.kv with a compact map", function()
       { command = { "get", "x" } } })
   end)
 
-  it("needs less than 90 bytes for 40, also during a restore", function()
+  it("stores 40 bytes in less than 90, even during a restore", function()
     local entries, before = {}, compact:status().bytes
     for n = 1, 10000 do
       entries[n] = { bytes = ("\147\163set\180%020d\180%020d"):format(n, -n) }

@@ -78,7 +78,7 @@ describe("lint: a machine that is bad", function()
       run("address", { sandbox = false, seed = 8 }).finding)
   end)
 
-  it("is clean in the sandbox when only that was wrong", function()
+  it("passes in the sandbox if the sandbox prevents its fault", function()
     local report = run("order")
     assert.is_nil(report.finding)
     assert.equal(60, report.cluster_commands)
@@ -90,7 +90,7 @@ describe("lint: a machine that is bad", function()
     assert.matches("^pairs: its order differs", remarks[1].text)
   end)
 
-  it("is remarked when it answers no question at all", function()
+  it("gets a remark if it answers no query", function()
     local path = workshop.write [[return { new = function() return {
       apply = function() return 1 end, digest = function() return 1 end,
       query = function(self) return self.sotck.apples end } end }]]
@@ -156,13 +156,13 @@ describe("lint: commands", function()
     assert.matches("deadly", report.finding.shown)
   end)
 
-  it("keep to the number that was asked for, and to the time", function()
+  it("respect the requested count and time limit", function()
     assert.equal(10, run("order", { commands = 10 }).commands)
     assert.equal(1, run("order", { time = "1us" }).commands)
   end)
 end)
 
-describe("lint: uses of what differs", function()
+describe("lint: uses of non-deterministic functions", function()
   it("are found in code, not in comments and strings", function()
     local found = lint_source.unsteady [[
       local x = os.time() -- os.clock
@@ -181,7 +181,7 @@ describe("lint: uses of what differs", function()
 end)
 
 describe("luaraft lint", function()
-  it("prints a command that a shell takes", function()
+  it("prints a correctly quoted shell command", function()
     local name = os.tmpname()
     local path = name .. " it's.lua"
     finally(function() os.remove(name) os.remove(path) end)

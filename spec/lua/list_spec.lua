@@ -19,7 +19,7 @@ describe("list.read", function ()
     assert.is_nil((list.read("a,,b", IDS)))
   end)
 
-  it("refuses the whole list for one part, with an example", function ()
+  it("refuses a list with one invalid item, and gives an example", function ()
     for text, part in pairs { ["1-3"] = "1-3", ["1x"] = "1x", [""] = "",
       ["1,2,"] = "", ["1,,2"] = "", [",1"] = "", ["1 2 and 3"] = "and",
       ["[1,2]"] = "[1", ["1,2\160" .. "3"] = "2\160" .. "3" } do
@@ -54,7 +54,7 @@ describe("luaraft", function ()
     return code, fake.asked[1] and fake.asked[1][2], err
   end
 
-  it("members: separators that people use name all members", function ()
+  it("members: accepts the common separators", function ()
     for _, text in ipairs { "1,2,4=h:7", "1 2 4=h:7", "1;2;4=h:7",
       "1, 2, 4 = h:7" } do
       local code, given = set_by("--voters", text)

@@ -43,7 +43,7 @@ describe("a machine that raises", function ()
       end)
   end
 
-  it("a large value, gives its beginning", function ()
+  it("a large value returns a shortened text", function ()
     local text = raised "local t = {} for i = 1, 1000 do t[i] = i end error(t)"
     assert.truthy(text:find("^{1, 2, 3, .* 64, %.%.%.}$"), text)
   end)

@@ -56,7 +56,7 @@ local function take(machine, between)
   end
 end
 
-describe("a snapshot beside commands", function()
+describe("a snapshot that runs concurrently with commands", function()
   for _, sandbox in ipairs { true, false } do
     it("has the state of its index, " .. (sandbox and "forked" or "in parts"),
       function()

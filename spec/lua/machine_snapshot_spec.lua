@@ -111,7 +111,8 @@ for name, source in pairs { value = BY_VALUE, pieces = BY_PIECES } do
 end
 
 describe("machine: a snapshot", function()
-  it("of one without the methods is refused, and it goes on", function()
+  it("is refused without snapshot methods, and the machine continues",
+      function()
     for _, more in ipairs { "", "function List:snapshot() return 1 end",
       "function List:restore() end" } do
       local machine = opened(list_machine(more))
@@ -123,7 +124,7 @@ describe("machine: a snapshot", function()
     end
   end)
 
-  it("that raises or cannot be encoded is told, and it goes on", function()
+  it("that raises or cannot be encoded fails without harm", function()
     for more, expected in pairs {
       ["error('not now')"] = "not now",
       ["return { print }"] = "function cannot be encoded",
@@ -139,7 +140,7 @@ describe("machine: a snapshot", function()
     end
   end)
 
-  it("whose pieces are no strings is told, and it goes on", function()
+  it("whose pieces are not strings fails without harm", function()
     local machine = opened(list_machine [[
       function List:restore() end
       function List:snapshot() return function() return 7 end end]])

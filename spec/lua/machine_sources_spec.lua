@@ -135,7 +135,7 @@ describe("machine: its sources", function()
       assert.truthy(message:find("^machine: DIR/shop/a.lua:1: "))
     end)
 
-  it("are hashed: what is in them and what they require, not where they are",
+  it("are hashed by contents and dependencies, not by location",
     function()
       local source = workshop.around("return 1", "require 'part'\n")
       local function hash(machine_source, part, place)
@@ -152,7 +152,7 @@ describe("machine: its sources", function()
       assert.not_equal(one, hash(source, "return 2", "shop/"))
     end)
 
-  it("may begin with a line for the shell", function()
+  it("may begin with a shebang line", function()
     put("shop/machine.lua", "#!/usr/bin/env lua\n" .. workshop.around(
       "return 1"))
     assert(open "shop/machine.lua"):close()

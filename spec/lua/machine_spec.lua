@@ -63,7 +63,7 @@ describe("machine: requests", function()
       assert.truthy(message:find("a table that contains itself", 1, true))
     end)
 
-  it("fails a command whose bytes are no value", function()
+  it("fails a command that cannot be decoded", function()
     local machine = assert(workshop.open(workshop.around "return 1"))
     local results = assert(machine:apply {
       { index = 1, bytes = "\193" }, { index = 2, command = 1 },
@@ -86,7 +86,7 @@ describe("machine: requests", function()
     machine:close()
   end)
 
-  it("asks questions, and says when there is no query", function()
+  it("runs queries, and reports a missing query method", function()
     local machine = assert(probe.machine_open { machine = "raft.kv" })
     assert(machine:apply { { command = { "set", "x", 1 } } })
     assert.same({ "ok", 1 }, { machine:query { "get", "x" } })
@@ -265,7 +265,7 @@ describe("machine: a file", function()
     assert.equal("machine: raised a table", refusal "error {}")
   end)
 
-  it("that does not end is refused", function()
+  it("with an endless loop is refused", function()
     local _, message, code = workshop.open("while true do end",
       { instructions = 100000 })
     assert.same({ "FILE:1: more than 100000 instructions: a loop without end?",
@@ -278,7 +278,7 @@ describe("machine: a file", function()
     end
   end)
 
-  it("that is not there is refused with where it was looked for", function()
+  it("that is missing is refused with the searched paths", function()
     local machine, message, code = probe.machine_open { machine = "no_such" }
     assert.is_nil(machine)
     assert.equal("machine", code)
@@ -293,7 +293,7 @@ describe("machine: a file", function()
     assert.equal("machine: cannot read ./spec: Is a directory", message)
   end)
 
-  it("is named by misuse at once", function()
+  it("given by an invalid argument raises immediately", function()
     for _, case in ipairs {
       { {}, "machine options.machine: expected a module name" },
       { { machine = 5 }, "machine options.machine: expected a string, got 5" },

@@ -99,7 +99,7 @@ describe("a version", function()
     assert.matches("os.time is not in the sandbox", apply(machine))
   end)
 
-  it("is refused if it is none, or needs a newer luaraft", function()
+  it("is refused if it is invalid or needs a newer luaraft", function()
     local newer = version.decode(code_of "")
     newer.semantics = 99
     for text, code in pairs { ["needs a newer luaraft"] = newer,

@@ -18,7 +18,7 @@ local function status(id, more)
 end
 
 describe("raft.node.metrics", function ()
-  it("is what the format allows, members side by side", function ()
+  it("produces valid output for several members", function ()
     local text = metrics.text({ status(1, { role = "leader", members = {
       { id = 1 }, { id = 2, match = 9, lag = 3, inflight_messages = 1,
         inflight_bytes = 80, heard_ms_ago = 250 } } }), status(2) },
@@ -81,13 +81,13 @@ describe("raft.node.metrics", function ()
       "raft_commit_index"))
   end)
 
-  it("says who answered even if nobody did", function ()
+  it("reports reachability even if no member answered", function ()
     local read = exposition.read(metrics.text({}, { { "a:1", false } }))
     assert.equal(0, exposition.value(read, "raft_up"))
     assert.is_nil(read.raft_term)
   end)
 
-  it("the reader sees what is wrong", function ()
+  it("the spec's parser detects invalid output", function ()
     for _, text in ipairs {
       "raft_term{} 1\n", "# HELP a b\n# TYPE a gauge\n",
       "# HELP a_total b\n# TYPE a_total gauge\na_total{} 1\n",

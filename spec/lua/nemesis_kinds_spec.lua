@@ -94,21 +94,21 @@ end
 describe("nemesis: a fault of the kind", function ()
   for _, row in ipairs(ROWS) do
     local name = row[1] .. (row[2].kind and " " .. row[2].kind or "")
-    it(name .. " does this, and takes it back", function ()
+    it(name .. " makes the expected calls", function ()
       local first, last = verbs_of(row)
       assert_verbs(row[3], first, name)
       assert_verbs(row[4], last, name)
     end)
   end
 
-  it("rot starts again who was ended, and had nothing to damage", function ()
+  it("rot restarts its target even if there was nothing to damage", function ()
     assert.same({ "1.000 rot 2", "1.000 restart 2", "2.000 rot 2",
                   "2.000 restart 2" },
       (fake.attack(nemesis.disk { kind = "rot", target = 2 },
         { nodes = 3, lasts = "2500ms", refuses = { rot = true } })))
   end)
 
-  it("is one of these: no kind is forgotten here", function ()
+  it("is covered by this spec, for every kind", function ()
     local shown = {}
     for _, row in ipairs(ROWS) do
       shown[row[1]] = true

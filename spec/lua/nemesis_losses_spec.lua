@@ -9,7 +9,7 @@ local nemesis = require("raft.nemesis")
 local attack = fake.attack
 
 describe("nemesis: losses", function ()
-  it("take the disks of less than half of the members in a run", function ()
+  it("destroy the disks of only a minority in one run", function ()
     for seed = 1, 50 do
       for nodes = 3, 7 do
         local rot = nemesis.disk { kind = "rot", every = "10ms",
@@ -33,7 +33,7 @@ describe("nemesis: losses", function ()
 end)
 
 describe("nemesis: losses beside spares", function ()
-  it("are counted against those who vote", function ()
+  it("are limited by the number of voters", function ()
     for seed = 1, 20 do
       local log = attack(nemesis.disk { kind = "rot", every = "10ms",
         lasts = "1ms" }, { seed = seed, nodes = 5, spares = 2, lasts = "1s" })
@@ -41,7 +41,8 @@ describe("nemesis: losses beside spares", function ()
     end
   end)
 
-  it("hit nobody twice, and nothing else hits who lost his disk", function ()
+  it("hit no member twice, and exempt that member from other faults",
+      function ()
     local log = attack(nemesis.sequence {
       nemesis.limit(1, nemesis.wipe { target = 2, lasts = "10ms" }),
       nemesis.kill { target = 2 }, nemesis.pause { target = 2 },
@@ -62,7 +63,7 @@ describe("nemesis: losses beside spares", function ()
 end)
 
 describe("nemesis: wipes", function ()
-  it("are one in a run: two that are new would not know each other",
+  it("happen at most once in a run",
     function ()
       local log = attack(nemesis.wipe { every = "15ms", lasts = "2ms" },
         { nodes = 7, lasts = "1s" })

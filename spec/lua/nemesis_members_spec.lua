@@ -11,13 +11,13 @@ local function attack(one, given)
 end
 
 describe("nemesis: membership", function ()
-  it("takes a vote, and gives it back", function ()
+  it("demotes a voter and promotes it again", function ()
     assert.same({ "1.000 set_members 1 2 | 3", "1.500 set_members 1 2 3 | " },
       attack(nemesis.membership { target = 3 },
         { nodes = 3, lasts = "1600ms" }))
   end)
 
-  it("leaves more than half of the votes", function ()
+  it("keeps more than half of the voters", function ()
     local one = nemesis.membership { every = "10ms", lasts = "300ms" }
     for nodes = 3, 7 do
       local most = 0
@@ -40,7 +40,7 @@ describe("nemesis: membership", function ()
       }, { nodes = 5, spares = 2, lasts = "4500ms" }))
   end)
 
-  it("asks again for a vote where nobody leads", function ()
+  it("retries a promotion while there is no leader", function ()
     local cluster = fake.new { nodes = 3, leader = 1, lasts = "2s" }
     local one = nemesis.membership { target = 3, lasts = "100ms",
                                      every = "500ms" }
@@ -65,7 +65,7 @@ describe("nemesis: membership", function ()
     assert.same({}, nemesis.counts(cluster))
   end)
 
-  it("takes the vote later where nobody led at first", function ()
+  it("delays the demotion until there is a leader", function ()
     local cluster = fake.new { nodes = 3, lasts = "1200ms" }
     local one = nemesis.membership { target = 3, lasts = "100ms",
                                      every = "500ms" }
@@ -79,7 +79,7 @@ describe("nemesis: membership", function ()
       cluster.log)
   end)
 
-  it("and lost disks are not in one run", function ()
+  it("is never combined with disk loss in one run", function ()
     for seed = 1, 20 do
       local seen = {}
       for _, line in ipairs(attack(nemesis.all {

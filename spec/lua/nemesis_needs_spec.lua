@@ -56,7 +56,7 @@ describe("nemesis: a fault that a cluster can never have", function ()
     end)
   end
 
-  it("is each that does nothing, and no other", function ()
+  it("is exactly a fault that would have no effect", function ()
     for name, kind in pairs(kinds) do
       local words = type(kind) == "table" and (kind.schema.kind or {}).words
         or { false }
@@ -74,7 +74,7 @@ describe("nemesis: a fault that a cluster can never have", function ()
     end
   end)
 
-  it("is a partition of so few that nothing is cut", function ()
+  it("is a partition of too few members to cut any link", function ()
     local function last(n)
       return n
     end
@@ -102,7 +102,7 @@ describe("nemesis: a fault that a cluster can never have", function ()
     assert.equal(2, #attack(wipe, { nodes = 5, spares = 2 }))
   end)
 
-  it("is one of a follower where a leader is alone", function ()
+  it("is a follower fault in a single-member cluster", function ()
     local one = nemesis.kill { target = "follower" }
     assert.equal("nemesis.kill {} needs at least 2 members, got 1",
       select(2, attack(one, { nodes = 1 })))
@@ -118,13 +118,13 @@ describe("nemesis: parts that a cluster can never have", function ()
     return select(2, attack(one, { nodes = 2 }))
   end
 
-  it("end a sequence and what is side by side, at once", function ()
+  it("make sequence and all fail immediately", function ()
     assert.equal(NEED, why(nemesis.sequence { kill, wipe }))
     assert.equal(NEED, why(nemesis.all { kill, wipe }))
     assert.equal(NEED, why(nemesis.all { kill, nemesis.mix { wipe } }))
   end)
 
-  it("are left out of a mix, unless there is no other", function ()
+  it("are left out of a mix, unless no other part remains", function ()
     assert.is_nil(why(nemesis.mix { wipe, kill, weights = { 9, 1 } }))
     assert.is_nil(why(nemesis.mix { nemesis.sequence { kill, wipe }, kill }))
     assert.is_nil(why(nemesis.everything {}))
@@ -132,7 +132,7 @@ describe("nemesis: parts that a cluster can never have", function ()
       nemesis.disk { kind = "rot" } }))
   end)
 
-  it("end what only says when", function ()
+  it("make a timing wrapper fail", function ()
     assert.equal(NEED, why(nemesis.limit(3, wipe)))
     assert.equal(NEED, why(nemesis.stagger("1s", wipe)))
     assert.equal(NEED, why(nemesis.at_random("1s", wipe)))

@@ -27,14 +27,14 @@ local function refusal(fn, ...)
 end
 
 describe("nemesis: single faults", function ()
-  it("begin every so often, last so long, and end", function ()
+  it("start at their interval and end after their duration", function ()
     assert.same({ "1.000 kill 2", "1.250 restart 2", "2.000 kill 2",
                   "2.250 restart 2" },
       (attack(nemesis.kill { target = 2, every = "1s", lasts = "250ms" },
         { lasts = "2500ms" })))
   end)
 
-  it("wait for the end of one that lasts longer than the pause", function ()
+  it("wait for the previous fault if it outlasts the interval", function ()
     assert.same({ "1.000 pause 1", "2.500 resume 1", "2.501 pause 1" },
       (attack(nemesis.pause { target = 1, every = "1s", lasts = "1500ms" },
         { lasts = "3500ms" })))
@@ -45,7 +45,7 @@ describe("nemesis: single faults", function ()
       (attack(nemesis.crash { target = 3, lasts = "9s" })))
   end)
 
-  it("hit the leader, and nobody where there is none", function ()
+  it("hit the leader, or no member if there is no leader", function ()
     local log = attack(nemesis.kill { target = "leader" },
       { leader = 4, lasts = "1100ms" })
     assert.same({ "1.000 kill 4" }, log)
@@ -93,14 +93,14 @@ describe("nemesis: single faults", function ()
     assert.equal(4, #log)
   end)
 
-  it("have a network fault of one kind once at a time", function ()
+  it("never overlap two network faults of the same kind", function ()
     local loss = nemesis.network { kind = "loss", lasts = "1500ms" }
     assert.same({ "1.000 network loss=5%", "2.500 network loss=false" },
       (attack(nemesis.all { loss, loss }, { lasts = "2501ms" })))
   end)
 end)
 
-describe("nemesis: the same fault in other ways", function ()
+describe("nemesis: variants of faults", function ()
   it("of clients' connections, of links, clocks and names", function ()
     local function first(one)
       return (attack(one, { lasts = "1800ms" }))
@@ -137,7 +137,7 @@ describe("nemesis: composition", function ()
       and counts.kill < 3.6 * counts.crash)
   end)
 
-  it("sequence: each after its own pause, and again", function ()
+  it("sequence: runs each part after its pause, then repeats", function ()
     assert.same({ "1.001 kill", "1.101 restart", "3.101 crash",
                   "3.201 restart", "4.202 kill", "4.302 restart" },
       without_targets(attack(nemesis.sequence { kill, crash },
@@ -151,14 +151,14 @@ describe("nemesis: composition", function ()
         { lasts = "2500ms" })))
   end)
 
-  it("all: over when each is over", function ()
+  it("all: ends when every part has ended", function ()
     local log = attack(nemesis.sequence {
       nemesis.all { nemesis.kill { target = 1, lasts = "3s" } }, crash,
     }, { lasts = "7s" })
     assert.matches("kill 1,%S+ restart 1,%S+ crash 2", table.concat(log, ","))
   end)
 
-  it("stagger: pauses of that length in the mean", function ()
+  it("stagger: pauses for the given mean time", function ()
     local log = attack(nemesis.stagger("1s", kill), { lasts = "500s" })
     assert.is_true(#log / 2 > 425 and #log / 2 < 550)
     local early = tonumber(log[1]:match("^%S+"))
@@ -193,7 +193,7 @@ describe("nemesis: composition", function ()
                   "1.600 restart" }, without_targets(log))
   end)
 
-  it("limit: so many times in each run", function ()
+  it("limit: caps the number of faults per run", function ()
     local twice = nemesis.limit(2, kill)
     for _ = 1, 2 do
       assert.same({ "1.000 kill", "1.100 restart", "2.000 kill",
@@ -226,8 +226,8 @@ describe("nemesis: composition", function ()
   end)
 end)
 
-describe("nemesis: bands", function ()
-  it("say what was done to whom, from when to when", function ()
+describe("nemesis: fault intervals", function ()
+  it("record the fault, its target, its start and its end", function ()
     local _, cluster = attack(nemesis.all {
       nemesis.kill { target = 2, lasts = "250ms" },
       nemesis.partition { kind = "isolate", target = 1, every = "1500ms",
@@ -243,7 +243,7 @@ describe("nemesis: bands", function ()
       nemesis.counts(cluster))
   end)
 
-  it("one that has not ended ends now", function ()
+  it("end at the current time if still open", function ()
     local cluster = fake.new {}
     boards.of(cluster):open(cluster, "kill", { 1 })
     cluster.time = 700
@@ -298,7 +298,7 @@ end)
 describe("nemesis: mistakes", function ()
   local NAME = "nemesis_spec.lua:%d+: "
 
-  it("are told at the user's line", function ()
+  it("are reported at the user's line", function ()
     assert.matches(NAME .. 'nemesis.kill: unknown option "evry", did you mean'
       .. ' "every"%?', refusal(function ()
         nemesis.kill { evry = "1s" }

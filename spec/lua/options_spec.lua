@@ -48,7 +48,7 @@ describe("options.check", function ()
       open { dir = "d" })
   end)
 
-  it("takes another name of an option, also beside it", function ()
+  it("accepts an alias, even together with the main name", function ()
     assert.equal(7e6, open { dir = "d", deadline = "7s" }.timeout)
     assert.equal(7e6, open { dir = "d", deadline = "7s",
       timeout = "7s" }.timeout)
@@ -122,7 +122,7 @@ describe("options.check", function ()
     end)
   end
 
-  it("takes no options for an empty table", function ()
+  it("treats missing options as an empty table", function ()
     assert.same({ n = 1 }, (function ()
       return options.check("f", nil, { n = { "whole", default = 1 } })
     end)())

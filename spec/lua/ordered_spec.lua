@@ -31,7 +31,7 @@ describe("ordered: pairs, next, keys", function()
       assert.is_nil(ordered.next(t, key))
     end)
 
-  it("has a twin in sorting with one comparison, on random tables",
+  it("agrees with a simple sort on random tables",
     function()
       helper.check(200, function(random)
         local t, list = {}, {}
@@ -64,12 +64,12 @@ describe("ordered: pairs, next, keys", function()
     end)
   end)
 
-  it("walks an empty table not at all", function()
+  it("yields nothing for an empty table", function()
     assert.same({}, walked {})
     assert.is_nil(ordered.next {})
   end)
 
-  it("leaves out what was removed on the way, and what was added", function()
+  it("skips keys that are removed or added during iteration", function()
     local t, seen = { 1, 2, 3, 4 }, {}
     for key in ordered.pairs(t) do
       seen[#seen + 1] = key
@@ -89,7 +89,7 @@ describe("ordered: pairs, next, keys", function()
     assert.equal("a", ordered.next { a = 1 })
   end)
 
-  it("takes up a walk of another table in between", function()
+  it("allows interleaved iteration of another table", function()
     local one, two = { a = 1, b = 2 }, { x = 1, y = 2 }
     assert.equal("a", ordered.next(one))
     assert.equal("x", ordered.next(two))
@@ -112,7 +112,7 @@ describe("ordered: pairs, next, keys", function()
     end
   end)
 
-  it("refuses what is no table", function()
+  it("refuses a value that is not a table", function()
     assert.has_error(function()
       ordered.pairs(nil)
     end, "bad argument #1 to 'pairs' (table expected, got no value)")
@@ -163,7 +163,7 @@ describe("ordered: sort", function()
     assert.same({ "C", "a", "b" }, list)
   end)
 
-  it("refuses a comparison or a list that is none", function()
+  it("refuses an invalid comparison or list", function()
     assert.has_error(function()
       ordered.sort(nil)
     end, "bad argument #1 to 'sort' (table expected, got no value)")

@@ -27,7 +27,7 @@ describe("output", function ()
     return text
   end
 
-  it("knows what luaraft writes, and replaces nothing else", function ()
+  it("overwrites only files that luaraft wrote", function ()
     local history = require("raft.history").new {}
     history:ok(history:invoke(1, "write", "x", 1, 0), 1, 5)
     local writers = {
@@ -68,7 +68,7 @@ describe("output", function ()
     end
   end)
 
-  it("leaves devices what they are", function ()
+  it("does not replace device files", function ()
     assert(output.swap("/dev/null", "metrics", "# HELP raft_up x\n"))
     assert.equal("other", (raft.core.file_look "/dev/null"))
     local ok, message = output.write("/dev/full", "page", { "x" })
@@ -76,7 +76,7 @@ describe("output", function ()
       { ok, message })
   end)
 
-  it("gives a new name to one of two that choose the same", function ()
+  it("resolves a name collision between two writers", function ()
     assert.same({ nil, path .. ": File exists", "exists" },
       { raft.core.file_create(path) })
     put "first"

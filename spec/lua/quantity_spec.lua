@@ -14,7 +14,7 @@ describe("quantity.duration", function ()
     end
   end)
 
-  it("refuses what has no unit, a wrong one, or no end", function ()
+  it("refuses a missing or wrong unit, and infinity", function ()
     for _, bad in ipairs { 5, "5", "s", "-1s", "5 sec", "1m30s", "1e3s", "",
       "5S", "9999999999999d", {}, true } do
       local value, message = quantity.duration(bad)
@@ -37,7 +37,7 @@ describe("quantity.size", function ()
     assert.equal(4096, quantity.size(4096))
   end)
 
-  it("refuses units that people mean differently", function ()
+  it("refuses ambiguous units", function ()
     for _, bad in ipairs { "64MB", "64M", "64", "64mib", -1, 1.5, 2 ^ 53,
       "99999TiB", {} } do
       local value, message = quantity.size(bad)

@@ -82,7 +82,7 @@ describe("luaraft recover", function ()
     assert.equal("1 1.new 2 3 ", names())
   end)
 
-  it("makes a directory, and tells what it costs", function ()
+  it("creates a directory and reports the possible loss", function ()
     local before = sum()
     local code, out, err = act(dir .. "/new/")
     assert.equal(0, code, err)
@@ -102,7 +102,7 @@ describe("luaraft recover", function ()
     assert.equal("1 2 3 new ", names())
   end)
 
-  it("does not take a directory that is there, nor a link's", function ()
+  it("refuses an existing directory or link as its target", function ()
     Cluster.sh(("mkdir %s/empty; ln -s nowhere %s/link"):format(dir, dir))
     for _, name in ipairs { "2", "empty", "link", "link/" } do
       local into = dir .. "/" .. name
@@ -113,14 +113,14 @@ describe("luaraft recover", function ()
     assert.equal("", (select(2, Cluster.sh("ls " .. dir .. "/empty"))))
   end)
 
-  it("makes no other directory than that one", function ()
+  it("creates only the target directory", function ()
     assert.same({ 1, "", ("luaraft recover: cannot create %s/a/new: No such "
       .. "file or directory (not_found)\n"):format(dir) },
       { act(dir .. "/a/new") })
     assert.equal("1 2 3 ", names())
   end)
 
-  it("does not make one within those of before", function ()
+  it("refuses a target inside a source directory", function ()
     Cluster.sh(("ln -s %s/1 %s/link; mkdir %s/11"):format(dir, dir, dir))
     local before = sum()
     for _, into in ipairs { "1/new", "1/../1/new", "link/new" } do
@@ -165,7 +165,7 @@ describe("luaraft recover", function ()
     assert(raft.recover { dir = dir .. "/1" })
   end)
 
-  it("tells all when Ctrl-C comes too late", function ()
+  it("reports the full result if Ctrl-C comes too late", function ()
     local real = core.directory_recover
     core.directory_recover = function (...)
       local made = real(...)
@@ -179,7 +179,7 @@ describe("luaraft recover", function ()
     assert.matches('"id":1', out, 1, true)
   end)
 
-  it("prints names as a shell takes them", function ()
+  it("quotes names for the shell", function ()
     local odd = dir .. "/it's one"
     Cluster.sh(("mv %s/1 \"%s\""):format(dir, odd))
     local _, out = run("--dir", odd, "--dir", odd .. "2")
@@ -211,7 +211,7 @@ describe("luaraft recover", function ()
     assert.equal(before, sum())
   end)
 
-  it("leaves what nobody takes for whole when it is killed", function ()
+  it("leaves a directory marked as unfinished when it is killed", function ()
     local before, new = sum(), dir .. "/new"
     assert.not_equal(0, (limited ""))
     assert.equal("1 2 3 new ", names())

@@ -35,7 +35,7 @@ local function with_survivors(survivors, fn)
   assert(ok, message)
 end
 
-describe("raft.recover: looking", function ()
+describe("raft.recover: inspection", function ()
   it("finds the latest entries: first by term, then by index", function ()
     with_survivors({ a = told(1, 3, 90), b = told(2, 4, 50),
       c = told(3, 4, 51) }, function ()
@@ -52,7 +52,7 @@ describe("raft.recover: looking", function ()
 
   -- A survivor with a damaged snapshot may complete a majority, in which case
   -- the members only need to be restarted.
-  it("counts one without its state, and takes another one", function ()
+  it("counts a survivor without state, but recovers from another", function ()
     local lost = told(1, 4, 90)
     lost.damage = "snapshot-0000000000000064: the block at offset 512 is"
       .. " damaged"
@@ -134,7 +134,7 @@ describe("raft.recover: looking", function ()
   end)
 end)
 
-describe("raft.recover: what must be said before", function ()
+describe("raft.recover: the required confirmation", function ()
   local function refused(given)
     local ok, message, code = raft.recover(given)
     assert.is_nil(ok)
@@ -142,7 +142,7 @@ describe("raft.recover: what must be said before", function ()
     return message
   end
 
-  it("is who is lost, all of them and nobody else", function ()
+  it("must name exactly the lost members", function ()
     with_survivors({ a = told(1, 1, 1, { 1, 1, 1, 1, 1 }),
       b = told(2, 1, 1, { 1, 1, 1, 1, 1 }) }, function ()
         local given = { dir = "a", into = "new", accept_loss = true }
@@ -171,7 +171,7 @@ describe("raft.recover: what must be said before", function ()
   end)
 end)
 
-describe("raft.recover: who answers", function ()
+describe("raft.recover: a server that still answers", function ()
   local real_ask, real_recover = core.ask, core.directory_recover
   local answers, asked
 
@@ -209,7 +209,7 @@ describe("raft.recover: who answers", function ()
     return result
   end
 
-  it("is asked: all members, whatever became of them", function ()
+  it("is looked for at the address of every member", function ()
     assert.is_true(recover()[1])
     assert.same({ "1 status", "2 status", "3 status" }, asked)
   end)
@@ -220,7 +220,7 @@ describe("raft.recover: who answers", function ()
       "exists" }, recover())
   end)
 
-  it("may be of a cluster that was recovered already: that is refused once",
+  it("is refused once if its cluster was already recovered",
     function ()
       for _, id in ipairs { "1", "2" } do -- the same survivor, then another
         answers = { [id] = { status = { cluster = "c9", name = "told" },
@@ -233,7 +233,7 @@ describe("raft.recover: who answers", function ()
       end
     end)
 
-  it("may be somebody else, who has the address now", function ()
+  it("may be an unrelated server that reuses the address", function ()
     answers["2"] = { status = { cluster = "c9", name = "other" },
       first_entry = first_entry(77) }
     assert.is_true(recover()[1])

@@ -43,7 +43,7 @@ local function small_run()
 end
 
 describe("report.text", function()
-  it("is a conversation with the clock in front", function()
+  it("lists the records with timestamps", function()
     local run = small_run()
     run.violation.text = "nobody leads"
     assert.equal(table.concat({ "a story",
@@ -67,7 +67,7 @@ describe("report.text", function()
 end)
 
 describe("report.text: logs", function()
-  it("stand below the note, with a bar after what is committed", function()
+  it("appear below the note, with a bar after the committed entries", function()
     local run = small_run()
     run.notes[1].logs = {
       { member = 1, first = 3, last = 5, terms = { 2, 2, 4 }, commit = 4,
@@ -111,7 +111,7 @@ describe("report.jsonl", function()
     assert.same({ type = "note", time = 1500, text = "it begins" }, lines[13])
   end)
 
-  it("holds each record of a world as the world gives it", function()
+  it("contains each simulator record unchanged", function()
     local world = raft.sim.new { seed = 2, members = 3 }
     world:start_all()
     world:await_leader()
@@ -140,7 +140,7 @@ describe("report.jsonl", function()
 end)
 
 describe("report.html", function()
-  it("cannot be broken by what a run says", function()
+  it("escapes all text that comes from the run", function()
     local run = small_run()
     run.title = HOSTILE
     run.operations[1].value = HOSTILE
@@ -157,7 +157,7 @@ describe("report.html", function()
     assert.equal(HOSTILE, object.violation.text)
   end)
 
-  it("names nothing outside of itself", function()
+  it("refers to no external resource", function()
     local _, page = report.html(small_run())
     local rest = page:gsub("http://www%.w3%.org/2000/svg", "")
     assert.is_nil(rest:find("https?://"))

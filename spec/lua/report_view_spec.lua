@@ -11,7 +11,7 @@ local trace = require "raft.trace"
 
 local sim = raft.sim
 
-describe("the picture in a browser #once", function()
+describe("the HTML report in a browser #once", function()
   local dir
 
   lazy_setup(function()
@@ -110,7 +110,7 @@ describe("the picture in a browser #once", function()
       assert.matches("becomes leader: a majority voted", dom, 1, true)
     end)
 
-  it("a complaint would have been seen; nothing outside can be asked for",
+  it("browser errors are detected, and external requests are blocked",
     function()
       local found, complaints = open(story(),
         "const image = new Image(); image.src = 'https://127.0.0.1/x.png';"
@@ -231,7 +231,7 @@ describe("the picture in a browser #once", function()
     assert.equal(arrows(run, 1286000, 1326000), found.arrows)
   end)
 
-  it("keys zoom, filter members and what is lost, and choose", function()
+  it("keys zoom, select, and filter members and lost messages", function()
     local run = story()
     local found = open(run, [[
       press("0"); await later(200);

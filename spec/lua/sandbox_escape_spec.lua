@@ -177,7 +177,7 @@ describe("sandbox: no way out", function()
       { status, message })
   end)
 
-  it("takes a late __mode out again, and says so only once", function()
+  it("removes a __mode that is added later, and reports it once", function()
     local machine = assert(workshop.open(workshop.around [[
       if command == 1 then
         self.meta = {}
@@ -193,7 +193,7 @@ describe("sandbox: no way out", function()
     machine:close()
   end)
 
-  it("finds a late __mode also when a question made it", function()
+  it("finds a __mode that a query adds later", function()
     local machine = assert(workshop.open [[
       local meta = {}
       local held = setmetatable({}, meta)

@@ -77,7 +77,7 @@ describe("sandbox: a machine that is out of", function()
     assert.same({ "halted", "no_memory" }, { status, code })
   end)
 
-  it("stack by any road of the VM halts", function()
+  it("stack halts, however the overflow arises", function()
     for _, body in ipairs {
       "local t = setmetatable({}, {}) getmetatable(t).__index = "
         .. "function(_, k) return t[k] .. '' end return pcall(function() "
@@ -95,7 +95,7 @@ describe("sandbox: a machine that is out of", function()
     end
   end)
 
-  it("memory once answers every later request with that", function()
+  it("memory fails all later requests with the same error", function()
     local machine = assert(workshop.open(workshop.around [[
       if command == "bomb" then
         local t = {}
@@ -117,7 +117,7 @@ describe("sandbox: a machine that is out of", function()
   end)
 end)
 
-describe("sandbox: what only looks like it", function()
+describe("sandbox: an error that only resembles exhaustion", function()
   -- An error that the machine raises itself is an ordinary result, even if its
   -- text imitates a fatal error.
   local OWN = {
@@ -155,7 +155,7 @@ describe("sandbox: what only looks like it", function()
     assert.equal("ok", (try("return ('a'):find(('?'):rep(1e5), 1, true)")))
   end)
 
-  it("leaves room for honest recursion and nesting", function()
+  it("allows legitimate recursion and nesting", function()
     assert.same({ "ok", 5000 }, { try [[
       local function depth(n)
         if n == 0 then return 0 end
@@ -176,7 +176,7 @@ describe("sandbox: what only looks like it", function()
       end]]))
   end)
 
-  it("counts instructions per command, not for ever", function()
+  it("resets the instruction count for each command", function()
     local machine = assert(workshop.open(workshop.around [[
       local n = 0
       for i = 1, 20000 do n = n + i end
@@ -250,7 +250,7 @@ describe("machine: memory", function()
     assert.is_true(halted > 3 and fine > 3)
   end)
 
-  it("is told: bytes now and at the peak", function()
+  it("is reported as current and peak bytes", function()
     local machine = assert(probe.machine_open { machine = "raft.kv" })
     local before = machine:status()
     assert(machine:apply { {

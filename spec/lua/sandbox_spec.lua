@@ -20,7 +20,7 @@ describe("sandbox: tables", function()
       assert.equal("-1 1 2.5 10 a aa b false true", seen)
     end)
 
-  it("walks alike whatever the history of the table", function()
+  it("iterates in the same order however the table was built", function()
     local source = [[
       local function walked(t)
         local seen = {}
@@ -37,7 +37,8 @@ describe("sandbox: tables", function()
     assert.equal("number", type(size))
   end)
 
-  it("gives next in the same order, also when keys go on the way", function()
+  it("keeps the order of next when keys are removed during iteration",
+      function()
     assert.equal("a b cc", value [[(function()
       local t, seen, key = { cc = 3, a = 1, b = 2 }, {}, nil
       repeat
@@ -152,7 +153,7 @@ describe("sandbox: entry", function()
     end
   end)
 
-  it("gives the numbers of the entry, whatever was drawn before", function()
+  it("derives random numbers from the entry alone", function()
     local machine = assert(workshop.open(workshop.around [[
       for _ = 1, command do entry.random() end
       return entry.random(2 ^ 50)]]))
@@ -167,7 +168,7 @@ describe("sandbox: entry", function()
     machine:close()
   end)
 
-  it("draws from an entry only", function()
+  it("provides random numbers only while applying an entry", function()
     local machine, message, code = workshop.open(
       "return { new = function() return { apply = math.random() } end }")
     assert.is_nil(machine)
@@ -184,7 +185,7 @@ describe("sandbox: entry", function()
     machine:close()
   end)
 
-  it("refuses intervals that are none", function()
+  it("refuses invalid intervals", function()
     for _, call in ipairs { "0", "2, 1", "0.5", "'x'", "2 ^ 60", "0 / 0" } do
       assert.equal("apply_failed", (try("entry.random(" .. call .. ")")), call)
     end

@@ -124,7 +124,7 @@ describe("raft.scenario: a mistake in the options", function()
     os.remove(name)
   end)
 
-  it("is none that a recorded run has many rows", function()
+  it("is not reported for a recorded run with many rows", function()
     local path = workshop.write(in_file("schedule = {\n"
       .. ("{ at = '1s', 'invoke', 1, 'write', { 'set', 'x', 1 } },\n")
       :rep(32000) .. "}"))
@@ -137,7 +137,7 @@ describe("raft.scenario: a mistake in the options", function()
     assert.matches("^FILE:2: ", refusal "return\n{")
   end)
 
-  it("says what is not there: a machine, a limit, a bug", function()
+  it("names an unknown machine, limit or bug", function()
     for fields, told in pairs {
       ['machine = "nowhere"'] = "machine: expected a module name or the path of"
         .. " a Lua file, got 'nowhere'; looked for",
@@ -243,7 +243,7 @@ describe("raft.scenario: a mistake in workload, nemesis or judge", function()
       .. " so there was nothing to check", result.unknown)
   end)
 
-  it("FILE:7: a judge without end #full", function()
+  it("FILE:7: a judge with an endless loop #full", function()
     local text = refusal(in_parts { judge = LOOP })
     assert.equal("FILE:7: " .. LONG:gsub("than 1", "than 100"), text)
   end)

@@ -150,7 +150,7 @@ describe("raft.scenario: a mistake in run", function()
     end)
   end
 
-  it("is told without a place of ours, which Lua may have cut short",
+  it("is reported without an internal path, even a shortened one",
     function()
       local blame = require "raft.support.user_line"
       local thread = coroutine.create(function() end)
@@ -211,7 +211,7 @@ describe("raft.scenario: a mistake in run", function()
       .. " s = s .. k .. ' ' end error(s .. next(t))")))
   end)
 
-  it("sees no addresses, which are others in a replay", function()
+  it("sees no memory addresses, which would differ in a replay", function()
     assert.equal("FILE:4: table function 2", refusal(in_run("error(tostring({})"
       .. " .. string.format(' %s ', print) .. table.concat { 4 / 2 })")))
   end)
@@ -239,7 +239,7 @@ describe("raft.scenario: a mistake in the machine", function()
       with_machine "error 'at the top'")
   end)
 
-  it("that raises tells the one who proposed", function()
+  it("that raises is reported to the proposer", function()
     assert.matches("^FILE:2: client:propose: MACHINE:2: no %(apply_failed%)$",
       with_machine("return { new = function() return { apply = function()\n"
       .. "error 'no' end } end }"))

@@ -15,7 +15,7 @@ local function echoed(...)
 end
 
 describe("shell", function ()
-  it("gives each word to a program as it is", function ()
+  it("passes each argument unchanged", function ()
     for _, word in ipairs(HOSTILE) do
       assert.equal("<" .. word .. ">", echoed(word))
     end
@@ -23,7 +23,7 @@ describe("shell", function ()
     assert.is_false(pcall(shell.quoted, "a\0b"))
   end)
 
-  it("shows plain words plainly", function ()
+  it("does not quote simple arguments", function ()
     assert.equal("scripts/chaos/bank.lua", shell.typed "scripts/chaos/bank.lua")
     assert.equal("host:7101,host:7102", shell.typed "host:7101,host:7102")
     assert.equal("'it'\\''s.lua'", shell.typed "it's.lua")

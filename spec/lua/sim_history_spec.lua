@@ -39,7 +39,7 @@ local function told(rows, operations, workload)
 end
 
 describe("sim_history: of a replay", function()
-  it("takes of an answer what the history took of it", function()
+  it("extracts the same part of a result as the original history", function()
     for saw, value in pairs { nothing = "nil", value = "7", other = "8" } do
       local rows = rows_of { { f = "write", value = 7, saw = saw ~= "other"
         and saw or nil } }
@@ -48,7 +48,7 @@ describe("sim_history: of a replay", function()
     end
   end)
 
-  it("asks the workload, when that observes", function()
+  it("lets the workload extract results if it can", function()
     local workload = { observe = function(_, f, result)
       return f .. result
     end }
@@ -57,7 +57,7 @@ describe("sim_history: of a replay", function()
         { operation(1, { to = 20, code = "ok", result = 8 }) }, workload))
   end)
 
-  it("says fail where nothing was done, and else info", function()
+  it("records fail for calls without effect, and info otherwise", function()
     for _, row in ipairs {
       { "write", "timeout", "info" }, { "write", "overloaded", "fail" },
       { "write", "result_lost", "info" }, { "read", "timeout", "fail" },
@@ -69,7 +69,7 @@ describe("sim_history: of a replay", function()
     assert.equal(1, #told(rows_of { { f = "f" } }, { operation(1, {}) }))
   end)
 
-  it("knows what began before an end, also in one microsecond", function()
+  it("orders calls and returns within the same microsecond", function()
     local rows = rows_of { { f = "a" }, { f = "b", client = 2 } }
     local function both(youngest)
       return { operation(1, { from = 5, to = 5, code = "ok",
@@ -100,7 +100,7 @@ describe("sim_history: of a replay", function()
 end)
 
 describe("sim_history: ties", function()
-  it("mark the rows of calls with what they were", function()
+  it("label each call's row with its operation", function()
     local record = history.new()
     local ties = sim_history.new(record)
     local function call(client, result)

@@ -11,7 +11,7 @@ local function count(program, given, last)
 end
 
 describe("the number of processes of luaraft sim #once", function ()
-  it("is that of the cores for many seeds", function ()
+  it("equals the number of cores for many seeds", function ()
     assert.equal(tonumber((select(2, shell.finish "nproc"))),
       count("bin/luaraft", {}, 200))
     assert.equal(1, count("bin/luaraft", {}, 199))

@@ -129,7 +129,7 @@ describe("sqlite: a command", function ()
     machine:close()
   end)
 
-  it("takes parameters as what they are", function ()
+  it("preserves the types of parameters", function ()
     local machine, apply = opened()
     apply "CREATE TABLE t (a, b, c, d, e, f, g)"
     assert.equal(1, apply { "INSERT INTO t VALUES (?, 5-?, ?, ?, ?, ?, '?')",
@@ -186,7 +186,7 @@ describe("sqlite: a command", function ()
     end)
   end
 
-  it("that comes by a view with chance in it is refused", function ()
+  it("that uses randomness through a view is refused", function ()
     local machine, apply = opened()
     apply "CREATE TABLE t (k)"
     assert.equal(0, apply "CREATE VIEW v AS SELECT random() AS k")
@@ -196,7 +196,7 @@ describe("sqlite: a command", function ()
   end)
 end)
 
-describe("sqlite: a question", function ()
+describe("sqlite: a query", function ()
   it("may ask for the time, and changes nothing", function ()
     local machine, apply = opened()
     apply "CREATE TABLE t (k)"
@@ -217,7 +217,7 @@ describe("sqlite: a question", function ()
     machine:close()
   end)
 
-  it("with too much of an answer is told to say LIMIT", function ()
+  it("with too large a result gets an error that suggests LIMIT", function ()
     local machine = opened()
     assert.same({ "apply_failed",
       "expected at most 1048576 bytes of rows: say LIMIT" },
@@ -277,7 +277,7 @@ describe("sqlite: the file", function ()
     pipe:close()
   end)
 
-  it("in memory only is restored, and used on", function ()
+  it("in memory can be restored and used afterwards", function ()
     local machine, apply = opened()
     local other, more = opened()
     apply "CREATE TABLE t (n)"
@@ -307,7 +307,7 @@ describe("sqlite: the file", function ()
     machine:close()
   end)
 
-  it("that another member changes, too, ends this one", function ()
+  it("that another member also changes stops this member", function ()
     local path = folder() .. "/a.db"
     local machine, apply = opened(path)
     local other, again = opened(path)
@@ -320,7 +320,7 @@ describe("sqlite: the file", function ()
     machine:close()
   end)
 
-  it("is not told from a lack of memory: that ends the member", function ()
+  it("stops the member when SQLite runs out of memory", function ()
     local machine = assert(probe.machine_open { machine = MACHINE,
       sandbox = false, memory = 16 * 2 ^ 20 })
     assert.same({ nil, "sqlite: not enough memory", "machine" },

@@ -72,7 +72,7 @@ describe("raft.textbook", function()
     end
   end)
 
-  it("a node goes on from its storage", function()
+  it("a node restarts from its storage", function()
     local c = cluster()
     c.run(100)
     c.leader():propose("kept")

@@ -30,7 +30,7 @@ local function lost_as(run, why)
 end
 
 describe("trace: messages", function()
-  it("are one for each send, and each receive is of one", function()
+  it("match each receive with exactly one send", function()
     local world = cluster()
     world:run_for(200 * 1000)
     local run, sends, receives = trace.of(world), 0, 0
@@ -55,7 +55,7 @@ describe("trace: messages", function()
     assert.is_true(receives > 20)
   end)
 
-  it("that chance dropped are as many as were counted", function()
+  it("that were randomly dropped match the loss counter", function()
     local world = cluster { loss = 200, older = 14 } -- without probes
     world:run_for(3000 * 1000)
     local lost = world:result().lost
@@ -71,7 +71,7 @@ describe("trace: messages", function()
     end) > 5)
   end)
 
-  it("that a cut or a dead member took away say so", function()
+  it("lost to a partition or a dead member show that cause", function()
     local world, leader = cluster()
     world:partition({ leader }, world:others(leader))
     world:run_for(60 * 1000)
@@ -113,7 +113,7 @@ describe("trace: messages", function()
 end)
 
 describe("trace: operations", function()
-  it("hold what was asked, what came, and whether it counts", function()
+  it("contain the request, the result and the outcome", function()
     local world, leader = cluster()
     local client = world:client()
     client:propose { "set", "x", 1 }
@@ -173,7 +173,8 @@ describe("trace: faults", function()
       { "resume", 1 } })
   end)
 
-  it("name the sides of a partition, and the ways of other cuts", function()
+  it("name the sides of a partition, and the direction of other cuts",
+      function()
     local world = sim.new { seed = 1, members = 4 }
     local function told(act)
       world:heal()
@@ -224,8 +225,8 @@ describe("trace: faults", function()
   end)
 end)
 
-describe("trace: notes of the world", function()
-  it("decide nothing: a run has one hash whether they are kept", function()
+describe("trace: records of the simulator", function()
+  it("do not affect the run's hash", function()
     local options = sim.mix(sim.profiles.everything, { seed = 11,
       duration_us = 3000000 })
     local hashes = {}
@@ -236,7 +237,7 @@ describe("trace: notes of the world", function()
     assert.equal(hashes[1], hashes[3])
   end)
 
-  it("are records by kind, by number, and by pattern", function()
+  it("can be selected by kind, number and pattern", function()
     local world = cluster()
     local all = world:records()
     assert.same({ all[5], all[6] }, world:records(nil, 5, 6))

@@ -62,7 +62,7 @@ describe("raft.decode", function ()
     assert.equal("not_representable", code_of "91cf8000000000000000")
   end)
 
-  it("refuses what is no value, and says where", function ()
+  it("refuses invalid bytes and reports the offset", function ()
     for hex, place in pairs {
       [""] = "at byte 0", ["c1"] = "at byte 0", ["d40100"] = "at byte 0",
       ["9201"] = "at byte 0", ["0100"] = "at byte 1", ["a26"] = "at byte 0",
@@ -79,7 +79,7 @@ describe("raft.decode", function ()
     end
   end)
 
-  it("reserves nothing for a length that lies", function ()
+  it("allocates nothing for a false length", function ()
     local lie = ("\221\255\255\255\255"):rep(60) .. ("\192"):rep(1000)
     local nested = ("\220\3\232"):rep(60) .. ("\192"):rep(1000)
     collectgarbage()
@@ -99,7 +99,7 @@ describe("raft.decode", function ()
 end)
 
 describe("raft_value: check", function ()
-  it("takes a form exactly when encoding gives it again", function ()
+  it("accepts exactly the canonical encodings", function ()
     local hits, misses = 0, 0
     local random = helper.random(7)
     for _ = 1, 20000 do

@@ -37,7 +37,7 @@ describe("raft.encode", function ()
     end
   end)
 
-  it("agrees with its twin in Lua, on random values", function ()
+  it("agrees with the Lua reference on random values", function ()
     helper.check(2000, function (random)
       local value = random_value(random, 0)
       assert.equal(canonical.hex(canonical.encode(value)),
@@ -45,7 +45,7 @@ describe("raft.encode", function ()
     end)
   end)
 
-  it("agrees with its twin where heads grow", function ()
+  it("agrees with the reference at header size boundaries", function ()
     for _, size in ipairs { 15, 16, 31, 32, 255, 256, 65535, 65536 } do
       local list, map = {}, { x = true }
       for i = 1, size do
@@ -58,7 +58,7 @@ describe("raft.encode", function ()
     end
   end)
 
-  it("does not depend on how a table came to its content", function ()
+  it("does not depend on how a table was built", function ()
     helper.check(300, function (random)
       local keys = random:list(0, 30, random_key)
       local one, other = {}, {}
@@ -130,7 +130,7 @@ describe("raft.encode: what it refuses", function ()
       refusal { [-1] = { x = print } })
   end)
 
-  it("names the path to a key that cannot be one", function ()
+  it("names the path to an invalid key", function ()
     assert.equal("value.list: a boolean cannot be a key",
       refusal { list = { [true] = 1 } })
     assert.equal("value: a table cannot be a key", refusal { [{}] = 1 })
@@ -140,7 +140,7 @@ describe("raft.encode: what it refuses", function ()
     assert.matches("^value.a: ", refusal { a = { [0.5] = 1 }, b = 1 })
   end)
 
-  it("refuses a cycle, and not a table that stands twice", function ()
+  it("refuses a cycle, but accepts a table that occurs twice", function ()
     local cycle = { x = {} }
     cycle.x.y = { cycle.x }
     assert.equal("value.x.y[1]: a table that contains itself",
@@ -149,7 +149,7 @@ describe("raft.encode: what it refuses", function ()
     assert.equal("9291019101", canonical.hex(bytes_of { twice, twice }))
   end)
 
-  it("takes 64 tables in tables and not 65", function ()
+  it("accepts 64 levels of nesting, but not 65", function ()
     local inner = {}
     local outer = inner
     for _ = 2, 64 do
@@ -163,7 +163,7 @@ describe("raft.encode: what it refuses", function ()
     assert.is_true(#message < 256)
   end)
 
-  it("cuts a path that is too long to be told", function ()
+  it("shortens a long path in the message", function ()
     local value = { print }
     for _ = 1, 30 do
       value = { [("k"):rep(30)] = value }
@@ -181,7 +181,7 @@ describe("raft.encode: what it refuses", function ()
 end)
 
 describe("raft.null and raft.map", function ()
-  it("null is one value, is true, and says its name", function ()
+  it("null is unique and truthy, and prints its name", function ()
     assert.equal(core.null, value_of(canonical.bytes "91c0")[1])
     assert.equal("null", tostring(core.null))
     assert.is_truthy(core.null)
@@ -194,8 +194,8 @@ describe("raft.null and raft.map", function ()
     assert.equal("9180", canonical.hex(bytes_of(value_of "\145\128")))
   end)
 
-  it("the mark goes with the first key, so that a restored map is as one "
-    .. "that was never saved", function ()
+  it("the first key removes the map marker, so restored maps are equal",
+      function ()
     local lived = core.map {}
     lived.x = 1
     local restored = value_of(bytes_of(lived))
@@ -207,7 +207,7 @@ describe("raft.null and raft.map", function ()
     assert.equal(bytes_of(unmarked), bytes_of(restored))
   end)
 
-  it("clearing a key that is not there leaves the mark", function ()
+  it("clearing an absent key keeps the map marker", function ()
     local map = core.map {}
     map.x = nil
     assert.equal("80", canonical.hex(bytes_of(map)))
@@ -215,7 +215,7 @@ describe("raft.null and raft.map", function ()
     assert.equal("80", canonical.hex(bytes_of(map)))
   end)
 
-  it("a table with keys says itself what it is", function ()
+  it("a non-empty table needs no marker", function ()
     assert.equal("9101", canonical.hex(bytes_of(core.map { 1 })))
     assert.equal("81a16101", canonical.hex(bytes_of(core.map { a = 1 })))
     local map = core.map {}
@@ -225,12 +225,12 @@ describe("raft.null and raft.map", function ()
   end)
 end)
 
-describe("raft.encode and raft.decode under memory that ends", function ()
+describe("raft.encode and raft.decode when memory runs out", function ()
   local value = { list = { 1, 2, { a = 1, b = core.null } }, x = ("y"):rep(99),
     [5] = core.map {}, [6] = {} }
   local bytes = bytes_of(value)
 
-  it("the buffer is left as it was, at every allocation of it", function ()
+  it("the buffer is unchanged, whichever allocation fails", function ()
     local n = 0
     repeat
       n = n + 1
@@ -241,7 +241,7 @@ describe("raft.encode and raft.decode under memory that ends", function ()
     assert.is_true(n > 3)
   end)
 
-  it("nothing is lost when Lua raises, at every allocation of Lua",
+  it("nothing leaks, whichever Lua allocation fails",
     function ()
       local how, live, size = probe.value_lua_fail(bytes, 10 ^ 6)
       if how ~= "refused" then

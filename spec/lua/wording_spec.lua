@@ -31,7 +31,7 @@ describe("wording.nearest", function ()
     assert.equal("dir", wording.nearest("dirs", names))
   end)
 
-  it("guesses nothing far away", function ()
+  it("suggests no dissimilar name", function ()
     assert.is_nil(wording.nearest("colour", names))
     assert.is_nil(wording.nearest("", names))
     assert.is_nil(wording.nearest("x", {}))

@@ -47,7 +47,7 @@ end
 
 describe("workload: judges", function ()
   for _, name in ipairs(NAMES) do
-    it("have nothing against a right machine: " .. name, function ()
+    it("accept a correct machine: " .. name, function ()
       local one = workload[name] {}
       for seed = 1, SEEDS do
         local ok, message = fake.serve(one, { seed = seed, doubt = 20,
@@ -110,7 +110,7 @@ describe("workload: judges", function ()
     end
   end)
 
-  it("find a queue that loses, and one that gives twice", function ()
+  it("find a queue that loses or duplicates elements", function ()
     assert.matches("queue: %d+ of %d+ is lost", verdict(workload.queue {
       mix = { enqueue = 3, dequeue = 1 } },
       broken(require("raft.machines.queue"), 50,
@@ -148,7 +148,7 @@ describe("workload: judges", function ()
     end
   end)
 
-  it("find registers that serve what is no longer there", function ()
+  it("find registers that return overwritten values", function ()
     for _, name in ipairs { "register", "cas_register" } do
       local KV = require("raft.kv")
       local stale = { new = function ()
@@ -172,7 +172,7 @@ describe("workload: judges", function ()
 
   -- This machine answers stale reads with the previous value, which became
   -- outdated at the time of the last write.
-  it("take stale reads for what they may be, and for no more", function ()
+  it("allow stale reads only within their age limit", function ()
     local KV = require("raft.kv")
     local behind = { new = function ()
       local machine, old = KV.new(), {}
@@ -194,7 +194,7 @@ describe("workload: judges", function ()
     assert.equal("register: not linearizable", ask "5ms")
   end)
 
-  it("say so where nothing was done", function ()
+  it("report a run without operations", function ()
     local ok, message = workload.bank {}:judge(history.new())
     assert.is_false(ok)
     assert.equal("bank: expected operations to check, got none", message)
@@ -219,7 +219,7 @@ describe("workload: clients", function ()
     return cluster
   end
 
-  it("go on under another number after an unknown outcome", function ()
+  it("continue as a new process after an unknown outcome", function ()
     local cluster = served(workload.register { concurrency = 2 },
       { machine = require("raft.kv"), doubt = 100 })
     local over, unknown = {}, 0
@@ -234,13 +234,13 @@ describe("workload: clients", function ()
     assert.is_true(unknown > 5)
   end)
 
-  it("may pause for longer than chance has numbers", function ()
+  it("may pause for longer than the random generator's range", function ()
     local result = require("raft.scenario") { duration = "1s",
       workload = workload.register { pause = "1h" } }:run {}
     assert.is_true(result.ok, result.violation and result.violation.text)
   end)
 
-  it("do what the mix says, as often as the pause says", function ()
+  it("follow the options mix and pause", function ()
     local cluster = served(workload.cas_register { concurrency = 1,
       mix = { read = 3, cas = 1 }, pause = "95ms" },
       { machine = require("raft.kv"), lasts = "100s" })
@@ -254,7 +254,7 @@ describe("workload: clients", function ()
       and counts.read + counts.cas < 1150)
   end)
 
-  it("hold nothing of a run: one value serves every run alike", function ()
+  it("keep no state, so a workload can be reused across runs", function ()
     local one = workload.append {}
     local first = served(one, { machine = require("raft.kv") })
     local second = served(one, { machine = require("raft.kv") })
@@ -295,7 +295,7 @@ describe("workload: several at once", function ()
     }
   end }, nil)
 
-  it("are judged each by its own", function ()
+  it("are checked separately", function ()
     local parts = {}
     for i, name in ipairs(NAMES) do
       parts[i] = workload[name] { concurrency = 1 }
@@ -327,7 +327,7 @@ describe("workload: mistakes", function ()
     return message
   end
 
-  it("are told at the user's line", function ()
+  it("are reported at the user's line", function ()
     assert.matches(NAME .. 'workload.bank: unknown option "keyz", did you'
       .. ' mean "keys"%?', refusal(function ()
         workload.bank { keyz = 1 }

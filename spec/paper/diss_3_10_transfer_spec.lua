@@ -30,7 +30,7 @@ describe("Diss. §3.10 leadership transfer", function()
     assert.equal("ok", t.members[1].transfer)
   end)
 
-  it("one that is asked to lead no more follows in the same term",
+  it("a leader that steps down on request stays in the same term",
     function()
       local t = led_by_1()
       t:step(1, { kind = "step_down" })
@@ -40,7 +40,7 @@ describe("Diss. §3.10 leadership transfer", function()
       assert.equal(2, t:term(2))
     end)
 
-  it("one that lags is brought up to date first", function()
+  it("a lagging target is brought up to date first", function()
     local t = led_by_1()
     t:cut(1, 3)
     t:propose(1, 2)
@@ -55,7 +55,7 @@ describe("Diss. §3.10 leadership transfer", function()
     assert.same({ 1, 2, 2, 2, 2, 2, 3 }, t:terms(3))
   end)
 
-  it("without a name the member with the longest log is chosen", function()
+  it("without a target, the member with the longest log is chosen", function()
     local t = led_by_1(5)
     for _, id in ipairs { 2, 3, 5 } do t:cut(1, id) end
     t:propose(1)
@@ -66,7 +66,7 @@ describe("Diss. §3.10 leadership transfer", function()
     assert.equal(4, t:leader())
   end)
 
-  it("meanwhile nothing is accepted, and all is as before when it fails",
+  it("proposals are refused during a transfer, and resume if it fails",
     function()
       local t = led_by_1()
       t:transfer(1, 3)
@@ -84,7 +84,7 @@ describe("Diss. §3.10 leadership transfer", function()
       assert.equal(5, t:commit(1))
     end)
 
-  it("it is over in time also when nobody answers any more", function()
+  it("a transfer times out even if no member answers", function()
     local t = led_by_1()
     t:isolate(1)
     t:transfer(1, 3)
@@ -101,7 +101,7 @@ describe("Diss. §3.10 leadership transfer", function()
     assert.equal(3, t:leader())
   end)
 
-  it("§4.2.3 who hears the leader votes for its successor all the same",
+  it("§4.2.3 a follower in contact with the leader votes for the target",
     function()
       local t = led_by_1(5)
       t:cut(3, 1) -- member 3 must win without the old leader's vote
@@ -111,7 +111,7 @@ describe("Diss. §3.10 leadership transfer", function()
       assert.equal("leader", t:role(3))
     end)
 
-  it("the request asks for nothing before the log is durable", function()
+  it("the target does not campaign before its log is durable", function()
     local t = led_by_1()
     t:hold(3)
     t:propose(1)
@@ -135,7 +135,7 @@ describe("Diss. §3.10 leadership transfer", function()
     assert.equal(2, t:leader())
   end)
 
-  it("to no voter, to nobody and from no leader it is refused", function()
+  it("is refused for a non-voter, an unknown target or a non-leader", function()
     local t = led_by_1()
     for _, member in ipairs { 1, 9 } do
       local _, _, code = t:transfer(1, member)
@@ -156,7 +156,7 @@ describe("Diss. §3.10 leadership transfer", function()
       assert.is_truthy(t:leader())
     end)
 
-  it("and one whose disk is full, to a member that has room", function()
+  it("a leader with a full disk transfers to a member with space", function()
     local t = led_by_1()
     t:step(2, { kind = "disk_full", yes = true })
     t:run(100 * MS)
@@ -171,7 +171,7 @@ describe("Diss. §3.10 leadership transfer", function()
     assert.equal(1, t:leader())
   end)
 
-  it("but what stalls everyone moves nobody", function()
+  it("no transfer happens if all members are stalled", function()
     local t = led_by_1()
     t:step(1, { kind = "stalled", yes = true })
     t:run(100 * MS) -- the others learned of that commit a heartbeat later
@@ -180,7 +180,7 @@ describe("Diss. §3.10 leadership transfer", function()
     assert.same({ "leader", 2 }, { t:role(1), t:term(1) })
   end)
 
-  it("not to one that is stalled itself; with none it stays", function()
+  it("a stalled member is never chosen as the target", function()
     local t = led_by_1()
     t:step(2, { kind = "stalled", yes = true })
     t:run(200 * MS)

@@ -35,7 +35,7 @@ describe("Diss. §4.1 one voter at a time", function()
     assert.equal(4, t:commit(1)) -- two of four are not a majority
   end)
 
-  it("the new one counts from the moment its entry is in the log", function()
+  it("a new voter counts as soon as its entry is in the log", function()
     local t = led_by_1()
     t:add(4)
     t:isolate(3)
@@ -48,7 +48,7 @@ describe("Diss. §4.1 one voter at a time", function()
     assert.equal(4, t:commit(1))
   end)
 
-  it("one that is removed is not counted, and not spoken to after", function()
+  it("a removed voter is neither counted nor contacted", function()
     local t = led_by_1()
     t:configure(1, { voters = { 1, 2 } })
     t:settle()
@@ -60,7 +60,7 @@ describe("Diss. §4.1 one voter at a time", function()
     assert.equal(1, t:leader())
   end)
 
-  it("two at once are refused", function()
+  it("changing two voters at once is refused", function()
     local t = led_by_1()
     refused("invalid", t:configure(1, { voters = { 1, 2, 3, 4, 5 } }))
     refused("invalid", t:configure(1, { voters = { 1, 2, 4 } }))
@@ -91,7 +91,7 @@ describe("Diss. §4.1 one voter at a time", function()
 
   -- Ongaro described this bug on raft-dev in 2015: leaders of two terms each
   -- remove a different member, unaware of each other's change.
-  it("not before an entry of the leader's term is committed", function()
+  it("a change needs a committed entry of the leader's term", function()
     local t = led_by_1(4)
     t:run(100 * MS)
     t:wait(600 * MS)
@@ -104,7 +104,7 @@ describe("Diss. §4.1 one voter at a time", function()
     assert.is_truthy(t:configure(2, { voters = { 1, 2, 3 } }))
   end)
 
-  it("a configuration that is cut gives way to the one before", function()
+  it("truncating a configuration restores the previous one", function()
     local t = led_by_1()
     t:isolate(1)
     t:configure(1, { voters = { 1, 2 } })
@@ -117,7 +117,8 @@ describe("Diss. §4.1 one voter at a time", function()
     assert.same(t:terms(2), t:terms(1))
   end)
 
-  it("also when it is found on the disk after a crash", function()
+  it("truncation restores the previous configuration after a restart",
+      function()
     local t = led_by_1()
     t:isolate(1)
     t:configure(1, { voters = { 1, 2 } })
@@ -208,7 +209,7 @@ describe("Diss. §4.2.1 learners", function()
       t:voters(4)[3] })
   end)
 
-  it("a voter may become one", function()
+  it("can be made by demoting a voter", function()
     local t = led_by_1()
     assert.is_truthy(
       t:configure(1, { voters = { 1, 2 }, learners = { 3 } }))
@@ -250,10 +251,11 @@ describe("Diss. §4.2.2 removing the current leader", function()
   end)
 end)
 
-describe("Diss. §4.2.2 who is no voter of its own latest entry", function()
+describe("Diss. §4.2.2 a member that its latest entry demotes", function()
   -- Of two voters, member 1 demotes itself to learner. Only member 1 stores
   -- that configuration entry.
-  it("campaigns until that is committed: nobody else could win", function()
+  it("campaigns until the entry commits, as no other member could win",
+      function()
     local t = led_by_1(2)
     t:isolate(2)
     t:configure(1, { voters = { 2 }, learners = { 1 } })
@@ -275,7 +277,7 @@ describe("Diss. §4.2.2 who is no voter of its own latest entry", function()
 end)
 
 describe("Diss. §6.4 reads during a change", function()
-  it("do not wait for who was removed meanwhile", function()
+  it("do not wait for a member that was removed meanwhile", function()
     local t = led_by_1(2)
     t:isolate(2)
     t:read(1, 7)
@@ -288,7 +290,7 @@ describe("Diss. §6.4 reads during a change", function()
 end)
 
 describe("Diss. §4.2.3 disruptive servers", function()
-  it("one that does not know of its removal cannot depose the leader",
+  it("a member unaware of its removal cannot depose the leader",
     function()
       local t = led_by_1()
       t:isolate(3)
@@ -332,7 +334,7 @@ describe("Diss. §4.3 joint consensus", function()
     assert.equal("follower", t:role(2))
   end)
 
-  it("both halves decide what is committed", function()
+  it("a commit needs majorities of the old and the new voters", function()
     local t = changing()
     t:isolate(4)
     t:isolate(5)
@@ -352,7 +354,7 @@ describe("Diss. §4.3 joint consensus", function()
   end)
 
   -- CCF#3837: a majority of both voter sets combined is not sufficient.
-  it("both halves decide who leads", function()
+  it("an election needs majorities of the old and the new voters", function()
     local t = changing()
     t:settle()
     t:run(100 * MS)
@@ -381,7 +383,7 @@ describe("Diss. §4.3 joint consensus", function()
     assert.equal(t:status(3).last, t:commit(3))
   end)
 
-  it("what is joined must be the present configuration", function()
+  it("the old voter set must equal the current configuration", function()
     local t = led_by_1()
     refused("invalid",
       t:configure(1, { voters = { 4 }, outgoing = { 1, 2 } }))

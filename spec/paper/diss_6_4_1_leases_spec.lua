@@ -53,7 +53,7 @@ local function ask_for_vote(t, to, from, kind)
 end
 
 describe("Diss. §6.4.1 a leader with a lease", function()
-  it("answers at once, and asks nobody", function()
+  it("answers reads without a heartbeat round", function()
     local t = leased()
     local answer = read(t, 7)
     assert.same({ "ok", t:commit(1), true },
@@ -61,7 +61,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     assert.equal(0, #t.wire)
   end)
 
-  it("has none when the configuration has none, and asks a majority",
+  it("asks a majority if the configuration disables leases",
     function()
       local t = leased()
       t:configure(1, { voters = { 1, 2, 3 }, lease_us = 0 })
@@ -73,8 +73,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
       assert.same({ "ok", false }, { t.reads[7].status, t.reads[7].leased })
     end)
 
-  it("counts it from the start of the round, shorter by what clocks may "
-    .. "differ", function()
+  it("measures the lease from the round's start, minus clock drift", function()
     local t = leased()
     t:wait(10 * MS)
     t:timeout(1)
@@ -88,7 +87,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     assert.is_nil(read(t, 8))
   end)
 
-  it("knows the bound of the configuration, if it has one", function()
+  it("uses the drift bound of the configuration, if there is one", function()
     local t = leased { drift_ppm = 100000 }
     t:timeout(1)
     local began = t.now
@@ -99,7 +98,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     assert.is_nil(read(t, 8))
   end)
 
-  it("counts whole seconds of it shorter, too", function()
+  it("also shortens leases of whole seconds", function()
     local t = leased { lease_us = 2000 * MS, check_quorum_us = 5000 * MS }
     t:timeout(1)
     local began = t.now
@@ -110,7 +109,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     assert.is_nil(read(t, 8))
   end)
 
-  it("has it from a majority only", function()
+  it("needs a majority to keep the lease", function()
     local t = leased { members = 5 }
     for id = 2, 4 do
       t:cut(1, id)
@@ -119,7 +118,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     assert.is_nil(read(t, 7))
   end)
 
-  it("serves none before the no-op of the term is committed", function()
+  it("serves no read before the term's no-op is committed", function()
     local t = round_table.new { members = 3, lease_us = LEASE }
     t:wait(600 * MS)
     t:timeout(1)
@@ -136,7 +135,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
     assert.is_nil(read(t, 7))
   end)
 
-  it("grants none to a voter that has not the configuration on its disk",
+  it("gets no lease from a voter that has not stored the configuration",
     function()
       local t = leased()
       t:hold(2)
@@ -157,7 +156,7 @@ describe("Diss. §6.4.1 a leader with a lease", function()
 end)
 
 describe("Diss. §6.4.1 a voter within a lease", function()
-  it("votes for nobody, and takes over no term", function()
+  it("grants no vote and adopts no candidate's term", function()
     local t = leased()
     t:wait(LEASE - 1)
     assert.is_false(ask_for_vote(t, 2, 3))
@@ -168,7 +167,7 @@ describe("Diss. §6.4.1 a voter within a lease", function()
     assert.is_true(ask_for_vote(t, 2, 3))
   end)
 
-  it("does not, whatever its link to the leader says", function()
+  it("grants no vote even if its link to the leader fails", function()
     local t = leased()
     t:step(2, { kind = "link_down", member = 1, gone = true })
     assert.is_false(ask_for_vote(t, 2, 3))
@@ -177,8 +176,7 @@ describe("Diss. §6.4.1 a voter within a lease", function()
     assert.equal("follower", t:role(2))
   end)
 
-  it("leaves no moment in which one leader reads by lease, and another has "
-    .. "committed", function()
+  it("prevents lease reads after another leader has committed", function()
     local t = leased()
     t:isolate(1)
     -- The leader is alive, although its host refuses connections.
@@ -201,7 +199,7 @@ describe("Diss. §6.4.1 a voter within a lease", function()
     error "nobody else came to lead"
   end)
 
-  it("does not stand itself", function()
+  it("does not campaign", function()
     local t = leased { lease_us = 2000 * MS }
     t:crash(1)
     t:run(1900 * MS)
@@ -210,7 +208,7 @@ describe("Diss. §6.4.1 a voter within a lease", function()
     assert.is_truthy(t:leader())
   end)
 
-  it("that starts votes for nobody for as long as one may last", function()
+  it("grants no vote for one lease period after it starts", function()
     local t = leased()
     t:wait(300 * MS)
     t:crash(2)
@@ -222,7 +220,8 @@ describe("Diss. §6.4.1 a voter within a lease", function()
     assert.is_true(ask_for_vote(t, 2, 3))
   end)
 
-  it("that starts knows the longer one before the latest, too", function()
+  it("honours the previous configuration's longer lease at its start",
+      function()
     local t = leased()
     t:configure(1, { voters = { 1, 2, 3 }, lease_us = 0 })
     t:settle()
@@ -234,7 +233,7 @@ describe("Diss. §6.4.1 a voter within a lease", function()
 end)
 
 describe("Diss. §6.4.1 a leader that hands over", function()
-  it("serves none by lease any more, also when that fails", function()
+  it("serves no more lease reads, even if the transfer fails", function()
     local t = leased()
     t:hold(2)
     t:propose(1, 1)

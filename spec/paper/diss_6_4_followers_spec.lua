@@ -28,7 +28,7 @@ describe("Diss. §6.4 a follower", function()
       { t.reads[7].status, t.reads[7].index })
   end)
 
-  it("gets it after a majority answered the leader, not before", function()
+  it("gets the index only after a majority confirms the leader", function()
     local t = led()
     t:read(2, 7, "follower")
     t:deliver(function(m) return m.kind == "read" end)
@@ -37,7 +37,7 @@ describe("Diss. §6.4 a follower", function()
     assert.equal("ok", t.reads[7].status)
   end)
 
-  it("has nothing from a leader that was replaced", function()
+  it("gets no index from a deposed leader", function()
     local t = led { members = 5 }
     t:cut(1, 3) t:cut(3, 1) t:cut(2, 3) t:cut(3, 2)
     t:cut(1, 4) t:cut(4, 1) t:cut(2, 4) t:cut(4, 2)
@@ -56,7 +56,7 @@ describe("Diss. §6.4 a follower", function()
     assert.equal("not_leader", code)
   end)
 
-  it("asks once for all that wait, then for those that came since",
+  it("sends one request for all waiting reads, then one for later reads",
     function()
       local t = led()
       for name = 1, 5 do t:read(2, name, "follower") end
@@ -78,7 +78,7 @@ describe("Diss. §6.4 a follower", function()
     assert.equal("ok", t.reads[7].status)
   end)
 
-  it("does not take an answer to a question of an earlier life", function()
+  it("ignores the answer to a request from before its restart", function()
     local t = led()
     t:read(2, 7, "follower")
     while not t:waiting("read_result")[1] do assert(t:deliver()) end
@@ -95,7 +95,7 @@ describe("Diss. §6.4 a follower", function()
     assert.is_nil(t.reads[8])
   end)
 
-  it("that leads does as for any linear read", function()
+  it("that is the leader serves an ordinary linear read", function()
     local t = led()
     t:read(1, 7, "follower")
     assert.is_nil(t.reads[7])
@@ -115,7 +115,7 @@ describe("Diss. §6.4 a follower", function()
     assert.equal("ok", t.reads[7].status)
   end)
 
-  it("is answered nothing before the leader's no-op is committed", function()
+  it("gets no index before the leader's no-op is committed", function()
     local t = round_table.new { members = 3 }
     t:wait(600 * MS)
     t:timeout(1)
@@ -141,7 +141,7 @@ describe("Diss. §6.4 a follower", function()
 end)
 
 describe("Diss. §6.4 a stale read with a bound", function()
-  it("needs no question while what is known is young enough", function()
+  it("needs no request while the known commit index is recent", function()
     local t = led()
     t:read(2, 1, "follower")
     local asked = t.now
@@ -159,7 +159,7 @@ describe("Diss. §6.4 a stale read with a bound", function()
     assert.equal("ok", t.reads[3].status)
   end)
 
-  it("is as old as the question, not as its answer", function()
+  it("measures its age from the request, not from the response", function()
     local t = led()
     t:read(2, 1, "follower")
     t:wait(80 * MS) -- the answer is slow
@@ -169,7 +169,7 @@ describe("Diss. §6.4 a stale read with a bound", function()
     assert.is_nil(t.reads[2])
   end)
 
-  it("is kept by a member that lost its leader, as long as it can", function()
+  it("is served without a leader until the bound expires", function()
     local t = led()
     t:read(2, 1, "follower")
     t:settle()

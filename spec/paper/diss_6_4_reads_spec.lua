@@ -62,7 +62,7 @@ describe("Diss. §6.4 linear reads", function()
     assert.equal(4, t.reads[7].index)
   end)
 
-  it("a leader that was replaced serves none", function()
+  it("a deposed leader serves no reads", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
     t:isolate(1)

@@ -30,7 +30,7 @@ describe("Diss. §9.6 pre-vote", function()
     assert.equal(1, t.members[2].disk.term)
   end)
 
-  it("who hears a leader refuses", function()
+  it("a member in contact with a leader refuses", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
     t:step(2, { kind = "message", message = {
@@ -77,8 +77,8 @@ describe("Diss. §9.6 pre-vote", function()
       assert.equal(0, #t.wire)
     end)
 
-  it("a granted pre-vote carries the term aimed at: a voter of an older "
-    .. "term is not a deadlock", function()
+  it("a granted pre-vote carries the proposed term, which avoids a deadlock",
+      function()
     -- Member 1 has the longest log and term 5, member 2 lags, and member 3 is
     -- down.
     local t = round_table.new {
@@ -112,7 +112,7 @@ describe("Diss. §9.6 pre-vote", function()
     assert.is_truthy(t:leader())
   end)
 
-  it("a candidate ahead of the leader's term is taken back", function()
+  it("a candidate with a higher term than the leader can rejoin", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
     -- 3 raised its term in a campaign that failed

@@ -44,7 +44,7 @@ describe("§5.1 terms", function()
       assert.equal(3, t:term(1))
     end)
 
-  it("a term is durable before anything is said in it", function()
+  it("a term is durable before any message of that term is sent", function()
     local t = round_table.new { members = 3 }
     t:hold(2)
     t:step(2, { kind = "message", message = {
@@ -69,7 +69,7 @@ describe("§5.1 terms", function()
     assert.equal("no majority answered in time", t.members[1].reason)
   end)
 
-  it("with a silent minority it stays", function()
+  it("a leader stays if only a minority is silent", function()
     local t = round_table.new { members = 5 }
     t:elect(1)
     for id = 4, 5 do t:isolate(id) end

@@ -23,7 +23,7 @@ describe("§5.2 leader election", function()
   end)
 
   for _, members in ipairs { 3, 5 } do
-    it("the first of " .. members .. " whose patience ends is elected",
+    it("the first of " .. members .. " to time out is elected",
       function()
         local t = round_table.new { members = members }
         t:timeout(2)
@@ -111,7 +111,7 @@ describe("§5.2 leader election", function()
     assert.is_false(ask(2).granted)
   end)
 
-  it("a vote is not said before it is durable", function()
+  it("a vote is not sent before it is durable", function()
     local t = round_table.new { members = 3 }
     t:hold(3)
     t:step(3, { kind = "message", message = {
@@ -123,7 +123,7 @@ describe("§5.2 leader election", function()
     assert.equal(1, t:term(3))
   end)
 
-  it("a vote is said before entries that wait for room on a full disk",
+  it("a vote overtakes entries that wait for disk space",
     function()
       local t = round_table.new { members = 3 }
       t:elect(1)
@@ -155,7 +155,7 @@ describe("§5.2 leader election", function()
       assert.equal(1, t.members[1].disk.vote)
     end)
 
-  it("a candidate that gave up asks for nothing when its disk is done",
+  it("a former candidate requests no votes when its write completes",
     function()
       local t = round_table.new { members = 3 }
       t:hold(1)
@@ -172,7 +172,8 @@ describe("§5.2 leader election", function()
       assert.equal(1, #t:waiting("append_result")) -- the response was sent
     end)
 
-  it("a vote that waits for the disk is said in whatever role", function()
+  it("a vote that waits for the disk is sent even after a role change",
+      function()
     local t = round_table.new { members = 3 }
     t:hold(1)
     t:step(1, { kind = "message", message = {
@@ -207,7 +208,7 @@ describe("§5.2 leader election", function()
     assert.is_false(t.wire[1].granted)
   end)
 
-  it("neither does a pre-candidate forget the vote it gave before", function()
+  it("a pre-candidate keeps its earlier vote", function()
     local t = round_table.new { members = 3 }
     local function vote(from)
       t:step(1, { kind = "message", message = {
@@ -249,7 +250,7 @@ describe("§5.2 leader election", function()
     assert.equal("candidate", t:role(1))
   end)
 
-  it("who follows the leader of a term votes for nobody in it", function()
+  it("a follower of a term's leader grants no vote in that term", function()
     local t = round_table.new { members = 5 }
     t:step(1, { kind = "message", message = {
       kind = "append", from = 2, to = 1, term = 2, previous_index = 1,
@@ -298,7 +299,7 @@ describe("§5.2 leader election", function()
     assert.equal("candidate", t:role(1))
   end)
 
-  it("a leader is leader of its own term only once", function()
+  it("a member becomes leader only once per term", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
     t:isolate(1)

@@ -113,7 +113,7 @@ describe("§5.3 log replication", function()
     assert.equal(2, answer.hint_index)
   end)
 
-  it("a refusal cuts nothing", function()
+  it("a rejected AppendEntries truncates nothing", function()
     local t = round_table.new { members = 3, logs = { [2] = { 1, 1, 1 } } }
     t:step(2, { kind = "message", message = {
       kind = "append", from = 1, to = 2, term = 3, previous_index = 3,
@@ -203,7 +203,7 @@ describe("§5.3 log replication", function()
     assert.equal(2, t:commit(1))
   end)
 
-  it("entries follow one another without waiting, up to the window",
+  it("entries are pipelined up to the window size",
     function()
       local t = round_table.new {
         members = 3, limits = { inflight_messages = 3 },
@@ -220,7 +220,7 @@ describe("§5.3 log replication", function()
       assert.equal(12, t:commit(1))
     end)
 
-  it("what waits to be applied is bounded, but one command always enters",
+  it("unapplied bytes are limited, but one command is always accepted",
     function()
       local t = round_table.new {
         -- A command has 100 bytes.
@@ -234,7 +234,7 @@ describe("§5.3 log replication", function()
       assert.is_truthy(t:propose(1))
     end)
 
-  it("what waits for a slow machine is bounded, however little is cached",
+  it("the backlog of a slow machine is limited, even with a small cache",
     function()
       local t = round_table.new { members = 3, limits = { apply_entries = 1,
         unapplied_bytes = 1000, cached_bytes = 300 } }
@@ -267,7 +267,7 @@ describe("§5.3 log replication", function()
     end)
 
   -- The spec records the leader's disk reads and completes them later.
-  it("old entries are read back once at a time, however many answers come",
+  it("only one disk read is pending, however many responses arrive",
     function()
       local t = round_table.new { members = 3, limits = { cached_bytes = 100 } }
       local perform, asked = effects_of.perform, {}
@@ -329,7 +329,7 @@ describe("§5.3 log replication", function()
       assert.same({ 2, 3 }, { answer.round, answer.match_index })
     end)
 
-  it("a connection that is back asks at once what got through", function()
+  it("the leader probes a follower as soon as it reconnects", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
     t:propose(1, 2)

@@ -126,8 +126,7 @@ describe("Diss. §10.2.1 writing in parallel", function()
       assert.same({ 7 }, acks)
     end)
 
-  it("an index that was cut and written again is durable with the second "
-    .. "write", function()
+  it("an overwritten index is durable only after the second write", function()
     local t = round_table.new { members = 3 }
     t:hold(3)
     local function append(term, previous_index, previous_term, entry_term)
@@ -190,7 +189,7 @@ describe("Diss. §10.2.1 writing in parallel", function()
       assert.equal("disk_full", code)
     end)
 
-  it("with a full disk a no-op behind an entry is not taken", function()
+  it("with a full disk, a no-op that follows an entry is refused", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
     t:step(3, { kind = "disk_full", yes = true })
@@ -205,7 +204,7 @@ describe("Diss. §10.2.1 writing in parallel", function()
     assert.same(t:terms(2), t:terms(3))
   end)
 
-  it("what no majority has room for is refused, until one has", function()
+  it("proposals are refused until a majority has disk space", function()
     local t = round_table.new { members = 5 }
     t:elect(1)
     for _, full in ipairs { 2, 3, 5 } do

@@ -60,7 +60,7 @@ describe("§7 a member whose snapshot is lost", function()
     assert.equal(11, t:commit(2))
   end)
 
-  it("leads when nobody else can, and hands over who lacks nothing then",
+  it("leads if no other can, then transfers to a member that caught up",
     function()
       local t = with_only_copy()
       local served
@@ -103,7 +103,7 @@ describe("§7 a member whose snapshot is lost", function()
     end
   end)
 
-  it("goes on from a snapshot that ends within its log, and cuts nothing",
+  it("installs a snapshot that ends within its log without truncating",
     function()
       local t = without_state()
       t:run(60 * MS)
@@ -120,7 +120,7 @@ describe("§7 a member whose snapshot is lost", function()
       assert.equal(9, t:commit(3))
     end)
 
-  it("keeps its log behind a snapshot that ends right before it", function()
+  it("keeps its log if the snapshot ends just before the log starts", function()
     local t = without_state() -- member 3 does not know the term of entry 4
     t:run(60 * MS)
     t:snapshot(1, 4)
@@ -130,7 +130,7 @@ describe("§7 a member whose snapshot is lost", function()
     assert.same({ 4, 8, 8 }, { status.base, status.last, status.applied })
   end)
 
-  it("takes what another leader has right behind what it begins after",
+  it("accepts a new leader's entries at the very start of its log",
     function()
       local t = round_table.new { members = 3,
         limits = { retained_entries = 0 } }
@@ -151,7 +151,7 @@ describe("§7 a member whose snapshot is lost", function()
       assert.is_true(t:status(3).awaits_snapshot, "none was needed for that")
     end)
 
-  it("keeps what was told of entries behind the snapshot, whoever asks",
+  it("keeps acknowledged entries that follow the snapshot",
     function()
       local t = without_state()
       t:isolate(2)
@@ -169,7 +169,7 @@ describe("§7 a member whose snapshot is lost", function()
       assert.equal(11, t:commit(3))
     end)
 
-  it("begins anew behind a snapshot that ends after its log", function()
+  it("resets its log for a snapshot that ends after the log", function()
     local t = without_state()
     t:isolate(3)
     t:propose(1, 4)
@@ -184,7 +184,7 @@ describe("§7 a member whose snapshot is lost", function()
       status.applied, status.awaits_snapshot })
   end)
 
-  it("goes on acknowledging while it installs one that ends within its log",
+  it("keeps acknowledging entries while it installs an older snapshot",
     function()
       local t = without_state()
       t:isolate(2)
@@ -205,7 +205,7 @@ describe("§7 a member whose snapshot is lost", function()
       assert.same({ 10, 6 }, { t:status(3).applied, t:status(3).base })
     end)
 
-  it("is not asked to lead, whom the leader would hand over to", function()
+  it("is not chosen as a transfer target", function()
     local t = without_state()
     t:isolate(2)
     t:run(100 * MS)
@@ -214,7 +214,7 @@ describe("§7 a member whose snapshot is lost", function()
     end
   end)
 
-  it("refuses one that ends before its log begins", function()
+  it("refuses a snapshot that ends before its log begins", function()
     local t = without_state()
     t:run(60 * MS)
     t:snapshot(1, 3)
@@ -225,7 +225,7 @@ describe("§7 a member whose snapshot is lost", function()
     assert.is_true(t:status(3).awaits_snapshot)
   end)
 
-  it("waits on when one could not be installed", function()
+  it("keeps waiting after a failed installation", function()
     local t = without_state()
     t:run(60 * MS)
     t:snapshot(1)

@@ -73,8 +73,7 @@ describe("large results", function ()
     end
   end)
 
-  it("asked for again and again come with the number of each request",
-  function ()
+  it("that are requested repeatedly carry each request's id", function ()
     local socket = assert(probe.socket_connect(cluster.host, PORT))
     assert(probe.socket_send(socket, request(1, "open_session", {})))
     local opened = select(2, assert(core.decode(

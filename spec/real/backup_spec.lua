@@ -82,7 +82,7 @@ describe("a backup", function ()
     assert.same({ true, "after" }, { client:query { "get", "x" } })
   end)
 
-  it("makes another cluster than a later backup", function ()
+  it("restores to a different cluster than a later backup does", function ()
     local later, ids = write(old.dir .. "/later", read(file)), {}
     assert(backup.save { file = later, to = old.addresses })
     for id, from in ipairs { file, later } do

@@ -51,7 +51,7 @@ describe("a busy machine", function ()
     end)
   end)
 
-  it("comes after the loop, where the system allows that #once", function ()
+  it("has lower priority than the event loop, if permitted #once", function ()
     local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     finally(function () cluster:close() end)
     cluster:start_all()

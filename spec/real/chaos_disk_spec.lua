@@ -88,14 +88,14 @@ describe("the disk of a member that is down", function ()
     remove()
   end)
 
-  it("names whom it knows, whatever the length of its log", function ()
+  it("lists its known peers, whatever the length of its log", function ()
     local thousands, peers = instructions_of(chaos_disk.peers, dirs[1])
     assert.same({ [2] = true }, peers)
     assert.is_true(thousands < 100, thousands)
     assert.same({}, chaos_disk.peers(dirs[1] .. "-not"))
   end)
 
-  it("is damaged in one byte of what a later batch proves", function ()
+  it("is damaged in one byte of a batch known to be durable", function ()
     local dice = require("raft.support.random").new(7)
     local thousands, is_done, must_refuse = instructions_of(chaos_disk.rot,
       dirs[1], function (bound)
@@ -109,7 +109,7 @@ describe("the disk of a member that is down", function ()
     assert.is_false((chaos_disk.rot(dirs[1] .. "-not", math.random)))
   end)
 
-  it("is not damaged in its last batch, which nothing proves yet", function ()
+  it("is not damaged in its last batch, which may be torn anyway", function ()
     local segments = select(2, assert(raft.inspect(dirs[2]))).segments
     local path = dirs[2] .. "/" .. segments[1].name
     local bytes, at = end_with_entry(path)
@@ -125,7 +125,7 @@ describe("the disk of a member that is down", function ()
     assert.is_true(bytes:sub(at + 1) == damaged:sub(at + 1))
   end)
 
-  it("may be mended where a snapshot holds the same", function ()
+  it("may recover if a snapshot covers the damaged entries", function ()
     local name = dirs[2] .. "/snapshot-0000000000000042"
     assert(io.open(name, "w")):close()
     local is_done, must_refuse = chaos_disk.rot(dirs[2], function ()

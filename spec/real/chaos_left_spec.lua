@@ -71,7 +71,7 @@ echo "$name"
     assert.same({ "", 0 }, { runs:left() })
   end)
 
-  it("gives back the folder to keep in when it is killed itself", function ()
+  it("releases the results folder when it is killed", function ()
     local pid = runs:start(runs:scenario("waits", WAITS) .. " --keep kept")
     Runs.wait("a member that stands still", function ()
       return runs:read_paused()
@@ -139,7 +139,7 @@ end }
       .. " already in use"):format(port + 1), message)
   end)
 
-  it("blames no member that has no room for what it tells", function ()
+  it("does not blame a member whose output has no disk space", function ()
     local message = failure_of(function (member)
       assert(os.remove(member.log))
       Cluster.sh("ln -s /dev/full " .. member.log)

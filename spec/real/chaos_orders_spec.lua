@@ -111,7 +111,7 @@ describe("luaraft chaos, and its members, when #once", function ()
   end
 end)
 
-describe("luaraft chaos sees for itself #once", function ()
+describe("luaraft chaos detects #once", function ()
   local runs
 
   lazy_setup(function ()
@@ -151,7 +151,7 @@ end }
       "cluster:settle()")
   end)
 
-  it("a member that has ended, and was given no reason to", function ()
+  it("a member that exits unexpectedly", function ()
     finds("member: member %d has ended: without a message",
       'machine = "raft.kv"',
       'members[other].process:signal "KILL"')

@@ -6,7 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 
-describe("luaraft chaos, asked for what cannot be #once", function ()
+describe("luaraft chaos with invalid input #once", function ()
   local runs
 
   before_each(function ()
@@ -30,7 +30,7 @@ end }
     assert.same({ "", 0 }, { folders, processes })
   end
 
-  it("names the argument, what was expected and what came", function ()
+  it("names the argument, the expected value and the given value", function ()
     local path = runs:scenario("quiet", QUIET)
     refuses(path .. " --nodes 20",
       ": --members: expected a whole number from 1 to 15, got 20")
@@ -40,8 +40,7 @@ end }
       ": --level: expected one of info, debug, wire, got loud")
   end)
 
-  it("refuses a folder to keep in, before the run: two are not mixed",
-  function ()
+  it("refuses a used results folder before the run starts", function ()
     local path = runs:scenario("quiet", QUIET)
     local code, said = runs:run(path .. " --keep kept")
     assert.equal(0, code, said)
@@ -59,8 +58,7 @@ end }
       .. " directory")
   end)
 
-  it("gives a folder to one of two that begin at the same moment",
-  function ()
+  it("gives a folder to only one of two simultaneous runs", function ()
     local path = runs:scenario("second", [[
 return raft.scenario { nodes = 1, run = function(cluster)
     cluster:sleep "1s"
@@ -78,7 +76,7 @@ return raft.scenario { nodes = 1, run = function(cluster)
     assert.truthy(summary:find("seed " .. winner, 1, true), summary)
   end)
 
-  it("gives a name of a folder once, before anything is in it", function ()
+  it("reserves a folder name even while the folder is empty", function ()
     local folder, name = require "raft.chaos.directory", runs.dir .. "/found"
     assert.equal(name, folder.new(name))
     assert.equal(name .. "-2", folder.new(name))
@@ -94,7 +92,7 @@ return raft.scenario { machine = "register", run = function() end }
     assert.equal(0, code, said)
   end)
 
-  it("has no fault that its members can never have", function ()
+  it("refuses a fault that is impossible in its cluster", function ()
     local code, said = runs:run(runs:scenario("wipes", [[
 return raft.scenario { nodes = 2, duration = "1s",
   workload = raft.workload.register {}, nemesis = raft.nemesis.wipe {} }
@@ -104,7 +102,7 @@ return raft.scenario { nodes = 2, duration = "1s",
       .. " got 2", said)
   end)
 
-  it("keeps each telling of a story in a folder of its own", function ()
+  it("keeps each run of a scenario in a separate folder", function ()
     local code, said = runs:run(runs:scenario("quiet", QUIET)
       .. " --time 1ms --keep kept")
     assert.equal(0, code, said)
@@ -122,7 +120,7 @@ return raft.scenario { nodes = 1, run = function() error("so") end }
     end
   end)
 
-  it("says of a machine without snapshots what the simulator says", function ()
+  it("reports a machine without snapshots as the simulator does", function ()
     Cluster.sh("cp spec/real/machines/bare.lua " .. runs.dir)
     local story = runs:scenario("story", [[
 return raft.scenario { nodes = 1, machine = "bare.lua", run = function(cluster)
@@ -160,7 +158,7 @@ kill -HUP $p
 echo 1234
 ]]
 
-  it("is interrupted, whatever a signal has broken", function ()
+  it("reports an interrupt, whichever call the signal disturbed", function ()
     Cluster.sh(("mkdir %s/bin; cat > %s/bin/id << 'END'\n%sEND\n"
       .. "chmod +x %s/bin/id"):format(runs.dir, runs.dir, ASKED, runs.dir))
     local path = runs:scenario("quiet", QUIET)

@@ -38,7 +38,7 @@ describe("luaraft chaos #once", function ()
     nothing_is_left()
   end)
 
-  it("takes the vote of a member and gives it back", function ()
+  it("demotes a voter and promotes it again", function ()
     local path = runs:scenario("votes", [[
 return raft.scenario { nodes = 3, run = function(cluster)
   ready(cluster)
@@ -59,7 +59,7 @@ end }]])
     nothing_is_left()
   end)
 
-  it("runs a story with its verbs, and sees what they do", function ()
+  it("runs a scripted scenario, whose faults take effect", function ()
     local path = runs:scenario("story", [[
 return raft.scenario { nodes = 3, run = function(cluster)
   cluster:partition({ 3 }, { 1, 2 })
@@ -115,8 +115,7 @@ end }
     nothing_is_left()
   end)
 
-  it("damages a log, which its member refuses; no second disk is taken",
-  function ()
+  it("damages only one log, which its member then refuses", function ()
     local code, said = runs:run(runs:scenario("rot", [[
 return raft.scenario { nodes = 3, run = function(cluster)
   local leader, client = ready(cluster), cluster:client()
@@ -140,8 +139,7 @@ end }
     assert.truthy(said:find("rots 1", 1, true), said)
   end)
 
-  it("wipes disks, whose members the others refuse, but of a majority none",
-  function ()
+  it("wipes a minority of disks, whose members are then refused", function ()
     local code, said = runs:run(runs:scenario("wipe", [[
 return raft.scenario { nodes = 5, run = function(cluster)
   local leader, client = ready(cluster), cluster:client()
@@ -167,7 +165,7 @@ end }
     assert.truthy(said:find("wipes 2", 1, true), said)
   end)
 
-  it("has no way into a member that only serves", function ()
+  it("cannot inject faults into an ordinary member", function ()
     local lua = rawget(_G, "jit") and "luajit"
       or "lua" .. _VERSION:match "%d.%d"
     local at, dir = Cluster.host() .. ":7101", runs.dir .. "/data"
@@ -186,7 +184,7 @@ end }
     assert.same({ "exit", 0 }, { process:ended(10000000) })
   end)
 
-  it("keeps of a failure where it was, and when to look", function ()
+  it("saves the location and time of a failure", function ()
     local path = runs:scenario("wrong", [[
 local workload = { model = "register" }
 function workload:client(cluster)
@@ -239,7 +237,7 @@ return raft.scenario { nodes = 3, duration = "2s", concurrency = 1,
     nothing_is_left()
   end)
 
-  it("draws the moment of a failure that is long gone", function ()
+  it("draws a failure that happened early in the run", function ()
     local chaos, folder = require "raft.chaos", require "raft.chaos.directory"
     local history = { model = "register" }
     function history:client(cluster) -- luacheck: no self
@@ -265,7 +263,7 @@ return raft.scenario { nodes = 3, duration = "2s", concurrency = 1,
     assert.is_true(sent > 20, sent .. " from " .. first)
   end)
 
-  it("tells a mistake with the user's file and line", function ()
+  it("reports a mistake with the user's file and line", function ()
     local path = runs:scenario("mistake", [[
 return raft.scenario { nodes = 3, run = function(cluster)
   cluster:await_leader()
@@ -279,7 +277,7 @@ end }
     nothing_is_left()
   end)
 
-  it("says not applicable for what real members have not", function ()
+  it("says not applicable for features that real members lack", function ()
     local verb = runs:scenario("verb", [[
 return raft.scenario { nodes = 1, run = function(cluster)
   cluster:machine(1, { fail = 1 })
@@ -374,7 +372,7 @@ end }
   end
 
   for _, signal in ipairs { "INT", "TERM", "HUP" } do
-    it("ends all that it began at SIG" .. signal, function ()
+    it("ends all its processes at SIG" .. signal, function ()
       local pid = runs:start(runs:scenario("waits", WAITS))
       Runs.wait("three members, one of them paused", all_run)
       Cluster.sh(("kill -%s %s"):format(signal, pid))

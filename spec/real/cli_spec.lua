@@ -70,7 +70,7 @@ describe("luaraft with real members #once", function()
       { luaraft([[propose --to %s '["dance"]']], to()) })
   end)
 
-  it("status prints a line per member; one that is not there is said",
+  it("status prints a line per member, even an unreachable one",
     function()
       local code, out, err = luaraft("status --to %s", to())
       assert.same({ 0, "" }, { code, err })

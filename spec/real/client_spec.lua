@@ -24,7 +24,7 @@ describe("a client of three real members", function()
     cluster:close()
   end)
 
-  it("has three faces, which give the same", function()
+  it("gives the same results in all three calling styles", function()
     assert.same({ true }, { client:propose { "set", "x", 1 } })
     assert.same({ true, 1 }, { client:propose { "set", "x", 2 } })
     local seen = {}
@@ -64,7 +64,7 @@ describe("a client of three real members", function()
     assert.same({ true, 2000 }, { client:query { "get", "n" } })
   end)
 
-  it("applies each proposal once, though leaders die under it", function()
+  it("applies each proposal once while leaders are killed", function()
     local answered, total, killed = 0, 3000, {}
     for i = 1, total do
       client:propose({ "add", "n", 1 }, { deadline = "30s" }, function(ok, why)
@@ -92,7 +92,7 @@ describe("a client of three real members", function()
     assert.equal(rows[1].state_hash, rows[3].state_hash)
   end)
 
-  it("without a majority the outcome is unknown, and may come true",
+  it("gets unknown without a majority, and the command may still apply",
     function()
       assert.is_true((client:propose { "set", "t", 1 }))
       local leader = cluster:leader()
@@ -118,7 +118,7 @@ describe("a client of three real members", function()
       assert.is_true((client:propose { "set", "v", 1 }))
     end)
 
-  it("asks a member for its status by place or address", function()
+  it("asks a member for its status by position or address", function()
     local ok, status = client:status(2)
     assert.is_true(ok)
     assert.equal(2, status.id)
@@ -153,7 +153,7 @@ local function alone(member)
 end
 
 describe("a client of a member at its limit", function()
-  it("is told when to come again", function()
+  it("learns when to retry", function()
     local cluster = alone { machine = "raft.kv",
       limits = { connection_requests = 1 } }
     local client = cluster:client()
@@ -171,7 +171,7 @@ describe("a client of a member at its limit", function()
 end)
 
 describe("a client whose member ends in the middle of a command", function()
-  it("goes on: it writes to a closed connection, and no signal ends it",
+  it("survives writing to the closed connection",
     function()
       local cluster = alone { machine = "raft.kv" }
       local client = cluster:client()
@@ -254,8 +254,8 @@ describe("a client inside a machine", function()
   end)
 end)
 
-describe("a client that is one too many", function()
-  it("is refused for lack of files, not for a disk", function()
+describe("a client beyond the descriptor limit", function()
+  it("gets an error about descriptors, not about the disk", function()
     local code, text = Cluster.sh("ulimit -n 64; " .. LUA .. [[ -e '
       local clients, client, message = {}
       repeat

@@ -7,8 +7,7 @@ local Cluster = require "spec.real.cluster"
 
 describe("a cluster of a spec #once", function ()
   -- The parent shell is stopped when the member exits, and resumes later.
-  it("is closed when the shells of all its members have told their ends",
-  function ()
+  it("closes only after all exit codes are written", function ()
     local cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
     local marker = os.tmpname()
     finally(function () os.remove(marker) end)

@@ -23,14 +23,14 @@ describe("luaraft #once", function ()
       .. " ./scripts/build %s\n"):format(version, version), text)
   end)
 
-  it("without argparse says what installs it", function ()
+  it("without argparse says how to install it", function ()
     assert.equal("luaraft: cannot load argparse: not found for Lua "
       .. (rawget(_G, "jit") and "jit" or _VERSION:match "%d.%d")
       .. "; run ./scripts/setup demo\n", told("LUA_PATH=nowhere "
       .. "LUA_PATH_5_4=nowhere LUA_PATH_5_3=nowhere"))
   end)
 
-  it("lets no LuaJIT compile whose compiled code may crash", function ()
+  it("disables the JIT on LuaJIT versions that may crash", function ()
     local _, out = Cluster.sh("luajit -e 'local leave = os.exit; "
       .. "function os.exit(code) print(jit.version, (jit.status())) "
       .. "leave(code) end' scripts/luaraft --version")

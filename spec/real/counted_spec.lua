@@ -14,26 +14,26 @@ local COUNT = 60
 local ASK, ANSWER = "\148\0\1\166status\144", "\148\1\1\192"
 
 describe("core/uv, counted", function ()
-  it("a worker wakes the loop once for all that is done", function ()
+  it("a worker wakes the loop once for all completed jobs", function ()
     for _, count in ipairs { 1, 2, 200 } do
       local early = count == 1 and 0 or 1
       assert.same({ 1, count, early }, { probe.worker_burst(count, false) })
     end
   end)
 
-  it("a worker wakes nobody for what can wait for the next job", function ()
+  it("a worker defers the wake-up for a result that can wait", function ()
     for _, count in ipairs { 1, 2, 200 } do
       assert.same({ 1, count, 0 }, { probe.worker_burst(count, true) })
     end
   end)
 
-  it("a mailbox wakes the host once for all that lies there", function ()
+  it("a mailbox wakes the host once for all queued records", function ()
     for _, count in ipairs { 1, 2, 200 } do
       assert.same({ 1, 0 }, { probe.mailbox_burst(count) })
     end
   end)
 
-  it("answers of one turn leave in one write", function ()
+  it("answers of one loop iteration are sent in one write", function ()
     local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     cluster:start_all()
     cluster:ready()
@@ -55,7 +55,7 @@ describe("core/uv, counted", function ()
                             -- and one write carries all other answers
   end)
 
-  it("a put takes three turns of the loop: asked, synced, applied", function ()
+  it("a put takes three loop iterations: request, sync, apply", function ()
     local cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     finally(function () cluster:close() end)
     cluster:start_all()

@@ -59,7 +59,7 @@ describe("a data directory", function ()
     assert_stops()
   end)
 
-  it("is missed by a member that writes nothing", function ()
+  it("that is removed is noticed even by an idle member", function ()
     Cluster.sh("rm -r " .. dir)
     assert(raft.init { id = 1, dir = dir,
       members = { address, (address:gsub("1$", "2")) } })
@@ -71,7 +71,7 @@ describe("a data directory", function ()
     assert_stops()
   end)
 
-  it("on a read-only file system is called so", function ()
+  it("on a read-only file system is reported as read-only", function ()
     if not can "true" then
       return pending "mounting needs root"
     end

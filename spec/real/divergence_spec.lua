@@ -41,7 +41,7 @@ describe("real: a member that computes something else", function ()
     assert.is_true(cluster:is_running(3))
   end)
 
-  it("is told of in the leader's status, when nobody is right", function ()
+  it("appears in the leader's status if no majority agrees", function ()
     local cluster, index = run(2)
     local page = cluster:wait("a leader that knows", function ()
       for id = 1, 2 do

@@ -36,16 +36,16 @@ describe("a member in the loop of #once", function ()
     end
   end
 
-  it("luv tells, proposes and ends", function ()
+  it("luv logs, proposes and exits", function ()
     adds("env -u LUA_PATH -u LUA_CPATH RAFT_LUA=%s scripts/lua"
       .. " docs/examples/loop_luv.lua %s/1", LUA:match "5.%d$" or "jit", dir)
   end)
 
-  it("cqueues tells, proposes and ends", function ()
+  it("cqueues logs, proposes and exits", function ()
     adds("%s docs/examples/loop_cqueues.lua %s/1", LUA, dir)
   end)
 
-  it("Neovim tells, proposes and ends", function ()
+  it("Neovim logs, proposes and exits", function ()
     local file = io.open(BUILD .. "/lua-jit/raft/core.so")
     if not file then
       pending(BUILD .. " has no modules for LuaJIT")
@@ -63,7 +63,7 @@ describe("a member in the loop of #once", function ()
       .. " -c qa", BUILD, dir)
   end)
 
-  it("a program in C tells, proposes and ends", function ()
+  it("a C program logs, proposes and exits", function ()
     local code, out = Cluster.sh(("env -u LD_PRELOAD cc -Wall -Wextra -Werror"
       .. " docs/examples/loop_poll.c $(pkg-config --cflags --libs %s)"
       .. " -o %s/loop_poll"):format(LUA, dir))

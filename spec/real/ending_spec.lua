@@ -77,7 +77,7 @@ describe("a process that runs a member", function ()
       assert.is_true(tonumber(ms) >= 300)
     end)
 
-  it("ends at once when it is asked twice", function ()
+  it("exits immediately at the second signal", function ()
     hang "60s"
     cluster:kill(1, "TERM")
     cluster:wait("the member to be deaf", function ()

@@ -32,7 +32,7 @@ describe("node:fd", function ()
     os.remove(name)
   end)
 
-  it("#tsan is readable when there is something to tell, and only then",
+  it("#tsan is readable exactly while events are pending",
     function ()
       local leads, polled = false, 0
       while not leads do

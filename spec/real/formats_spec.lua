@@ -88,7 +88,7 @@ describe("a stored directory", function ()
 end)
 
 describe("a member with --format 1", function ()
-  it("keeps its cluster at that format, but cannot take it back", function ()
+  it("keeps its cluster at that format, but cannot downgrade it", function ()
     local cluster = Cluster.new { count = 2, member = { machine = MACHINE } }
     finally(function () cluster:close() end)
     local function keyed()

@@ -43,17 +43,17 @@ describe("a connection that greets as a member", function ()
     assert.equal(1, cluster:status(1).messages_refused)
   end
 
-  it("is heard when it speaks truly", function ()
+  it("is accepted if its messages are valid", function ()
     assert(probe.socket_send(socket, pre_vote(0)))
     assert.is_nil(probe.socket_receive(socket, 200))
     assert.equal(0, cluster:status(1).messages_refused)
   end)
 
-  it("is ended for bytes that are no message", function ()
+  it("is closed after an invalid message", function ()
     is_dropped("\193", "malformed")
   end)
 
-  it("is ended for a message that claims more than any may have",
+  it("is closed if a message announces an excessive size",
     function ()
       is_dropped("\147\2\164raft\198\255\255\255\255", "malformed")
     end)
@@ -63,12 +63,12 @@ describe("a connection that greets as a member", function ()
       "malformed")
   end)
 
-  it("is ended when it swallows larger messages", function ()
+  it("is closed when a damaged length swallows larger messages", function ()
     is_dropped("\147\2\164raft\198\0\31\255\255"
       .. pre_vote(0):rep(18), "malformed")
   end)
 
-  it("is heard to the end of a large message in small segments", function ()
+  it("may send a large message in small segments", function ()
     local payload = ("x"):rep(60000)
     local entry = probe.entry_encode({ kind = "command", group = 0, term = 9,
       index = 100, payload_checksum = probe.checksum(payload, 0) }, payload)
@@ -86,7 +86,7 @@ describe("a connection that greets as a member", function ()
     end)
   end)
 
-  it("is ended for a request, as only clients have them", function ()
+  it("is closed if it sends a client request", function ()
     is_dropped("\148\0\1\166status\144", "malformed")
   end)
 

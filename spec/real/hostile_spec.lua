@@ -64,7 +64,7 @@ describe("a live port", function ()
     end
   end
 
-  it("takes hostile inputs, and nobody else notices", function ()
+  it("survives hostile input without disturbing clients", function ()
     local count = helper.full and 100000 or 5000
     start {}
     local client = cluster:client()
@@ -100,7 +100,7 @@ describe("a live port", function ()
       assert.is_true(status.sockets_refused > 100)
     end)
 
-  it("lets an operator in though clients have every place", function ()
+  it("admits an operator when clients use all connection slots", function ()
     start { limits = { connections = 4 } }
     for i = 1, 100 do
       sockets[i] = assert(probe.socket_connect(cluster.host, PORT))
@@ -111,7 +111,7 @@ describe("a live port", function ()
     assert.is_true(ok, members)
   end)
 
-  it("keeps descriptors for its log though more connect than it may have",
+  it("reserves descriptors for its log under too many connections",
     function ()
       start({ limits = { entry_bytes = 4096, segment_bytes = "64KiB" } },
         "ulimit -n 256; ")
@@ -127,7 +127,7 @@ describe("a live port", function ()
       end
     end)
 
-  it("hears who comes after there was no memory for others #once", function ()
+  it("accepts connections again after running out of memory #once", function ()
     start {}
     local function allow(bytes)
       assert.equal(0, (Cluster.sh(("prlimit --data=%s:unlimited --pid %d")
@@ -158,7 +158,7 @@ describe("a live port", function ()
     assert.is_true((raft.admin(cluster:dir_of(1)):members()))
   end)
 
-  it("hangs up on who asks and does not read", function ()
+  it("disconnects a client that never reads its answers", function ()
     start { limits = { connection_bytes = 4096, entry_bytes = 4096 } }
     local socket = assert(probe.socket_connect(cluster.host, PORT))
     local ends = Cluster.now() + 30

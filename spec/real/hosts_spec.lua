@@ -134,7 +134,7 @@ describe("docs/deploy.md #once", function ()
       rm -rf %s]]):format(dir, tag, dir))
   end)
 
-  it("runs three hosts, without the one that is cut off", function ()
+  it("runs on three hosts, and survives the isolation of one", function ()
     local why = obstacle()
     if why then
       pending(why)
@@ -188,7 +188,7 @@ describe("docs/deploy.md #once", function ()
       read "docs/deploy/Containerfile", 1, true)
   end)
 
-  it("has a unit that systemd takes", function ()
+  it("has a valid systemd unit", function ()
     if Cluster.sh "command -v systemd-analyze" ~= 0 then
       pending "systemd-analyze is not installed"
       return

@@ -148,7 +148,7 @@ describe("luaraft members #once", function ()
     assert.equal(1, write({ 4, 5, 6 }, 2))
   end)
 
-  it("hands over leadership, asked to or ending", function ()
+  it("transfers leadership on request and at shutdown", function ()
     local leader = new(3, { election_timeout = "1s" })
     local heir = leader % 3 + 1
     cluster:wait("the heir to follow", function ()
@@ -185,7 +185,7 @@ describe("luaraft members #once", function ()
     end)
   end)
 
-  it("hands over to who should lead", function ()
+  it("transfers leadership to the preferred member", function ()
     local leader = new(3, { limits = { priority_settle_us = "500ms" },
       election_timeout = "1s" })
     local heir = leader % 3 + 1
@@ -213,7 +213,7 @@ describe("luaraft members #once", function ()
 
   -- The transfer target is paused, and the leader has not noticed yet. The long
   -- election timeout gives the command time to start.
-  it("goes on leading when the heir does not take over in time", function ()
+  it("keeps leading if the target does not take over in time", function ()
     local leader = new(3, { election_timeout = "2s" })
     local heir = leader % 3 + 1
     local id, before = cluster:leader()
@@ -274,7 +274,7 @@ describe("luaraft members #once", function ()
       assert.same({ 6, true }, { now.members[5].id, now.members[5].learner })
     end)
 
-  it("refuses it from Lua, too: code and message, and nothing changed",
+  it("refuses invalid changes from Lua with a code and message",
     function ()
       local leader = new(3)
       local admin = raft.admin(cluster:dir_of(leader))
@@ -316,7 +316,7 @@ describe("luaraft members #once", function ()
         admin:set { voters = { 1, 2 } })
     end)
 
-  it("refuses what must not be, and changes nothing", function ()
+  it("refuses invalid changes without effect", function ()
     local leader = new(3)
     local function refused(members, text)
       local code, out, err = set(leader, members)
@@ -365,7 +365,7 @@ describe("luaraft members #once", function ()
       (select(3, luaraft("members --dir %s", cluster.dir))) })
   end)
 
-  it("says that nobody runs in a directory only where that is so", function ()
+  it("reports a member as not running only if that is true", function ()
     new(1)
     local dir = cluster:dir_of(1)
     -- Root ignores file permissions unless it drops CAP_DAC_OVERRIDE.

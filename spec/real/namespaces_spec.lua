@@ -95,7 +95,7 @@ end }
     assert.equal("", (runs:left()))
   end)
 
-  it_with_namespaces("cuts one way alone, and all ways of all kinds",
+  it_with_namespaces("supports one-way cuts and all partition kinds",
   function ()
     local code, said = runs:run(runs:scenario("kinds", [[
 local count = require "count"
@@ -163,7 +163,7 @@ end }
     end)
   end)
 
-  it_with_namespaces("removes what others left that have ended", function ()
+  it_with_namespaces("removes the leftovers of finished runs", function ()
     local alive = Cluster.sh "sh -c 'exit 0'" == 0
       and select(2, Cluster.sh "echo $PPID"):match "%d+"
     -- Above the largest possible pid.
@@ -194,7 +194,7 @@ return raft.scenario { nodes = 1, run = function() end }
     assert.equal(0, code, said)
   end)
 
-  it("says in one line that there are none", function ()
+  it("says in one line that namespaces are unavailable", function ()
     local path = runs:scenario("plain", [[
 return raft.scenario { nodes = 1, run = function() end }
 ]])

@@ -69,7 +69,7 @@ describe("docs/examples #once", function ()
     end)
 end)
 
-describe("a client from elsewhere #once", function ()
+describe("a third-party client #once", function ()
   local cluster, addresses, running
 
   lazy_setup(function ()
@@ -93,7 +93,7 @@ describe("a client from elsewhere #once", function ()
   end)
 
   for _, example in ipairs(EXAMPLES) do
-    it("in " .. example.name .. " proposes, and asks what has become of it",
+    it("in " .. example.name .. " proposes a command and reads its effect",
       function ()
         if not has(example.needs) then
           pending(example.needs .. " is not installed")

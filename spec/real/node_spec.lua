@@ -76,7 +76,7 @@ describe("three nodes in one process", function ()
       opened.text)
   end)
 
-  it("serve, are asked, end and start again while writes go on #tsan",
+  it("serve, stop and restart while writes continue #tsan",
     function ()
       put(1, 200)
       for id = 1, 3 do
@@ -92,7 +92,7 @@ describe("three nodes in one process", function ()
       assert.same({ true, ("x"):rep(500) .. 1 }, { ok, value })
     end)
 
-  it("tell on their descriptors, which a host's loop can watch #tsan",
+  it("signal events on descriptors that a host can poll #tsan",
     function ()
       put(1, 1)
       local seen = {}

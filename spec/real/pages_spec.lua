@@ -10,7 +10,7 @@ local function run(path)
 end
 
 describe("the commands of #once", function ()
-  it("docs/membership.md end well", function ()
+  it("docs/membership.md succeed", function ()
     local code, out = run "docs/membership.md"
     assert.equal(0, code, out)
     assert.truthy(out:find('{"leader":4}', 1, true), out)
@@ -33,7 +33,7 @@ describe("the commands of #once", function ()
     assert.matches("0 of 1 answers differ from version 2", out)
   end)
 
-  it("docs/recover.md end well", function ()
+  it("docs/recover.md succeed", function ()
     local code, out = run "docs/recover.md"
     assert.equal(0, code, out)
     assert.matches("\n3    [%d.:]+ +voter +missing\n", out)
@@ -49,7 +49,7 @@ describe("the commands of #once", function ()
     assert.matches('"name":"shop%-2",[^\n]*\n3\n$', out)
   end)
 
-  it("docs/reads.md end well", function ()
+  it("docs/reads.md succeed", function ()
     local code, out = run "docs/reads.md"
     assert.equal(0, code, out)
     assert.truthy(out:find("null\n1\n1\n1\n1\n1\n1\n", 1, true), out)
@@ -58,7 +58,7 @@ describe("the commands of #once", function ()
       .. "%(too_stale%)", out)
   end)
 
-  it("docs/snapshots.md end well", function ()
+  it("docs/snapshots.md succeed", function ()
     local code, out = run "docs/snapshots.md"
     assert.equal(0, code, out)
     assert.truthy(out:find('{"index":7}', 1, true), out)

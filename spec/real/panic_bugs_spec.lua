@@ -33,7 +33,7 @@ describe("a real member whose assertion fails", function ()
   end
 
   for _, bug in ipairs(probe.bugs and { "truncate_always" } or {}) do
-    it("ends its process with 4, and says which", function ()
+    it("exits with 4 and names the assertion", function ()
       cluster = Cluster.new { count = 2, member = { machine = "raft.kv",
         bug = bug } }
       cluster:start(1)
@@ -43,7 +43,7 @@ describe("a real member whose assertion fails", function ()
         cluster:log_of(1))
     end)
 
-    it("is one of two in a process, and the other goes on", function ()
+    it("does not stop another member in the same process", function ()
       cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
       local node = assert(raft.node { dir = cluster:dir_of(1),
         machine = "raft.kv", bug = bug })

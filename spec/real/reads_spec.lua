@@ -83,7 +83,7 @@ describe("luaraft query --read #once", function ()
     assert.same({ 0, false }, { row.lease_us, row.has_lease })
   end)
 
-  it("refuses what cannot be, and changes nothing", function ()
+  it("refuses invalid requests without effect", function ()
     local leader = new()
     local follower = leader % 3 + 1
     for _, row in ipairs {
@@ -133,7 +133,7 @@ describe("luaraft query --read #once", function ()
     alone:close()
   end)
 
-  it("a leader that is killed is followed before a timeout ends", function ()
+  it("a killed leader is replaced before the election timeout", function ()
     new "2s"
     local client = cluster:client()
     local best = 60

@@ -77,7 +77,7 @@ describe("luaraft recover #once", function ()
     assert.same({ 0, "" }, { code, err }, out)
   end
 
-  it("goes on with one of three, and two new ones join", function ()
+  it("recovers one of three members, and adds two new members", function ()
     local leader = new(3)
     local client = cluster:client { deadline = "20s" }
     for i = 1, 10 do
@@ -142,7 +142,7 @@ describe("luaraft recover #once", function ()
     end)
   end)
 
-  it("is refused while one who is said to be lost answers", function ()
+  it("is refused while a supposedly lost member answers", function ()
     local leader = new(3)
     local lost = others_of(leader, 3)
     local code, out, err = recover(leader, lost)
@@ -173,7 +173,7 @@ describe("luaraft recover #once", function ()
       .. "/*.new* 2> /dev/null || true"))))
   end)
 
-  it("hears those who have names, and so does who joins", function ()
+  it("reaches members by host name, as does join", function ()
     local leader = new(3, Cluster.name())
     local lost = others_of(leader, 3)
     local code, out, err = luaraft("join --id 4 --dir %s --to %s",

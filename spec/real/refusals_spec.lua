@@ -79,7 +79,7 @@ describe("luaraft init and serve", function ()
       "init --id 1 --dir /proc/none --members", members(7101))
   end)
 
-  it("refuse id 0, an id that is no member and a member list that is none",
+  it("refuse id 0, an unlisted id and an invalid member list",
     function ()
       refuses(2, "expected a member id, a whole number from 1",
         "init --id 0 --dir", folder .. "/1", "--members", members(7101))
@@ -169,7 +169,7 @@ describe("raft.node", function ()
     assert.truthy(message:find('did you mean "dir"?', 1, true), message)
   end)
 
-  it("is told by status, followed by step, ended by close, once", function ()
+  it("supports status and step, and closes once", function ()
     local folder = Cluster.folder()
     finally(function ()
       Cluster.sh("rm -rf " .. folder)

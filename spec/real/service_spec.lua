@@ -113,7 +113,7 @@ end }
 
   -- Uses the example driver of docs/chaos.md with a small server written in
   -- Lua.
-  it("runs a driver of the user's own, as the page has it", function ()
+  it("runs the custom driver of the manual", function ()
     local file = assert(io.open("docs/chaos.md", "rb"))
     local page = file:read "*a"
     file:close()
@@ -183,7 +183,7 @@ while true do
 end
 ]]
 
-  it("begins when a service listens, and tells each who leads when it does",
+  it("waits for the service to listen, and announces the leader to it",
   function ()
     local path = runs:scenario("late", ([[
 local late = { name = "late", has_leader = true }
@@ -263,7 +263,7 @@ return raft.scenario { nodes = 1, duration = "1s", concurrency = 1,
     assert.truthy(said:find("not linearizable", 1, true), said)
   end)
 
-  it("ends with a process what that has started, however it ends", function ()
+  it("ends the children of a process, however the process ends", function ()
     for _, line in ipairs { "sleep %d; true", "sleep %d & exit 0" } do
       local seconds, running = new_sleep()
       local process = core.process_start { "/bin/sh", "-c",
@@ -302,7 +302,7 @@ return raft.scenario { nodes = 2, run = function(cluster)
     end)
   end)
 
-  it("does not say that a service holds which answered nobody", function ()
+  it("does not pass a service that answered no request", function ()
     local code, said = runs:run(runs:scenario("silent", [[
 return raft.scenario { nodes = 1, duration = "100ms", concurrency = 1,
   driver = require "raft.chaos.driver.command" { start = "sleep 1000" },
@@ -355,8 +355,7 @@ return raft.scenario { nodes = 1, run = function(cluster)
       .. ": [^\n]+no%-such%-program[^\n]+\n0 seeds ran;"), said)
   end)
 
-  it("says not applicable for connections that nothing passes on",
-  function ()
+  it("says not applicable for connections without a proxy", function ()
     local path = runs:scenario("reset", [[
 return raft.scenario { nodes = 2, run = function(cluster)
     cluster:reset(1, 2)
@@ -369,7 +368,7 @@ return raft.scenario { nodes = 2, run = function(cluster)
     assert.truthy(said:find("cannot be reset", 1, true), said)
   end)
 
-  it_on_redis("says not applicable for what such a process has not",
+  it_on_redis("says not applicable for unsupported faults",
   function ()
     local path = runs:scenario("rot", [[
 return raft.scenario { driver = "redis", run = function(cluster)

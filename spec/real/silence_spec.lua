@@ -33,7 +33,7 @@ describe("a real member", function ()
       probe.socket_close(second)
     end)
 
-  it("dials back at once who dials it, however long its pauses are",
+  it("reconnects at once to a peer that contacts it, despite backoff",
     function ()
       cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
       local listener = probe.socket_listen(cluster.host, 7102)
@@ -57,7 +57,7 @@ describe("a real member", function ()
       assert.is_true(in_time >= 4, in_time .. " of 5")
     end)
 
-  it("hangs up on who connects and does not greet #full", function ()
+  it("closes a connection that sends no greeting #full", function ()
     cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     cluster:start(1)
     cluster:leader()

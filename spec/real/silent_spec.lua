@@ -20,7 +20,7 @@ describe("a client of a server that never answers", function ()
     probe.socket_close(listener)
   end)
 
-  it("ends each call by its deadline, in all three faces", function ()
+  it("ends each call by its deadline, in all three calling styles", function ()
     client = raft.client { host .. ":7101", deadline = "500ms" }
     local function silent(code, text, ok, message, got)
       assert.is_nil(ok)
@@ -46,7 +46,7 @@ describe("a client of a server that never answers", function ()
     assert.equal(2, told)
   end)
 
-  it("without a session is in doubt of a proposal", function ()
+  it("without a session reports a proposal's outcome as unknown", function ()
     client = raft.client { host .. ":7101", deadline = "1s",
       session = false }
     local ok, message, code = client:propose { "set", "x", 1 }
@@ -54,7 +54,7 @@ describe("a client of a server that never answers", function ()
       { code, message, ok })
   end)
 
-  it("makes the silent connection anew", function ()
+  it("replaces the silent connection", function ()
     client = raft.client { host .. ":7101", deadline = "2s" }
     local call = client:send_query { "get", "x" }
     local first, second

@@ -62,7 +62,7 @@ describe("real snapshots #once", function ()
     cluster:wait_end(id)
   end
 
-  it("one that is broken off by a kill leaves no trace", function ()
+  it("that are interrupted by a kill leave no files", function ()
     new(1, { retained_entries = 2, snapshot_rate = "3MiB" })
     fill(MIB)
     local before = cluster:settle()[1].state_hash
@@ -80,7 +80,7 @@ describe("real snapshots #once", function ()
     assert.equal(1, cluster:status(1).snapshots_taken)
   end)
 
-  it("reach a member whatever is killed on the way", function ()
+  it("reach a member although sender or receiver is killed", function ()
     local leader = new(3, { retained_entries = 2, snapshot_rate = "3MiB" })
     local away = leader % 3 + 1
     kill(away)
@@ -133,7 +133,7 @@ describe("real snapshots #once", function ()
     assert.matches(text, cluster:log_of(1))
   end)
 
-  it("that are damaged and all that there is end the member", function ()
+  it("that are damaged stop a member that has no other source", function ()
     new(1, { retained_entries = 2, segment_bytes = "4KiB" })
     fill(30)
     take_for_good(1)
@@ -149,7 +149,7 @@ describe("real snapshots #once", function ()
       cluster:log_of(1))
   end)
 
-  it("that are damaged are had from the leader", function ()
+  it("that are damaged are replaced by the leader", function ()
     new(3, { retained_entries = 2, segment_bytes = "4KiB" })
     fill(30)
     local leader = cluster:leader()

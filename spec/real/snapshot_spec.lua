@@ -68,7 +68,7 @@ describe("luaraft snapshot #once", function ()
     assert.is_true(node.index > index)
   end)
 
-  it("is refused by a machine that takes none", function ()
+  it("is refused for a machine without snapshots", function ()
     new(1, nil, "spec/real/machines/bare.lua")
     fill(1)
     assert.same({ 1, "", "luaraft snapshot: the machine takes no snapshots: "
@@ -81,7 +81,7 @@ describe("luaraft snapshot #once", function ()
     assert.is_false(cluster:status(1).takes_snapshots)
   end)
 
-  it("is what one who joins late is made with", function ()
+  it("initialises a member that joins late", function ()
     local leader = new(3)
     fill(20)
     for id = 1, 3 do

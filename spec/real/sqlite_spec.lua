@@ -123,7 +123,7 @@ describe("sqlite: real members", function ()
     assert.equal(dump(1), dump(3))
   end)
 
-  it("one whose database is older than its log gets the rest again",
+  it("replay the entries that an outdated database lacks",
     function ()
       new()
       start_all()
@@ -151,7 +151,7 @@ describe("sqlite: real members", function ()
       assert.equal(dump(1), dump(3))
     end)
 
-  it("one whose database is ahead of its log is refused", function ()
+  it("refuse a database that is ahead of the log", function ()
     new()
     start_all()
     local client = cluster:client { deadline = "60s" }
@@ -170,7 +170,7 @@ describe("sqlite: real members", function ()
       cluster:log_of(1))
   end)
 
-  it("one whose snapshots are damaged goes on with its database", function ()
+  it("continue from the database if the snapshots are damaged", function ()
     new { snapshot_bytes = "1GiB", retained_entries = 2,
       segment_bytes = "4KiB" }
     start_all()
@@ -199,7 +199,7 @@ describe("sqlite: real members", function ()
     assert.equal(dump(1), dump(3))
   end)
 
-  it("one whose file was edited stops, and gets another", function ()
+  it("stop if their database was edited, and get a new copy", function ()
     new { snapshot_bytes = "2KiB" }
     start_all()
     local client, count = cluster:client { deadline = "60s" }, 0

@@ -35,7 +35,7 @@ describe("a leader whose machine is stalled", function ()
     return cluster:ready()
   end
 
-  it("hands over, and clients go on, once each", function ()
+  it("transfers leadership, and each command applies once", function ()
     local leader, before = new()
     hold { leader }
     local client = cluster:client { deadline = "30s" }
@@ -57,7 +57,7 @@ describe("a leader whose machine is stalled", function ()
     assert.equal(rows[heir].state_hash, rows[leader].state_hash)
   end)
 
-  it("stays and says so when every other one is, too", function ()
+  it("stays leader and reports it if all members are stalled", function ()
     local leader, before = new()
     hold { 1, 2, 3 }
     local client = cluster:client { deadline = "30s" }

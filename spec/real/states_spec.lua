@@ -138,7 +138,7 @@ describe("real: states of members", function()
     assert.equal(0, ask(wrong, "value"))
   end)
 
-  it("serve on with three different results, and are repaired", function()
+  it("keep serving with three different results, and are repaired", function()
     for _, id in ipairs { 2, 3, 3 } do
       ask(id, "drift")
     end

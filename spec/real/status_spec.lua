@@ -30,7 +30,7 @@ local AT_TIMES = { leader_address = true, snapshot_age_ms = true,
   last_error_age_us = true, diverged_index = true, state_hash = true,
   state_hash_index = true }
 
-describe("what members say of themselves #once", function ()
+describe("the status of members #once", function ()
   local cluster, leader
 
   local function luaraft(format, ...)
@@ -85,7 +85,7 @@ describe("what members say of themselves #once", function ()
     end
   end)
 
-  it("has the earlier names of keys beside those of today", function ()
+  it("has both the old and the current key names", function ()
     for _, row in ipairs(rows()) do
       assert.same({ row.cluster_name, row.cluster_id, row.incarnation_id,
         math.floor(row.snapshot_age_us / 1000) }, { row.name, row.cluster,
@@ -97,7 +97,7 @@ describe("what members say of themselves #once", function ()
     end
   end)
 
-  it("names a follower that rejects for long as trouble", function ()
+  it("reports a follower that keeps rejecting entries", function ()
     local row = rows()[leader]
     local peer = row.members[leader % 3 + 1]
     local client = { status = function () return true, row end,
@@ -145,7 +145,7 @@ describe("what members say of themselves #once", function ()
     assert.equal(0, row.leaderships)
   end)
 
-  it("prints a page per member that fits a page", function ()
+  it("prints at most one screen per member", function ()
     local code, text = luaraft("status --long --to %s",
       cluster.addresses[leader])
     assert.equal(0, code)
@@ -161,7 +161,7 @@ describe("what members say of themselves #once", function ()
     end
   end)
 
-  it("metrics are what Prometheus reads, of members that answer and not",
+  it("metrics are valid for reachable and unreachable members",
     function ()
       local code, text = luaraft("metrics --timeout 2s --to %s,%s:9 2>%s/err",
         to(), cluster.host, cluster.dir)
@@ -183,7 +183,7 @@ describe("what members say of themselves #once", function ()
       assert.equal(1, code)
     end)
 
-  it("metrics go into a file as a whole, again and again", function ()
+  it("metrics are written to a file atomically and repeatedly", function ()
     local path = cluster.dir .. "/raft.prom"
     -- Remove the metrics file once, to check that --every writes it again.
     local code, text = Cluster.sh(([[

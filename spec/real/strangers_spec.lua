@@ -48,7 +48,8 @@ describe("a real member that the others refuse", function ()
     assert.equal(1, count_of(log, "replica.stopped"))
   end
 
-  it("as of another cluster ends, and all say so once", function ()
+  it("for belonging to another cluster exits; each side logs it once",
+      function ()
     start()
     remake "another"
     cluster:start(3)
@@ -65,7 +66,7 @@ describe("a real member that the others refuse", function ()
       .. 'member 3 from 127%.', log)
   end)
 
-  it("as wiped ends", function ()
+  it("for having been wiped exits", function ()
     start()
     cluster:start_all()
     cluster:ready()
@@ -83,7 +84,7 @@ describe("a real member that the others refuse", function ()
       cluster:log_of(1) .. cluster:log_of(2))
   end)
 
-  it("goes on when only strangers refuse it", function ()
+  it("keeps running if only members of another cluster refuse it", function ()
     start()
     remake "another"
     -- Now 2 is the only one of its cluster that runs, and 3 refuses it.
@@ -102,7 +103,7 @@ describe("a real member that the others refuse", function ()
 end)
 
 describe("two real processes with copies of one directory", function ()
-  it("are told, and one stops or dials with pauses", function ()
+  it("are reported, and one stops or reconnects with backoff", function ()
     local cluster = Cluster.new { member = { machine = "raft.kv" } }
     finally(function ()
       cluster:close()

@@ -21,8 +21,8 @@ end
 print "ended"
 ]]
 
-describe("a turn of a client", function ()
-  it("ends though its time was over before the wait began", function ()
+describe("a step of a client's loop", function ()
+  it("ends even if its timer expired before the poll", function ()
     assert.same({ 0, "ended\n" }, { Cluster.sh(("timeout 60 %s -e '%s'")
       :format(LUA, TURNS)) })
   end)

@@ -109,8 +109,7 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     end)
   end
 
-  it("an id that was used before, whoever leads, and a learner as heir",
-  function ()
+  it("a reused id under any leader, and a transfer to a learner", function ()
     begin(3)
     assert(raft.join { id = 4, dir = dir(4), to = { at(1), at(2) } })
     start(4)
@@ -150,7 +149,7 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
     is_refused_for_ever()
   end)
 
-  it("a dead member as heir: the leader leads on, and takes commands",
+  it("a transfer to a dead member, after which the leader still serves",
   function ()
     begin(3)
     local leader = leader_of { 1, 2, 3 }

@@ -44,7 +44,7 @@ describe("luaraft wal #once", function ()
     cluster:close()
   end)
 
-  it("reads a directory in use, and says by whom", function ()
+  it("reads a directory in use, and names the process", function ()
     local code, text = luaraft("%s", at)
     assert.equal(0, code, text)
     assert.truthy(text:find("in use by process " .. cluster.pids[1], 1, true),
@@ -76,7 +76,7 @@ describe("luaraft wal #once", function ()
     cluster:close_last(client)
   end)
 
-  it("a log that was shortened begins behind its snapshot", function ()
+  it("shows that a compacted log begins after its snapshot", function ()
     local ok, found = raft.inspect(at)
     assert.is_true(ok)
     assert.is_true(found.log.base > 1)
@@ -95,7 +95,7 @@ describe("luaraft wal #once", function ()
     assert.same({ found.log.last - 2, found.log.last - 1 }, indexes, text)
   end)
 
-  it("tells what stands, though segments have gone since", function ()
+  it("lists the current entries after segments were removed", function ()
     local ok, found = raft.inspect(at)
     assert.is_true(ok)
     local oldest = at .. "/" .. found.segments[1].name
@@ -115,7 +115,7 @@ describe("luaraft wal #once", function ()
     assert.equal("z", values[#values])
   end)
 
-  it("a damaged snapshot is told with file and offset", function ()
+  it("reports a damaged snapshot with file and offset", function ()
     cluster:kill(1, "TERM") -- no file may change while it is copied
     cluster:wait_end(1)
     local copy = cluster.dir .. "/copy"
@@ -140,7 +140,7 @@ describe("luaraft wal #once", function ()
       true), text)
   end)
 
-  it("a snapshot of another directory is told", function ()
+  it("reports a snapshot from another directory", function ()
     local copy = cluster.dir .. "/foreign"
     local other = Cluster.folder()
     os.execute(("cp -r %s %s"):format(at, copy))

@@ -40,7 +40,7 @@ local function told(result)
     or tostring(result.unknown or result.not_applicable)
 end
 
-describe("chaos: ready scenarios", function ()
+describe("chaos: bundled scenarios", function ()
   for _, row in ipairs(SCENARIOS) do
     local name = row[1]
     it(name .. " holds", function ()
@@ -70,7 +70,7 @@ describe("chaos: ready scenarios", function ()
   end)
 end)
 
-describe("chaos: what is wrong is found", function ()
+describe("chaos: the checks find", function ()
   -- Tries 20 seeds and returns the first violation.
   local function first_failure(scenario)
     for seed = 1, 20 do
@@ -81,7 +81,7 @@ describe("chaos: what is wrong is found", function ()
     end
   end
 
-  it("stale reads, by registers under a leader cut off", function ()
+  it("stale reads of registers from an isolated leader", function ()
     local text, result = first_failure(raft.scenario {
       nodes = 3, machine = "raft.kv", duration = "10s",
       workload = workload.register { read = "stale", keys = 1 },
@@ -92,7 +92,7 @@ describe("chaos: what is wrong is found", function ()
     assert.equal("not", result.detail.verdict)
   end)
 
-  it("nothing in stale reads with a bound, judged by it", function ()
+  it("no fault in stale reads within their age limit", function ()
     local one = workload.register { read = "stale", keys = 1,
                                     max_age = "300ms" }
     for _, machine in ipairs { "raft.kv", "raft.machines.rooms" } do
@@ -175,7 +175,7 @@ describe("chaos: what is wrong is found", function ()
     assert.matches("^workload: bank: the total is lost: expected 50", text)
   end)
 
-  it("a fault that this world lacks: not applicable", function ()
+  it("a fault that the runtime lacks: not applicable", function ()
     local upgrade = { run = function (_, cluster) cluster:upgrade() end }
     local result = raft.scenario({
       nodes = 3, machine = "raft.kv", duration = "5s",
@@ -186,7 +186,7 @@ describe("chaos: what is wrong is found", function ()
     assert.matches("the simulator has no upgrade", result.not_applicable)
   end)
 
-  it("a member that is none: at the scenario's line", function ()
+  it("an invalid member id, at the scenario's line", function ()
     local result = raft.scenario({
       nodes = 3, machine = "raft.kv", duration = "5s",
       workload = workload.register {}, nemesis = nemesis.kill { target = 9 },

@@ -29,12 +29,12 @@ describe("sim: checks", function ()
   end)
 
   -- In this run, the last entry that a member acknowledges removes that member.
-  it("hold nothing against who ended before it was looked at", function ()
+  it("do not blame a member that stopped before it was checked", function ()
     local result = sim.run(sim.mix(sim.profiles.everything, { seed = 87516 }))
     assert(result.ok, result.violation and result.violation.text)
   end)
 
-  it("do not call a leader good that has lost its majority", function ()
+  it("do not count a leader without a majority as healthy", function ()
     -- The leader reaches only one of four followers, but has not noticed yet.
     -- All logs are equal, so the cluster looks stable although it is not.
     for seed = 1, 5 do

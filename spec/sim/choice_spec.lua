@@ -29,7 +29,7 @@ local function by_matter(schedule, kind)
   return found
 end
 
-describe("sim: choices", function ()
+describe("sim: random decisions", function ()
   it("of one kind do not depend on the others", function ()
     local all = by_matter(record {}, "delay")
     local without = by_matter(record { loss = 0, reorder = 0, duplicate = 0,
@@ -69,7 +69,7 @@ describe("sim: choices", function ()
     assert.is_true(count > 300 and same < count / 50)
   end)
 
-  it("are listed with what they are about", function ()
+  it("are listed with their subjects", function ()
     local kinds = {}
     for seed = 1, 10 do
       for _, row in ipairs(record { seed = seed }.schedule) do

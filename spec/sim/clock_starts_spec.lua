@@ -39,7 +39,7 @@ end
 
 describe("sim: clocks that start just below", function ()
   for name, start in pairs(STARTS) do
-    it(name .. " go on as others do", function ()
+    it(name .. " give the same run", function ()
       for seed = 1, 3 do
         local few, plain = run(S, seed)
         local many, late = run(start, seed)

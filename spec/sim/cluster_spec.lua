@@ -130,7 +130,7 @@ describe("sim: a cluster", function ()
     finish(world)
   end)
 
-  it("steps over a paused leader, who follows when it wakes", function ()
+  it("replaces a paused leader, which follows when it resumes", function ()
     local world = started { members = 3, seed = 8 }
     local old = world:await_leader()
     local client = world:client()

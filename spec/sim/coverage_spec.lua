@@ -43,7 +43,7 @@ branch  1 taken 2
 ]]
 
 describe("scripts/seeds: coverage #once", function ()
-  it("lists lines of which a branch was not taken, and counts", function ()
+  it("lists and counts lines with untaken branches", function ()
     local path = os.tmpname()
     local file = assert(io.open(path, "w"))
     file:write(GCOV)
@@ -55,7 +55,7 @@ describe("scripts/seeds: coverage #once", function ()
       .. "core/raft: 3 of 6 branches taken, 50.0 %\n", text)
   end)
 
-  it("is explained for functions that are there", function ()
+  it("is documented only for functions that exist", function ()
     local count = 0
     for line in read(PAGE):gmatch "\n(| `%w+%.c`[^\n]*)" do
       local source = read("core/raft/" .. line:match "`(%w+%.c)`")

@@ -99,7 +99,7 @@ local function lose(nth, keeps)
 end
 
 describe("sim: a member awaits a snapshot, and power is lost", function ()
-  it("after each change of its disk, and nothing else is", function ()
+  it("after each change of its disk, without losing data", function ()
     local runs = 0
     for _, keeps in ipairs(KEEPS) do
       local nth = 1
@@ -113,7 +113,7 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
 
   -- Random members crash and restart, including both that store the seven
   -- commands. At times only the member without a snapshot can win an election.
-  it("of whomever, again and again", function ()
+  it("repeatedly, on random members", function ()
     local led = 0
     for seed = 1, helper.full and 3000 or 200 do
       local world, _, broken, away = begin(seed)

@@ -29,12 +29,12 @@ describe("sim: determinism", function ()
     end
   end)
 
-  it("does not depend on who is watching", function ()
+  it("does not depend on whether the run is observed", function ()
     local watched = run("everything", 3, { keep_traces = 1000 })
     assert.equal(run("everything", 3).trace_hash, watched.trace_hash)
   end)
 
-  it("does not depend on how far one steps at a time", function ()
+  it("does not depend on the step size", function ()
     local function step_by(length)
       local world = sim.new(sim.mix(sim.profiles.crashes, { seed = 4 }))
       world:begin()

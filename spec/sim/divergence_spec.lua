@@ -88,7 +88,7 @@ describe("unsteady: a machine without the sandbox", function()
     assert.matches('"after" gives', result.violation.text)
   end)
 
-  it("that depends on nothing of it is left alone", function()
+  it("passes if it is deterministic", function()
     local result = told [[
       local sum, keys = 0, {}
       for key in pairs(self.held) do keys[#keys + 1] = key end
@@ -110,7 +110,7 @@ describe("unsteady: a machine without the sandbox", function()
     assert.not_equal(first.violation.text, third.violation.text)
   end)
 
-  it("is let alone in the sandbox", function()
+  it("passes once it runs in the sandbox", function()
     local result = told([[local list = {}
       for key in pairs(self.held) do list[#list + 1] = key end
       return { table.concat(list), tostring(self.held), math.random(100) }]],
@@ -174,7 +174,7 @@ describe("unsteady: pairs and next", function()
     assert.equal(walk(own, a), walk(own, b))
   end)
 
-  it("let keys be taken out on the way", function()
+  it("allow removing keys during iteration", function()
     local own = globals(5)
     local t = {}
     for i = 1, 30 do
@@ -194,7 +194,7 @@ describe("unsteady: pairs and next", function()
     assert.equal(3, count)
   end)
 
-  it("end, and refuse what is no key", function()
+  it("terminate, and refuse an invalid key", function()
     local own = globals(7)
     assert.is_nil(own.next({}))
     assert.error_matches(function()

@@ -78,7 +78,8 @@ describe("sim: a slow link", function ()
 end)
 
 describe("sim: the tail of delays", function ()
-  it("is long, in order, and twice as long is half as frequent", function ()
+  it("is long, keeps order, and halves in frequency as delays double",
+      function ()
     local counts, shortest = { 0, 0, 0 }, math.huge
     local world = sim.new { seed = 1, members = 3, tail = 1000, clients = 0,
                             tail_us = 1000 * MS, keep_traces = 400000,
@@ -150,8 +151,7 @@ describe("sim: drift", function ()
     assert.equal("-5.0 %", select(2, beats(-50000)).text)
   end)
 
-  it("does not touch the wall clock, and records have the world's time",
-  function ()
+  it("affects neither the wall clock nor the times of records", function ()
     local world, leader = new()
     world:drift(leader, 50000)
     world:run_for(20 * 1000 * MS)
@@ -163,7 +163,7 @@ describe("sim: drift", function ()
     world:close()
   end)
 
-  it("of all members, each its own, ends in peace", function ()
+  it("differs per member, and ends in the quiet phase", function ()
     for seed = 1, 10 do
       local result = sim.run { seed = seed, members = 5, drift = 1,
         fault_us = 200 * MS, fault_length_us = 5000 * MS }
@@ -213,7 +213,7 @@ describe("sim: damage at rest", function ()
       limits = { segment_bytes = 8192, batch_bytes = 1024 } } }
   end
 
-  it("in any segment and of any kind stops the member, by name", function ()
+  it("of any kind in any segment stops the member, naming the file", function ()
     for how, places in pairs {
       flip = { 0, 777, 4096 * 8 + 5, 3000 * 8, 6000 * 8 },
       short = { 0, 1, 511, 4000, 8191 }, gone = { 0 } } do

@@ -32,7 +32,7 @@ local REACHED = {
 }
 
 describe("sim: faults", function ()
-  it("all happen in sixty seeds of everything", function ()
+  it("all occur in sixty seeds of the profile 'everything'", function ()
     local sum = sum_of(sim.profiles.everything, 60)
     for _, name in ipairs(REACHED) do
       assert.is_true(sum[name] > 0, name .. " never happened")

@@ -19,7 +19,7 @@ describe("sim: a disk that lies about its syncs", function ()
     end
   end)
 
-  it("loses what was acknowledged, and that is seen", function ()
+  it("causes a detected loss of acknowledged writes", function ()
     local world = sim.new { seed = 1, members = 3 }
     world:start_all()
     world:await_leader()

@@ -45,7 +45,7 @@ describe("sim: when a majority is healed, and the rest is", function ()
 
   -- A partitioned old leader with a full disk rejects its clients' writes until
   -- it steps down. These seeds produce that situation.
-  it("leading an older term, it is waited for", function ()
+  it("leading an older term, the check waits for it to step down", function ()
     local seeds = { deaf = { 179, 194 }, mute = { 16, 179 } }
     for heal, some in pairs(seeds) do
       for at = 1, helper.full and 1000 or #some do
@@ -60,7 +60,7 @@ describe("sim: when a majority is healed, and the rest is", function ()
 
   -- With a long quorum check, a member with a flapping link would stay leader
   -- and serve clients poorly.
-  it("flapping, it stays away where leaders wait for long", function ()
+  it("flapping, it stays disconnected if the quorum check is long", function ()
     for seed = 1, helper.full and 1000 or 30 do
       local result = run("partitions", seed, "flapping", { lease_us = 1500000,
         lease_reads = 100, check_quorum_us = 4000000 })
@@ -69,7 +69,7 @@ describe("sim: when a majority is healed, and the rest is", function ()
     end
   end)
 
-  it("unknown, that is told", function ()
+  it("in an unknown mode, an error is reported", function ()
     assert.has_error(function ()
       sim.run { heal = "sick" }
     end, "option heal: expected " .. table.concat(core.sim_heals, ", ")
@@ -77,7 +77,7 @@ describe("sim: when a majority is healed, and the rest is", function ()
   end)
 end)
 
-describe("sim: a majority that cannot elect is seen", function ()
+describe("sim: a majority that cannot elect a leader is detected", function ()
   -- With this bug, a member's vote also restricts its pre-votes, so a split
   -- vote blocks elections forever.
   it("with a known bug", function ()

@@ -78,10 +78,11 @@ local function missing(marks, is_excused)
   return table.concat(list, ", ")
 end
 
-describe("sim: marks", function ()
+describe("sim: coverage marks", function ()
   local sums = { marks = {}, moves = {} }
 
-  it("are reached by everything, but for those of scarcity", function ()
+  it("are reached by the profile 'everything', with listed exceptions",
+      function ()
     run("everything", sums)
     assert.equal("", missing(sums.marks, BY_OTHERS))
   end)
@@ -94,7 +95,7 @@ describe("sim: marks", function ()
     assert.equal("", missing(sums.marks, {}))
   end)
 
-  it("have every change of roles by its cause, and no other", function ()
+  it("include exactly the legal role transitions and causes", function ()
     local known = {}
     for _, move in ipairs(MOVES) do
       assert.is_true((sums.moves[move] or 0) > 0, "never: " .. move)
@@ -106,7 +107,7 @@ describe("sim: marks", function ()
     end
   end)
 
-  it("are in no hash, and not there where nothing happens", function ()
+  it("do not affect the hash, and are absent from an empty run", function ()
     local result = sim.run { seed = 1, duration_us = 1000000 }
     for _, name in ipairs { "hint_used", "truncated", "duplicate",
         "disk_full", "rot_refused", "sync_stall", "overloaded" } do

@@ -37,7 +37,8 @@ describe("sim: members", function ()
     end
   end)
 
-  it("that missed their removal disturb nobody, and are told", function ()
+  it("that missed their removal cause no disruption, and learn of it",
+      function ()
     local world, leader = new { members = 5 }
     local gone = leader % 5 + 1
     local rest = world:others(gone)
@@ -55,7 +56,7 @@ describe("sim: members", function ()
       world:status(leader).term })
   end)
 
-  it("that were removed and start again are told again", function ()
+  it("that were removed learn of it again after a restart", function ()
     local world, leader = new { members = 3 }
     local gone = leader % 3 + 1
     world:set_members(leader, world:others(gone))
@@ -83,7 +84,7 @@ describe("sim: members", function ()
     assert.equal(world:status(new_leader).commit, world:status(away).commit)
   end)
 
-  it("are refused by nobody for a change that will be cut", function ()
+  it("are not refused because of a change that is later truncated", function ()
     local world, leader = new { members = 5 }
     local near, out = leader % 5 + 1, (leader + 1) % 5 + 1
     local rest = world:others(leader, near)
@@ -122,7 +123,7 @@ describe("sim: members", function ()
     assert.equal(world:status(4).commit, world:status(away).commit)
   end)
 
-  it("asked for in the last moment are there before all is calm", function ()
+  it("added at the last moment have joined before the run settles", function ()
     local world, leader = new { members = 3, spares = 1 }
     local rest = world:others(leader)
     world:kill(4)
@@ -133,7 +134,7 @@ describe("sim: members", function ()
     assert.not_equal(leader, world:leader())
   end)
 
-  it("come and go during faults, and all that must hold holds", function ()
+  it("are added and removed during faults without a violation", function ()
     local done = 0
     for seed = 1, 10 do
       local result = sim.run(sim.mix(sim.profiles.members, { seed = seed }))
@@ -146,7 +147,7 @@ describe("sim: members", function ()
 end)
 
 describe("sim: leadership", function ()
-  it("goes to whom the operator names, and to anybody", function ()
+  it("moves to the requested member, or to any member", function ()
     local world, leader = new { members = 3 }
     local heir = leader % 3 + 1
     world:transfer(leader, heir)
@@ -158,7 +159,7 @@ describe("sim: leadership", function ()
     assert.equal(2, holds(world).orders_done)
   end)
 
-  it("goes to and fro, and who slept through it may vote late", function ()
+  it("moves back and forth, and a paused member may vote late", function ()
     local world, leader = new { members = 3 }
     local heir, asleep = leader % 3 + 1, (leader + 1) % 3 + 1
     world:pause(asleep)
@@ -173,7 +174,7 @@ describe("sim: leadership", function ()
     holds(world)
   end)
 
-  it("stays when the heir is dead, and writes go on", function ()
+  it("stays if the target is dead, and writes continue", function ()
     local world, leader = new { members = 3 }
     local heir = leader % 3 + 1
     world:kill(heir)

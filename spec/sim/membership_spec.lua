@@ -27,7 +27,7 @@ local function attack(one, nodes, spares)
 end
 
 describe("chaos: membership", function ()
-  it("takes votes and gives them back", function ()
+  it("demotes and promotes voters", function ()
     local sum = attack(nemesis.membership {}, 3, 0)
     -- Each of up to seven faults makes two configurations.
     assert.is_true(sum >= 8 * SEEDS, sum)
@@ -50,7 +50,7 @@ describe("chaos: membership", function ()
     assert.equal(2, gone)
   end)
 
-  it("holds while all else goes wrong", function ()
+  it("passes together with all other faults", function ()
     local sum = attack(nemesis.all {
       nemesis.everything { without = { "wipe", "disk" } },
       nemesis.membership { every = { "200ms", "2s" } },

@@ -38,7 +38,7 @@ describe("sim: the kept schedule of a known bug", function ()
     end
   end
 
-  it("stands on the page of all bugs, with what caught it", function ()
+  it("is listed in the manual with the check that caught it", function ()
     local file = assert(io.open "docs/bugs.md")
     local page = file:read "*a"
     file:close()
@@ -49,7 +49,7 @@ describe("sim: the kept schedule of a known bug", function ()
   end)
 
   if core.bugs[1] then -- only the build of scripts/bugs has bugs
-    it("is there for more than half of them, and is short", function ()
+    it("exists for more than half of the bugs, and is short", function ()
       assert.is_true(count * 2 >= #core.bugs)
       table.sort(rows)
       assert.is_true(rows[math.ceil(count / 2)] <= 5 and rows[count] <= 25)

@@ -114,7 +114,7 @@ local function fails(story, bug, check, seeds)
 end
 
 describe("the paper's stories", function()
-  it("are these", function()
+  it("match the list in this spec", function()
     local pipe, found = io.popen("ls " .. FOLDER), {}
     for line in pipe:lines() do
       found[#found + 1] = line:match "^(.*)%.lua$"
@@ -142,7 +142,7 @@ describe("the paper's stories", function()
   }
 
   for name, wanted in ordered.pairs(TAILS) do
-    it(name .. " writes what it says to who is cut off", function()
+    it(name .. " leaves the stated uncommitted entries", function()
       local result = load_story(name):run { seed = 1 }
       local tails = {}
       for _, log in ipairs(result.notes[#result.notes - wanted[1]].logs) do
@@ -154,7 +154,7 @@ describe("the paper's stories", function()
     end)
   end
 
-  it("figure_8 tells of x = 1: once committed, it is what is read", function()
+  it("figure_8 reads x = 1 once that write is committed", function()
     local text = source_of "figure_8":gsub('cluster:sleep "30ms" %-%- the le',
       'cluster:heal() cluster:settle()'
       .. ' assert(cluster:client():query { "get", "x" } == 1)'

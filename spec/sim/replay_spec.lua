@@ -43,7 +43,7 @@ describe("sim: a schedule replayed", function ()
     end)
   end
 
-  it("has orders for whoever leads then", function ()
+  it("sends admin requests to the leader at that time", function ()
     for seed = 1, 4 do
       local again = sim.replay({ nodes = 3, seed = seed,
         options = { duration_us = 1500000, clients = 0 }, schedule = {
@@ -56,7 +56,7 @@ describe("sim: a schedule replayed", function ()
     end
   end)
 
-  it("is another one when chance is drawn by another seed", function ()
+  it("differs if its random decisions use another seed", function ()
     local options = sim.mix(sim.profiles.crashes, { seed = 1, record = 1 })
     local schedule = sim.run(options).schedule
     local runs = {}
@@ -69,7 +69,7 @@ describe("sim: a schedule replayed", function ()
     assert.is_true(sim.replay(schedule).lost > 10 * runs[2].lost)
   end)
 
-  it("gives a failure again, where it was", function ()
+  it("reproduces a failure at the same point", function ()
     local options = sim.mix(sim.profiles.crashes,
       { seed = 2, memory_bytes = 300000, record = 1 })
     local failed = sim.run(options)
@@ -79,7 +79,7 @@ describe("sim: a schedule replayed", function ()
     same_run(failed, again, "a failed run")
   end)
 
-  it("has what a story did from outside", function ()
+  it("includes the actions of a scripted scenario", function ()
     local world = sim.new { seed = 3, members = 5, record = 1, loss = 20 }
     world:start_all()
     local leader = assert(world:await_leader())
@@ -157,7 +157,7 @@ describe("sim: a schedule replayed", function ()
     return table.concat(list, ", ")
   end
 
-  it("elects alike whatever was done before, if bits hang on the time",
+  it("elects independently of earlier events with bits_by_time",
     function ()
       assert.matches("%d", elections(1, 0))
       assert.equal(elections(1, 0), elections(1, 5))
@@ -182,7 +182,7 @@ describe("sim: a schedule replayed", function ()
     assert.equal(result.trace_hash, again.trace_hash)
   end)
 
-  it("is calm where nothing is listed", function ()
+  it("has no faults other than those listed", function ()
     local result = sim.replay { nodes = 3, seed = 1, schedule = {},
       options = { duration_us = 1000 * 1000, clients = 0 } }
     assert.is_true(result.ok)
@@ -218,7 +218,7 @@ describe("sim: a schedule replayed", function ()
       .disk_failures)
   end)
 
-  it("refuses what is no row, in one line", function ()
+  it("refuses an invalid row with a one-line error", function ()
     for text, row in pairs {
       ['expected a row such as { at = "1s", "crash", 1 }, got the number 7']
         = 7,

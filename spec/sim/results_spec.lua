@@ -29,7 +29,7 @@ describe("luaraft sim #once", function ()
     assert.equal(STORY, command:read "b.lua")
   end
 
-  it("--view without = takes no scenario for its page", function ()
+  it("--view without = does not treat the scenario as its output", function ()
     local code, out = command:sim "--view a.lua b.lua"
     assert.equal(0, code)
     assert.matches("^a.lua: 1 seed.*\n  page: a%-1.html\n.*b.lua: 1 seed.*"

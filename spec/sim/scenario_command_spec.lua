@@ -51,7 +51,7 @@ describe("luaraft sim #once", function()
     command:close()
   end)
 
-  it("sums up what held, with exit code 0", function()
+  it("summarises passing runs and exits with 0", function()
     local code, out, err = sim "holds.lua --seeds 1..10"
     assert.same({ 0, "" }, { code, err })
     assert.matches("^holds.lua: 10 seeds, %d+ events, [%d.]+ s simulated in"
@@ -172,7 +172,7 @@ describe("luaraft sim #once", function()
     assert.equal(one:match("^[%d\n]+"), two:match("^[%d\n]+"))
   end)
 
-  it("gives each process as much to do", function()
+  it("divides the seeds evenly among processes", function()
     local parts = require("raft.cli.sim.jobs").parts
     local function sizes(seeds, count, most)
       local list, from = {}, seeds.first
@@ -188,7 +188,7 @@ describe("luaraft sim #once", function()
     assert.same({ 1 }, sizes({ first = 7, last = 7 }, 3, 8))
   end)
 
-  it("goes by the gravest of several files", function()
+  it("exits with the worst result of several files", function()
     local code, out = sim "holds.lua fails.lua --seeds 1..40 --no-shrink"
     assert.equal(1, code)
     assert.matches("^holds.lua: 40 seeds", out)
@@ -201,7 +201,7 @@ describe("luaraft sim #once", function()
     assert.is_not_nil(with:find("stack traceback", 1, true))
   end)
 
-  it("refuses what is no scenario with code 2, in one line", function()
+  it("refuses an invalid scenario in one line, with code 2", function()
     for source, words in pairs {
       ["return {"] = "bad.lua:",
       ["return 7"] = "bad.lua: expected the file to return raft.scenario",
@@ -252,7 +252,7 @@ describe("luaraft sim #once", function()
     end
   end)
 
-  it("ends with code 3 where a world lacks what is needed", function()
+  it("exits with 3 if the runtime lacks a required feature", function()
     write("lacks.lua", 'return require "raft".scenario {'
       .. " run = function(cluster)\ncluster:upgrade(1) end }")
     local code, out = sim "lacks.lua"
@@ -296,7 +296,7 @@ describe("luaraft sim #once", function()
     assert.matches("\n +1000%.000 ms +NOTE it begins\n", out)
   end)
 
-  it("shows what all logs held where it failed, and that at last", function()
+  it("ends its output with all logs at the time of the failure", function()
     write("fails.lua", [[
       return require("raft").scenario { run = function(cluster)
         cluster:await_leader()
@@ -332,14 +332,14 @@ describe("luaraft sim #once", function()
     end
   end)
 
-  it("draws a page", function()
+  it("writes an HTML report", function()
     local code, out = sim "holds.lua --view=page.html"
     assert.equal(0, code)
     assert.matches("  page: page.html\n", out)
     assert.matches("^<!DOCTYPE html>", read "page.html")
   end)
 
-  it("records a schedule that is the same run", function()
+  it("records a schedule that reproduces the run", function()
     local code, out = sim "holds.lua --seed 4 --record again.lua"
     assert.equal(0, code)
     local _, replayed = sim "again.lua"
@@ -347,7 +347,7 @@ describe("luaraft sim #once", function()
     assert.matches("crashes 1", replayed)
   end)
 
-  it("makes a failure smaller, into a file that fails alike", function()
+  it("shrinks a failure into a file that fails the same way", function()
     local code, out = sim "tight.lua"
     assert.equal(1, code)
     local path = out:match("  made smaller: (%S+), %d+ rows of %d+, in %d+"

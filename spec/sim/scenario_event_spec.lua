@@ -7,7 +7,7 @@ local raft = require("raft")
 local tell = require("spec.storyteller").tell
 
 describe("scenario: operators", function()
-  it("have the leader hand over, to one or to anyone", function()
+  it("transfer leadership to a given member or to any member", function()
     tell(function(cluster)
       assert(select(2, cluster:transfer(1)) == "there is no leader")
       local leader = cluster:await_leader()
@@ -87,7 +87,7 @@ describe("scenario: operators", function()
     end)
   end)
 
-  it("are told of members that cannot be", function()
+  it("get an error for invalid members", function()
     for _, call in ipairs {
       function(cluster) cluster:snapshot(4) end,
       function(cluster) cluster:transfer(4) end,
@@ -100,7 +100,7 @@ describe("scenario: operators", function()
     end
   end)
 
-  it("are told of arguments that mean nothing", function()
+  it("get an error for invalid arguments", function()
     for most, call in ipairs {
       function(cluster) cluster:snapshot(1, 2) end,
       function(cluster) cluster:cut(1, 2, 3) end,
@@ -113,7 +113,7 @@ describe("scenario: operators", function()
     end
   end)
 
-  it("are told of a machine that takes no snapshots", function()
+  it("get an error for a machine without snapshots", function()
     local bare = "spec/real/machines/bare.lua"
     local idle = { client = function() end }
     for _, given in ipairs {
@@ -133,7 +133,7 @@ describe("scenario: operators", function()
         without = { "snapshot" } } }:run { seed = 1 }.ok)
   end)
 
-  it("are a nemesis that takes snapshots", function()
+  it("can take snapshots as a nemesis", function()
     local result = raft.scenario {
       workload = raft.workload.register {}, duration = "5s",
       nemesis = raft.nemesis.snapshot { every = "300ms" },
@@ -142,7 +142,7 @@ describe("scenario: operators", function()
     assert.is_true(result.snapshots_taken > 5)
   end)
 
-  it("are a nemesis too", function()
+  it("can act as a nemesis", function()
     local result = raft.scenario {
       workload = raft.workload.register {}, duration = "5s",
       nemesis = raft.nemesis.transfer { every = "300ms" },
@@ -153,7 +153,7 @@ describe("scenario: operators", function()
 end)
 
 describe("scenario: events and notes", function()
-  it("wait for what comes next, of anyone or of one", function()
+  it("wait for the next event of any member or a given member", function()
     tell(function(cluster)
       local line, leader = cluster:await "raft.role.*to=leader"
       assert(leader == cluster:leader())
@@ -170,7 +170,7 @@ describe("scenario: events and notes", function()
     end)
   end)
 
-  it("do not find what is past, and say what they waited for", function()
+  it("ignore past events, and name the awaited event on timeout", function()
     local result = raft.scenario { run = function(cluster)
       cluster:await("to=leader", cluster:await_leader(), "500ms")
     end }:run { seed = 1 }
@@ -194,7 +194,7 @@ describe("scenario: events and notes", function()
     end }:run { seed = 1, keep_traces = 100 }.ok)
   end)
 
-  it("are refused where they cannot be meant", function()
+  it("refuse invalid arguments", function()
     for words, call in pairs {
       ["cluster:await: expected a pattern"] = function(cluster)
         cluster:await(1)
@@ -214,7 +214,7 @@ describe("scenario: events and notes", function()
     end
   end)
 
-  it("come after a time by chance, between two", function()
+  it("can follow a random delay between two bounds", function()
     local function slept(seed)
       local times = {}
       local result = raft.scenario { run = function(cluster)
@@ -237,7 +237,7 @@ describe("scenario: events and notes", function()
     assert.is_true(times[9] > 2 * times[1])
   end)
 
-  it("have what all logs hold at a note, and who is down", function()
+  it("record all logs and the stopped members at each note", function()
     local result = raft.scenario { run = function(cluster)
       local client, leader = cluster:client(), cluster:await_leader()
       client:propose { "set", "x", 1 }
@@ -258,7 +258,7 @@ describe("scenario: events and notes", function()
     assert(result.ok, result.violation and result.violation.text)
   end)
 
-  it("leave notes with the result, and nothing in the run", function()
+  it("add notes to the result without affecting the run", function()
     local function run(note)
       return raft.scenario { run = function(cluster)
         cluster:await_leader()

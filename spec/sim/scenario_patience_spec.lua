@@ -10,7 +10,7 @@ local LONG = ": more than 0.2 s of computing without waiting for anything: a"
   .. " call without end?\n"
 local ENDLESS = '("a"):rep(200000):find(".-.-.-.-b")'
 
-describe("luaraft, when a call never comes back #once", function()
+describe("luaraft, when a call hangs #once", function()
   local command
 
   setup(function()
@@ -44,7 +44,7 @@ describe("luaraft, when a call never comes back #once", function()
     end) .. " " .. words)
   end
 
-  it("says which call of a run, its seed and how to replay it", function()
+  it("reports the call, the seed and how to replay it", function()
     local code, out, err = luaraft "sim run.lua --seeds 1..20"
     local seed = out:match "seed (%d+)"
     assert.same({ 1, "" }, { code, err })
@@ -55,27 +55,27 @@ describe("luaraft, when a call never comes back #once", function()
     assert.equal(out, same:sub(1, #out))
   end)
 
-  it("says it of a file that is loaded, as of one that cannot be", function()
+  it("reports a hang during loading as a load error", function()
     for _, name in ipairs { "sim", "chaos" } do
       assert.same({ 2, "", "luaraft " .. name .. ": load.lua:2" .. LONG },
         { luaraft(name .. " load.lua") })
     end
   end)
 
-  it("says it of a machine in the simulator", function()
+  it("reports a hang in a simulated machine", function()
     local code, out = luaraft "sim uses.lua"
     assert.equal(1, code)
     assert.equal("uses.lua: seed 1: scenario: machine.lua:2" .. LONG,
       out:match "^[^\n]*\n")
   end)
 
-  it("says it of a run on real processes", function()
+  it("reports a hang in a run on real processes", function()
     local code, out = luaraft "chaos run.lua --seed 1"
     assert.equal(1, code)
     assert.equal("run.lua: seed 1: scenario: run.lua:5" .. LONG, out)
   end)
 
-  it("says it of a model", function()
+  it("reports a hang in a model", function()
     assert.same({ 2, "", "luaraft check: model.lua:2" .. LONG },
       { luaraft "check h.jsonl --model model.lua" })
   end)

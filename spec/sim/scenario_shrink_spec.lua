@@ -151,8 +151,7 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     assert.matches('op = { f = "transfer", key = 1, value = {', text, 1, true)
   end)
 
-  it("a history without an order, with a workload of the user's own",
-  function()
+  it("a non-linearizable history of a custom workload", function()
     local name, small, rows = shrunk "own.lua"
     assert.equal("linearizable", name)
     assert.is_true(rows <= 12, rows)
@@ -161,7 +160,7 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     assert.matches('saw = "value"', command:read(small), 1, true)
   end)
 
-  it("holds as soon as the machine is right", function()
+  it("disappears once the machine is fixed", function()
     local _, small = shrunk "bank.lua"
     command:write("loses.lua", (BANK:gsub("self.count < 7", "true")))
     local code, out = command:sim(small)
@@ -169,7 +168,8 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     assert.equal(0, code, out)
   end)
 
-  it("a story: what it does stays, and chance gets less", function()
+  it("a scripted scenario keeps its actions, with fewer random faults",
+      function()
     local name, small, rows, before = shrunk "story.lua"
     assert.equal("scenario", name)
     assert.is_true(rows <= 25 and before > 2 * rows, rows .. " of " .. before)
@@ -177,7 +177,8 @@ describe("luaraft sim: a failure that only Lua sees #once", function()
     assert.matches("live = true", command:read(small))
   end)
 
-  it("a judge of what no call tells: less time, fewer clients", function()
+  it("a check that calls cannot replay gets less time and fewer clients",
+      function()
     local name, small, rows = shrunk "lies.lua"
     assert.same({ "workload", 0 }, { name, rows })
     assert.matches("too much was done", fails_alike(small, name))

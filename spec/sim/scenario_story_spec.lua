@@ -53,7 +53,7 @@ describe("scenario: a story", function()
 end)
 
 describe("scenario: clients", function()
-  it("give the four values on try", function()
+  it("return four values from try", function()
     tell(function(cluster)
       local client = cluster:client { deadline = "200ms" }
       cluster:await_leader()
@@ -81,7 +81,7 @@ describe("scenario: clients", function()
     end)
   end)
 
-  it("of one member ask it first, and pinned no other", function()
+  it("ask their own member first, and no other if pinned", function()
     tell(function(cluster)
       local leader = cluster:await_leader()
       local other = cluster:others(leader)[1]
@@ -95,7 +95,7 @@ describe("scenario: clients", function()
     end)
   end)
 
-  it("may be told of an old state, and want one that is no older", function()
+  it("may read stale state, and can limit its age", function()
     tell(function(cluster)
       local leader, client = cluster:await_leader(), cluster:client()
       client:propose { "set", "x", 1 }
@@ -119,7 +119,7 @@ describe("scenario: clients", function()
     end)
   end)
 
-  it("want no bound of what is never old", function()
+  it("refuse an age limit for reads that are never stale", function()
     for _, row in ipairs {
       { { read = "linear", max_age = "1s" },
         'option max_age: expected read = "stale" with it' },
@@ -206,7 +206,7 @@ describe("scenario: the network", function()
     end)
   end)
 
-  it("loses, delays, doubles, and is calm again", function()
+  it("loses, delays and duplicates messages, and then heals", function()
     local result = tell(function(cluster)
       cluster:network { loss = "5%", duplicate = "5%", reorder = 50,
         corrupt = "0.5%", reorder_by = "20ms", delay = { "1ms", "4ms" } }
@@ -329,7 +329,7 @@ describe("scenario: processes", function()
 end)
 
 describe("scenario: after the faults", function()
-  it("all must be well, without being asked for", function()
+  it("the final checks run automatically", function()
     local result = raft.scenario { run = function(cluster)
       cluster:partition({ 1 }, { 2 }, { 3 })
       cluster:crash(1)
@@ -338,13 +338,13 @@ describe("scenario: after the faults", function()
     assert.is_true(result.committed > 1)
   end)
 
-  it("a violation of the engine's checks goes before any word", function()
+  it("an engine violation takes precedence over other errors", function()
     local result = raft.scenario { options = { settle_us = 1 },
       run = function() end }:run { seed = 1 }
     assert.equal("liveness", result.violation.name)
   end)
 
-  it("nothing of the run is held, or many seeds would fill the memory",
+  it("the run's memory is released",
     function()
       local held = setmetatable({}, { __mode = "k" })
       raft.scenario { run = function(cluster)

@@ -53,7 +53,7 @@ describe("luaraft sim: progress", function()
     os.remove(path)
   end)
 
-  it("says seeds, their rate, failures and faults, and goes in the end",
+  it("shows seeds, rate, failures and faults, and is erased at the end",
   function()
     local told, is_shown = {}, false
     local code = run(function(text)
@@ -80,7 +80,7 @@ describe("luaraft sim: progress", function()
     assert.matches("1 failure,", last)
   end)
 
-  it("is not missed where nobody looks", function()
+  it("is omitted without a terminal", function()
     local code, _, err = run(nil, "--seeds", "1..3")
     assert.same({ 0, "" }, { code, err })
   end)
@@ -112,8 +112,7 @@ describe("luaraft sim: what is shown #once", function()
     assert.is_nil((piped .. err):find("[\r\27]"))
   end)
 
-  it("why no order explains a history, small, and its operations marked",
-  function()
+  it("a small counterexample, with its operations marked", function()
     local code, out = command:sim "wrong.lua --no-shrink --view=w.html"
     assert.equal(1, code)
     assert.matches("no order of %d operations? explains what was seen", out)
@@ -143,7 +142,7 @@ describe("luaraft sim: what is shown #once", function()
     assert.is_nil(out:find("nemeses", 1, true))
   end)
 
-  it("the history, in the form that its name says", function()
+  it("the history, in the format that its file name implies", function()
     local _, jsonl = command:sim "wrong.lua --no-shrink --history h.jsonl"
     assert.matches("\n  history: h.jsonl\n", jsonl)
     command:sim "wrong.lua --no-shrink --history h.edn"
@@ -184,7 +183,7 @@ return require "raft".scenario { options = { heartbeat_us = 1000 },
     assert.matches('"violation":{', command:read "long.html", 1, true)
   end)
 
-  it("two runs that differ, where they do", function()
+  it("the point at which two runs differ", function()
     local code, out = command:sim "wrong.lua --seeds 1..1 --twice --no-shrink"
     assert.equal(1, code)
     assert.matches("^wrong.lua: seed 1: linearizable", out)
@@ -227,8 +226,7 @@ end }
 end)
 
 describe("luaraft sim: an interrupt", function()
-  it("ends it with 3 and one line, whatever runs, and no process stays",
-  function()
+  it("exits with 3 and one line, and leaves no process", function()
     local command = sim_command.open()
     local own = command.folder:match("[^/]+$") .. ".lua" -- a unique name
     command:write(own, HOLDS)

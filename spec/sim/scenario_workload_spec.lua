@@ -72,7 +72,7 @@ describe("scenario: workload and nemesis", function()
     end
   end)
 
-  it("fail when the history has no order that explains it", function()
+  it("fail when the history is not linearizable", function()
     local reads = 0
     local result = raft.scenario { duration = "2s",
       workload = register(function(_, value)
@@ -132,8 +132,7 @@ describe("scenario: workload and nemesis", function()
     assert.is_nil(result.violation)
   end)
 
-  it("end the faults first, so that what is under way can end well",
-  function()
+  it("end the faults first, so that pending calls can succeed", function()
     local workload = register()
     local result = raft.scenario { duration = "2s", workload = workload,
       nemesis = { run = function(_, cluster)
@@ -166,14 +165,14 @@ describe("scenario: determinism", function()
       workload = register(), nemesis = crashes {} }:run { seed = seed }
   end
 
-  it("gives one seed one run, and another another", function()
+  it("gives equal runs for one seed, and different runs for two", function()
     local one, two = everything(1), everything(1)
     assert.equal(one.trace_hash, two.trace_hash)
     assert.same(one.history:events(), two.history:events())
     assert.are_not.equal(one.trace_hash, everything(2).trace_hash)
   end)
 
-  it("does not depend on what is kept to look at", function()
+  it("does not depend on which records are kept", function()
     local function story(keep)
       return raft.scenario { run = function(cluster)
         cluster:client():propose { "set", "x", 1 }

@@ -20,7 +20,7 @@ local function unknown(row)
 end
 
 describe("schedule: a row", function ()
-  it("may be of every action that the simulator has", function ()
+  it("can express every action of the simulator", function ()
     local count = 0
     for word in source("bindings/sim/action.c"):gmatch(
       '%[SIM_ACTION_[%u_]+%] = { "([%l_]+)"') do
@@ -31,7 +31,7 @@ describe("schedule: a row", function ()
     assert.is_not_nil(unknown { at = 0, "stumble" })
   end)
 
-  it("may be of every choice, about every matter", function ()
+  it("can express every random decision and subject", function ()
     local text = source("core/sim/schedule/decision.h")
     local choices, matters = 0, 0
     for word in text:gmatch('X%([%u_]+, "([%l_]+)", "') do

@@ -130,7 +130,7 @@ end
 describe("sim: seeds", function ()
   local first = helper.seed * 100000 - 99999
   for _, name in ipairs(sim.profiles.names) do
-    it(("of %s hold every invariant, and end in peace"):format(name),
+    it(("of %s hold every invariant, and then settle"):format(name),
     function ()
       local count = COUNTS[name][helper.full and 2 or 1]
       print(("seed=%d … %d"):format(first, first + count - 1))

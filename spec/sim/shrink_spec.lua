@@ -32,7 +32,7 @@ local function has(schedule, wanted)
 end
 
 describe("shrink", function ()
-  it("leaves what a failure needs and no more, wherever it stands", function ()
+  it("keeps exactly the rows that the failure needs", function ()
     helper.check(40, function (random)
       local needed = {}
       for i = 1, random:integer(1, 6) do
@@ -85,7 +85,7 @@ describe("shrink", function ()
     assert.equal(4, crash[2]) -- the original schedule is unchanged
   end)
 
-  it("renumbers them in every action that names some", function ()
+  it("renumbers the members in every action", function ()
     local best = shrink.run({ nodes = 4, seed = 1, options = {
       duration_us = 1000000, settle_us = 0, clients = 0 }, schedule = {
         { at = 1000, "slow_link", { 1, 4 }, { 3 }, 900 },
@@ -136,7 +136,7 @@ describe("shrink", function ()
     assert.is_true(best.schedule[3].by < 20000)
   end)
 
-  it("takes what a run recorded for the run", function ()
+  it("continues with the schedule that a run recorded", function ()
     local recorded
     local best = shrink.run({ nodes = 1, seed = 1, options = {},
       schedule = { { "drop", "vote", nth = 1 }, { "drop", "vote", nth = 2 } } },
@@ -151,7 +151,7 @@ describe("shrink", function ()
     assert.equal(recorded, best)
   end)
 
-  it("ends when its runs are used up, with what it has", function ()
+  it("returns its best result when its run budget is used up", function ()
     local runs = 0
     local schedule = schedule_of(helper.random(1), 300, {})
     local best, info = shrink.run(schedule, function (candidate)
@@ -199,7 +199,7 @@ describe("shrink", function ()
       #candidate.schedule
   end
 
-  it("draws chance anew in a part of the time", function ()
+  it("retries part of the run with fresh random decisions", function ()
     local by_time
     local best, info = shrink.run(chaotic(), function (candidate)
       local name, made, count = draw(candidate)
@@ -214,7 +214,7 @@ describe("shrink", function ()
     assert.equal(1, by_time)
   end)
 
-  it("looks at parts of the time again when much is left", function ()
+  it("revisits time ranges while the schedule is still large", function ()
     local rows = {}
     for i = 1, 40 do
       rows[i] = { at = i * 20000, "invoke", 1, "write", { "set", "x", i } }
@@ -230,7 +230,7 @@ describe("shrink", function ()
     assert.equal(3, #best.schedule)
   end)
 
-  it("draws chance anew with fewer actions, where no part will do",
+  it("tries fresh decisions with fewer actions if no time range works",
     function ()
       local best, info = shrink.run(chaotic(10), function (candidate)
         local name, made, count = draw(candidate)
@@ -241,7 +241,7 @@ describe("shrink", function ()
       assert.is_true(info.runs < 10000)
     end)
 
-  it("clears the weather up, one chance after the other, while it may",
+  it("switches off fault rates one by one while the failure remains",
     function ()
       local seen = {}
       local best = shrink.run(chaotic(10), function (candidate)
@@ -259,7 +259,7 @@ describe("shrink", function ()
 
   -- Models a membership change that must come just before a leader's first
   -- commit. Removing any message shifts that moment.
-  it("looks for the moment of some actions anew, without the rest", function ()
+  it("searches for new times for some actions, dropping the rest", function ()
     local whole = schedule_of(helper.random(1), 3000, {})
     for i = 1, 300 do
       table.insert(whole.schedule, { at = i * 9000, "invoke", 1, "read", "x" })
@@ -298,7 +298,7 @@ describe("shrink", function ()
     assert.equal(2, best.options.spares)
   end)
 
-  it("takes no run that fails alike and has become longer", function ()
+  it("rejects a longer run with the same failure", function ()
     local rows = { { "drop", "vote", nth = 1 }, { "drop", "vote", nth = 2 } }
     local function longer()
       return { nodes = 1, seed = 1, options = {}, schedule = { rows[1],
@@ -314,7 +314,7 @@ describe("shrink", function ()
     assert.equal(2, #best.schedule)
   end)
 
-  it("has snapshots and full segments sooner, so that less has to be written",
+  it("lowers snapshot and segment sizes so that fewer writes are needed",
     function ()
       for limit, least in pairs { snapshot_bytes = 128,
                                   segment_bytes = 2048 } do
@@ -344,7 +344,7 @@ describe("shrink", function ()
     assert.is_true(#best.schedule > 3)
   end)
 
-  it("gives the same for the same", function ()
+  it("is deterministic", function ()
     local function once()
       local order = {}
       shrink.run(schedule_of(helper.random(4), 60, {}), function (candidate)

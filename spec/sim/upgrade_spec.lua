@@ -98,7 +98,7 @@ describe("sim: an upgrade", function ()
     end
   end)
 
-  it("is no stall, however long it takes", function ()
+  it("does not count as a stall, however long it takes", function ()
     open()
     local term = world:status(leader).term
     assert_refused(".* timeout", "endless", "beside", 15000 * MS)

@@ -26,7 +26,7 @@ local function agreed(world, members)
   return count
 end
 
-describe("sim: builds of different age", function ()
+describe("sim: mixed builds", function ()
   -- The seed determines which members and spares start as the older build.
   local function run_seeds(older)
     local sums = { agreements = 0, judged = 0, follower_done = 0 }
@@ -50,8 +50,8 @@ describe("sim: builds of different age", function ()
     assert.equal(SEEDS, sums.follower_done)
   end)
 
-  it("hold when one that is added later lacks what is on by then: it is "
-    .. "refused, until it runs a newer build", function ()
+  it("refuse a new member that lacks an enabled feature until it upgrades",
+    function ()
       local spares = 2 ^ 4 + 2 ^ 5 + 2 ^ 6 + 2 ^ 7 + 2 ^ 8 + 2 ^ 9
       local sums = run_seeds(function () return spares end)
       assert.is_true(sums.agreements * 2 > SEEDS,
@@ -59,7 +59,7 @@ describe("sim: builds of different age", function ()
       assert.is_true(sums.judged > 0)
     end)
 
-  it("agree on nothing while one of the older ones lives, and then at once",
+  it("enable features as soon as the last older build is gone",
     function ()
       local world = sim.new { members = 3, seed = 7, features = NEW,
         older = 2 ^ 2 }

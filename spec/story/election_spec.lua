@@ -6,7 +6,7 @@
 local story = require("spec.story.story")
 
 describe("story: a first election #recorded", function()
-  it("asks who would vote, then who votes, then leads with a no-op",
+  it("has a pre-vote, then a vote, then the leader's no-op",
     function()
       local world = story.begin { seed = 1, members = 3 }
       story.told(world, "^raft%.", [[

@@ -15,7 +15,7 @@ local function bucket_of(took)
 end
 
 describe("raft_durations: add", function ()
-  it("counts a bound in its own bucket, what is above in the next one",
+  it("treats the upper bound of a bucket as inclusive",
     function ()
       for power = 0, 22 do
         local counts = probe.durations(2 ^ power, 2 ^ power + 1)

@@ -3,7 +3,7 @@ local helper = require "spec.helper"
 local probe = require "raft.probe"
 
 describe("raft_arena", function ()
-  it("counts what is live, and the most that ever was", function ()
+  it("counts live bytes and their peak", function ()
     local store = probe.store()
     assert.same({ bytes = 0, peak = 0, calls = 0 }, store:memory())
     assert.equal("ok", store:append(("x"):rep(1000)))
@@ -48,7 +48,7 @@ describe("raft_arena", function ()
 end)
 
 describe("raft_buffer", function ()
-  it("is a string that grows and is eaten from the front", function ()
+  it("grows at the end and is consumed from the front", function ()
     helper.check(200, function (random)
       local store, twin = probe.store(), ""
       for _ = 1, random:integer(0, 30) do
@@ -86,7 +86,7 @@ describe("raft_buffer", function ()
 end)
 
 describe("raft_chunk", function ()
-  it("never gives a cut out twice while its slice lives", function ()
+  it("never reuses bytes while their slice is alive", function ()
     helper.check(100, function (random)
       local store, twin = probe.store(), {}
       for _ = 1, random:integer(1, 60) do
@@ -122,7 +122,7 @@ describe("raft_chunk", function ()
     end)
   end)
 
-  it("takes an allocation per block, not per cut", function ()
+  it("allocates once per block, not per slice", function ()
     local store = probe.store()
     for i = 1, 1000 do
       store:cut(1 + i % 64, ("x"):rep(100))
@@ -132,7 +132,7 @@ describe("raft_chunk", function ()
     assert.is_true(store:memory().calls <= 1000 * 100 / 16384 + 2)
   end)
 
-  it("cuts a block anew when nobody else owns it", function ()
+  it("reuses a block that has no other owner", function ()
     local store = probe.store()
     for _ = 1, 5000 do
       store:cut(1, ("x"):rep(100))

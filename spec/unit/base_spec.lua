@@ -48,7 +48,8 @@ describe("raft_error_name", function ()
 end)
 
 describe("raft_fail", function ()
-  it("explains, cuts what is too long, and gives the code back", function ()
+  it("stores a message, truncated if necessary, and returns the code",
+      function ()
     local text, code = probe.error_detail("segment 7")
     assert.equal("<segment 7>", text)
     assert.equal(probe.error_of_name("corrupt"), code)

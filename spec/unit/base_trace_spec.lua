@@ -28,7 +28,7 @@ local function code_of(name)
 end
 
 describe("raft_trace_text", function ()
-  it("says each kind of field in words", function ()
+  it("formats each kind of field as text", function ()
     assert.equal('raft.role from=candidate to=leader leader=2 '
       .. 'reason="a majority voted"', probe.trace_text(
       record("raft.role", 3, 4, 2, reason_of "a majority voted")))
@@ -45,7 +45,7 @@ describe("raft_trace_text", function ()
       probe.trace_text(record("wal.disk", code_of "disk_full", 9)))
   end)
 
-  it("names roles and messages as ring 0 does", function ()
+  it("names roles and messages as the engine does", function ()
     -- These names come from the bindings, which assert that they match raft.h.
     local roles = { "follower", "pre_candidate", "candidate", "leader" }
     for number, role in ipairs(roles) do
@@ -144,7 +144,7 @@ describe("raft_trace_hash", function ()
   end)
 end)
 
-describe("raft_trace under memory that ends", function ()
+describe("raft_trace when memory runs out", function ()
   it("leaves the buffer as it was, at every allocation", function ()
     local trace = record("raft.role", 3, 4, 2, reason_of "a majority voted")
     local n, failures = 0, 0

@@ -35,7 +35,7 @@ describe("recorded histories", function ()
     agree(FIXTURES, { partition = false, counterexample = false })
   end)
 
-  it("have a model that is told by their words", function ()
+  it("have their model inferred from their operations", function ()
     assert.equal("cas-register",
       history.read(FIXTURES .. "/etcd_002.log").model)
     assert.equal("kv", history.read(FIXTURES .. "/c10-ok.txt").model)

@@ -42,7 +42,7 @@ local function busy(count)
 end
 
 describe("core/check: orders", function ()
-  it("tells an order that explains", function ()
+  it("returns a valid linearization", function ()
     local one = search({ { "write", "a" }, { "read", "a" }, { "read", "" } },
       { 1, 2, 3, -3, -2, -1 })
     assert.equal("linearizable", one:run(100))
@@ -53,7 +53,7 @@ describe("core/check: orders", function ()
     assert.is_nil(blocked)
   end)
 
-  it("tells how far it came, and whose return nothing passes", function ()
+  it("reports its progress and the operation that blocks it", function ()
     local one = search({ { "write", "a" }, { "read", "a" }, { "read", "b" },
       { "write", "c" } }, { 1, -1, 2, -2, 3, -3, 4, -4 })
     assert.equal("not", one:run(100))
@@ -62,14 +62,14 @@ describe("core/check: orders", function ()
     assert.equal(3, blocked)
   end)
 
-  it("keeps to the order of what did not overlap", function ()
+  it("preserves the order of non-overlapping operations", function ()
     assert.equal("not", search({ { "write", "a" }, { "write", "b" },
       { "read", "a" } }, { 1, -1, 2, -2, 3, -3 }):run(100))
     assert.equal("linearizable", search({ { "write", "a" }, { "write", "b" },
       { "read", "a" } }, { 1, 2, -1, -2, 3, -3 }):run(100))
   end)
 
-  it("lets what never returns happen late, or never", function ()
+  it("lets an unfinished operation take effect late or never", function ()
     local rows = { { "write", "a" }, { "read", "" }, { "read", "a" } }
     assert.equal("linearizable", search(rows, { 1, 2, -2 }):run(100))
     assert.equal("linearizable", search(rows, { 1, 2, -2, 3, -3 }):run(100))
@@ -101,7 +101,7 @@ describe("core/check: limits", function ()
     assert.equal("memory", result.reason)
   end)
 
-  it("goes on where its budget ended", function ()
+  it("resumes after its budget is exhausted", function ()
     local one = search({ { "write", "a" }, { "read", "a" } },
       { 1, -1, 2, -2 })
     assert.equal("running", one:run(1))
@@ -138,7 +138,7 @@ describe("core/check: limits", function ()
 end)
 
 describe("core/check: misuse", function ()
-  it("refuses events that are no history", function ()
+  it("refuses events that are not a valid history", function ()
     local rows = { { "write", "a" } }
     for _, events in ipairs { { -1 }, { 1, 1 }, { 1, -1, -1 }, { 2 }, { 0 },
                               { "x" } } do
@@ -162,7 +162,7 @@ describe("core/check: misuse", function ()
 end)
 
 describe("core/check: reductions", function ()
-  it("takes states that nobody can tell apart for one", function ()
+  it("merges indistinguishable states", function ()
     local h = history.new { model = "kv" }
     local numbers = {}
     for i = 1, 9 do
@@ -195,7 +195,7 @@ describe("core/check: reductions", function ()
       assert.is_true(result.states < 400)
     end)
 
-  it("adds in one order when nobody looks", function ()
+  it("tries only one order of additions that no read observes", function ()
     local h = history.new { model = "counter" }
     local numbers = {}
     for i = 1, 12 do
@@ -210,7 +210,7 @@ describe("core/check: reductions", function ()
     assert.is_true(result.states < 20) -- far fewer than the 2^12 subsets
   end)
 
-  it("uses that of two equal operations which returns first", function ()
+  it("tries the earlier-returning of two equal operations", function ()
     -- 1 was written twice: before 2, and once more after it.
     assert.equal("linearizable", search({ { "write", "1" }, { "write", "1" },
       { "write", "2" }, { "read", "1" }, { "read", "2" }, { "read", "1" } },

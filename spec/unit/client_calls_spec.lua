@@ -38,7 +38,7 @@ describe("client: calls", function ()
     assert.same({}, world:did())
   end)
 
-  it("are not sent after it either when time was not told", function ()
+  it("are not sent after their deadline even if no timer has fired", function ()
     local world = new {}
     world.client:query(encode "q", "linear", 400000)
     local endpoint = world:did_one "connect"
@@ -49,7 +49,7 @@ describe("client: calls", function ()
     assert.equal("unreachable", world:completed_one().code)
   end)
 
-  it("may be given up while another is told its end", function ()
+  it("can be cancelled from another call's completion", function ()
     local world = ready()
     world.client:propose(encode "x", 200000)
     world.client:propose(encode "y", 200000)
@@ -78,7 +78,7 @@ describe("client: calls", function ()
     assert.same({}, world:completed())
   end)
 
-  it("are not taken for others that had or have their slot", function ()
+  it("are not confused with other calls that use the same slot", function ()
     local SLOTS = 1025 -- CLIENT_SLOTS
     local world, endpoint = ready()
     world.client:query(encode "slow", "linear")
@@ -101,7 +101,7 @@ describe("client: calls", function ()
     assert.equal("slow", world:completed_one().result)
   end)
 
-  it("are told the machine's message when it failed", function ()
+  it("receive the error message of the machine", function ()
     local world, endpoint = ready()
     world.client:propose(encode "x")
     local _, request = world:did_one "send"
@@ -154,7 +154,7 @@ describe("client: calls", function ()
       assert.equal(0, select(2, other.client:memory()))
     end)
 
-  it("made by one that ends with the client are refused", function ()
+  it("are refused from a completion while the client closes", function ()
     local world = ready()
     world.client:propose(encode "x")
     world.client:call_again()
@@ -212,7 +212,7 @@ describe("client: calls", function ()
     assert.equal(held, world.client:held())
   end)
 
-  it("take no allocation each", function ()
+  it("need no allocation per call", function ()
     local world, endpoint = ready()
     local function burst(times)
       for _ = 1, times do

@@ -80,7 +80,7 @@ describe("client: failure", function ()
       end
     end)
 
-  it("says when to come again when members are overloaded", function ()
+  it("says when to retry if members are overloaded", function ()
     local world = ready()
     world.client:propose(encode "x")
     local done = all_refuse(world, "overloaded", { retry_ms = 70 })
@@ -96,7 +96,8 @@ describe("client: failure", function ()
     assert.same({ "overloaded", 70000 }, { done.code, done.retry_us })
   end)
 
-  it("is in doubt of a proposal that one try of may be applied", function ()
+  it("is unknown for a proposal if any attempt may have been applied",
+      function ()
     local world = ready()
     world.client:propose(encode "x")
     local silent = true
@@ -138,7 +139,7 @@ describe("client: failure", function ()
       end)
   end
 
-  it("is never in doubt of a question", function ()
+  it("is never unknown for a query", function ()
     local function sent()
       local world, endpoint = ready { addresses = { "a:1" } }
       world.client:query(encode "q", "linear", 5e4)
@@ -159,7 +160,7 @@ describe("client: failure", function ()
     assert.equal("closed", world:completed_one().code)
   end)
 
-  it("says what was so last, not what was so before", function ()
+  it("reports the latest cause, not an earlier one", function ()
     local world = new { addresses = { "a:1" } }
     local function silence(told)
       world.client:query(encode "q", "linear", 5e4)
@@ -185,7 +186,7 @@ describe("client: failure", function ()
     silence "a:1: no response"
   end)
 
-  it("says that nobody is reached when those who refused are gone",
+  it("reports no connection once the refusing members are gone",
     function ()
       local world, endpoint = ready { addresses = { "a:1" } }
       world.client:query(encode "q", "linear", 5e5)
@@ -200,7 +201,7 @@ describe("client: failure", function ()
       assert.equal("unreachable", done.code)
     end)
 
-  it("of one endpoint speaks of that one only", function ()
+  it("of a call to one endpoint mentions only that endpoint", function ()
     local world = new { addresses = { "a:1", "b:1" } }
     world.client:ask(1, "status", encode {})
     world:did_one "connect"

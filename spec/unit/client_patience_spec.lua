@@ -24,7 +24,7 @@ local function attempts(world, ms)
   return times
 end
 
-describe("client: patience", function()
+describe("client: timeouts", function()
   it("waits for the response while keep-alives arrive", function()
     for _, seconds in ipairs { 0.5, 2, 30 } do
       local world, endpoint = World.ready()

@@ -32,7 +32,7 @@ describe("client: retry", function ()
     assert.same({ "ok", "done", 9 }, { done.code, done.result, done.leader })
   end)
 
-  it("does not hurry back to a member that names itself", function ()
+  it("pauses before retrying a member that names itself as leader", function ()
     local world, endpoint = ready()
     world.client:propose(encode "x")
     local _, request = world:did_one "send"
@@ -43,7 +43,7 @@ describe("client: retry", function ()
     assert.not_equal(endpoint, (world:did_one "connect"))
   end)
 
-  it("prefers who failed less", function ()
+  it("prefers the member with fewer failures", function ()
     local world = new { addresses = { "a:1", "b:1" } }
     world.client:query(encode "q", "linear", 60e6)
     local good = world:did_one "connect"
@@ -70,7 +70,7 @@ describe("client: retry", function ()
     assert.same({ "connect", good }, { did[1][1], did[1][2] })
   end)
 
-  it("asks the next one when nobody is named", function ()
+  it("tries the next member if there is no leader hint", function ()
     local world, endpoint = ready()
     world.client:propose(encode "x")
     local _, request = world:did_one "send"
@@ -80,7 +80,7 @@ describe("client: retry", function ()
     assert.not_equal(endpoint, (world:did_one "connect"))
   end)
 
-  it("comes again not before it was told, and not with all others",
+  it("waits for the requested delay, plus jitter",
     function ()
       local times = {}
       for seed = 1, 20 do
@@ -142,7 +142,7 @@ describe("client: retry", function ()
     end
   end
 
-  it("asks each in turn, though one names an old leader again and again",
+  it("tries all members despite repeated hints at an old leader",
     function ()
       for seed = 1, 10 do
         assert.is_true(finds_leader(seed,
@@ -150,7 +150,7 @@ describe("client: retry", function ()
       end
     end)
 
-  it("asks each in turn, though two that lead no more name each other",
+  it("tries all members although two former leaders name each other",
     function ()
       for seed = 1, 10 do
         assert.is_true(finds_leader(seed,
@@ -159,7 +159,7 @@ describe("client: retry", function ()
       end
     end)
 
-  it("goes elsewhere with the same sequence when nobody answers",
+  it("resends the same sequence number elsewhere if no answer comes",
     function ()
       local world, endpoint = ready()
       world.client:propose(encode "x")
@@ -177,7 +177,7 @@ describe("client: retry", function ()
       assert.same({}, world:completed())
     end)
 
-  it("makes a connection anew that has been silent since a call was sent",
+  it("replaces a connection that has been silent since the call",
     function ()
       local world, endpoint = ready()
       world.client:query(encode "q", "linear")
@@ -188,8 +188,8 @@ describe("client: retry", function ()
       assert.equal("connect", did[2][1])
     end)
 
-  it("keeps a silent connection on which something waits that cannot be "
-    .. "asked again", function ()
+  it("keeps a silent connection if its call cannot be retried",
+    function ()
       local world = new { no_session = true }
       world.client:propose(encode "once")
       local endpoint = world:did_one "connect"
@@ -218,7 +218,7 @@ describe("client: retry", function ()
     assert.same({}, world:completed())
   end)
 
-  it("comes again while leadership is being handed over", function ()
+  it("retries during a leadership transfer", function ()
     local world, endpoint = ready()
     world.client:propose(encode "x")
     local _, request = world:did_one "send"

@@ -25,7 +25,7 @@ describe("client: session", function ()
     end
   end)
 
-  it("tells the members what it has heard", function ()
+  it("acknowledges the results that it has received", function ()
     local world, endpoint = ready()
     for i = 2, 4 do
       world.client:propose(encode(i))
@@ -86,7 +86,7 @@ describe("client: session", function ()
     assert.equal(1, #world:did())
   end)
 
-  it("that cannot be had is what its proposals are told", function ()
+  it("that cannot be opened fails the waiting proposals", function ()
     local world = new {}
     world.client:propose(encode "x")
     local endpoint = world:did_one "connect"
@@ -98,7 +98,7 @@ describe("client: session", function ()
     assert.same({}, world:did())
   end)
 
-  it("is not asked for any more when nobody waits", function ()
+  it("is no longer requested when no call waits for it", function ()
     local world = new {}
     world.client:propose(encode "x", 300000)
     world:did_one "connect"
@@ -109,7 +109,7 @@ describe("client: session", function ()
     assert.same({}, world:did())
   end)
 
-  it("can be done without", function ()
+  it("is optional", function ()
     local world = new { no_session = true }
     world.client:propose(encode "x")
     local endpoint = world:did_one "connect"

@@ -20,7 +20,7 @@ local function new_file(disk)
 end
 
 describe("fault_disk", function ()
-  it("does nothing when nothing is ordered", function ()
+  it("has no effect without a configured fault", function ()
     local disk = troubled()
     local file = new_file(disk)
     ask(disk, { operation = "write", file = file, bytes = "abc" })
@@ -29,7 +29,7 @@ describe("fault_disk", function ()
     assert.is_nil(disk:pass(0))
   end)
 
-  it("makes a sync wait, and everything behind it", function ()
+  it("delays a sync and all later requests", function ()
     local disk = troubled()
     local file = new_file(disk)
     disk:trouble { slow = 1000 }
@@ -46,7 +46,7 @@ describe("fault_disk", function ()
     assert.equal("xyz", disk:contents "a")
   end)
 
-  it("lets go what waits when it is mended", function ()
+  it("releases delayed requests when the fault ends", function ()
     local disk = troubled()
     local file = new_file(disk)
     disk:trouble { slow = 1000 }
@@ -66,7 +66,7 @@ describe("fault_disk", function ()
     ask(disk, { operation = "sync", file = file })
   end)
 
-  it("does nothing of what fails", function ()
+  it("does not perform a request that it fails", function ()
     local disk = troubled()
     local file = new_file(disk)
     disk:trouble { fail = 1 }
@@ -76,8 +76,7 @@ describe("fault_disk", function ()
     assert.equal("", disk:contents "a")
   end)
 
-  it("is full when what is left is used up, by what files grow alone",
-  function ()
+  it("counts only file growth against the remaining space", function ()
     local disk = troubled()
     local file = new_file(disk)
     disk:trouble { left = 10 }
@@ -143,7 +142,7 @@ describe("fault_disk above fault_fs: a sync that fails", function ()
     assert.equal("older", read(disk, file))
   end)
 
-  it("leaves to be seen what was written last", function ()
+  it("keeps the latest write readable", function ()
     local disk, file = both()
     ask(disk, { operation = "write", file = file, bytes = "new" })
     fail(disk, { operation = "sync", file = file })
@@ -154,7 +153,7 @@ describe("fault_disk above fault_fs: a sync that fails", function ()
     assert.equal("oid", disk:contents "a")
   end)
 
-  it("does not give what is lost to a loss of power", function ()
+  it("does not bring lost data back at a power loss", function ()
     local disk, file = both()
     ask(disk, { operation = "write", file = file, bytes = "new" })
     fail(disk, { operation = "sync", file = file })
@@ -210,7 +209,7 @@ describe("fault_fs: a loss of power", function ()
     assert.same({ "a" }, disk:names())
   end)
 
-  it("on a disk that lies takes what was said to be synced", function ()
+  it("loses synced data on a disk that fakes its syncs", function ()
     local disk, file = holding(1)
     disk:lie(true)
     ask(disk, { operation = "sync", file = file })

@@ -51,7 +51,7 @@ describe("fault_fs: a write", function ()
     assert.equal("old", read(disk, file, 0, 3))
   end)
 
-  it("behind the end makes the file longer, for its process", function ()
+  it("past the end extends the file for the writing process", function ()
     local disk = forgetful()
     local file = ask(disk, { operation = "create", name = "a" }).file
     ask(disk, { operation = "write", file = file, offset = 4,
@@ -73,7 +73,7 @@ describe("fault_fs: a write", function ()
     assert.equal("one", disk:result(id).bytes)
   end)
 
-  it("keeps its turn: all answers come in order", function ()
+  it("completes in submission order", function ()
     local disk = forgetful()
     local file = ask(disk, { operation = "create", name = "a" }).file
     local ids = {
@@ -97,7 +97,7 @@ describe("fault_fs: a write", function ()
     assert.equal("2", disk:contents "b")
   end)
 
-  it("tells its failure when it is synced", function ()
+  it("reports its failure at the sync", function ()
     local disk = forgetful()
     local file = ask(disk, { operation = "create", name = "a" }).file
     ask(disk, { operation = "write", file = file, bytes = "x" })
@@ -139,7 +139,7 @@ describe("fault_fs: a rename", function ()
     assert.equal("a\0b\0", ask(disk, { operation = "list" }).bytes)
   end)
 
-  it("that is held does not stand in the way of a new file", function ()
+  it("that is not synced yet does not block a new file", function ()
     local disk = forgetful()
     ask(disk, { operation = "create", name = "new" })
     ask(disk, { operation = "rename", name = "new", target = "1" })
@@ -150,8 +150,7 @@ describe("fault_fs: a rename", function ()
     assert.same({ "1", "2" }, disk:names())
   end)
 
-  it("of a name that was used and removed before is the latest's",
-  function ()
+  it("of a reused name applies to the latest file", function ()
     local disk = forgetful()
     ask(disk, { operation = "create", name = "new" })
     ask(disk, { operation = "remove", name = "new" })

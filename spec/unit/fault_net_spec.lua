@@ -18,7 +18,7 @@ local function count(net, peer)
 end
 
 describe("fault_net", function ()
-  it("lets everything through when nothing is ordered", function ()
+  it("forwards everything without a configured fault", function ()
     local net = new()
     net:send(2, "a")
     net:reply(77, "b")
@@ -65,7 +65,7 @@ describe("fault_net", function ()
     assert.is_false(net:hears_client())
   end)
 
-  it("loses the share that it was told", function ()
+  it("drops the configured share of messages", function ()
     local net = new { loss = 200 }
     local through = count(net, 2)
     assert.is_true(through > 700 and through < 900, tostring(through))
@@ -76,7 +76,7 @@ describe("fault_net", function ()
     assert.is_true(heard > 700 and heard < 900, tostring(heard))
   end)
 
-  it("sends some twice", function ()
+  it("duplicates some messages", function ()
     local net = new { duplicate = 1000, reorder_us = 100 }
     net:send(2, "a")
     assert.same({ "2:a" }, net:take())
@@ -100,7 +100,7 @@ describe("fault_net", function ()
     assert.equal(1, differs)
   end)
 
-  it("slows one way, in order", function ()
+  it("delays one direction without reordering", function ()
     local net = new()
     net:slow(2, 1000)
     net:send(2, "a")
@@ -129,7 +129,7 @@ describe("fault_net", function ()
     end
   end)
 
-  it("lets messages be overtaken where that is ordered", function ()
+  it("reorders messages if configured", function ()
     local net = new { reorder = 500, reorder_us = 1000 }
     for i = 1, 50 do
       net:send(2, tostring(i))
@@ -144,7 +144,8 @@ describe("fault_net", function ()
     assert.is_true(turns > 0)
   end)
 
-  it("makes some take far longer, and others wait behind them", function ()
+  it("delays some messages greatly, and queues later ones behind them",
+      function ()
     local net = new { tail = 1000, tail_us = 500 }
     for i = 1, 20 do
       net:send(2, tostring(i))
@@ -158,7 +159,7 @@ describe("fault_net", function ()
 end)
 
 describe("fault_clock", function ()
-  it("is the clock below when nothing is ordered", function ()
+  it("equals the underlying clock without a configured fault", function ()
     local clock = probe.fault_clock()
     local now, wall = clock:now(), clock:wall()
     clock:pass(1234)
@@ -166,7 +167,7 @@ describe("fault_clock", function ()
     assert.equal(wall + 1234, clock:wall())
   end)
 
-  it("jumps, forth and back, on the wall alone", function ()
+  it("makes only the wall clock jump, forwards and backwards", function ()
     local clock = probe.fault_clock()
     local now, wall = clock:now(), clock:wall()
     clock:jump(5000)

@@ -116,7 +116,7 @@ void other (int a) {
 ]], read(root .. "/copy/core/a/one.c"))
   end)
 
-  it("are not copied into a folder of something else", function ()
+  it("are not copied into an unrelated folder", function ()
     local root = checkout(SOURCE, { equal = EQUAL })
     os.execute("mkdir " .. root .. "/mine")
     workshop.write("x", root .. "/mine/notes")
@@ -134,8 +134,7 @@ void other (int a) {
       read(root .. "/spec/bugs/some/equal.patch"))
   end)
 
-  it("are for the function that their header names, not one alike",
-  function ()
+  it("apply to the function in their header, not to a similar one", function ()
     local root = checkout(SOURCE, { more = patch_of("more", [[
 @@ -4,1 +4,2 @@ void other (int a) {
    int b = a;
@@ -165,7 +164,7 @@ void other (int a) {
     assert.equal("", complaints(root))
   end)
 
-  it("take new names of what they change", function ()
+  it("follow renamed identifiers", function ()
     local root = checkout(SOURCE:gsub("is_mine", "is_ours"):gsub("int a",
       "int all"):gsub("= a;", "= all;"):gsub("a == b", "all == b"),
       { equal = EQUAL })
@@ -175,7 +174,7 @@ void other (int a) {
       read(root .. "/spec/bugs/some/equal.patch"))
   end)
 
-  it("are for people where what they change has changed", function ()
+  it("need a manual update if the patched lines have changed", function ()
     local root = checkout(SOURCE:gsub("a == b", "b == a"), { equal = EQUAL })
     local count, found = patches.refresh(root)
     assert.equal(0, count)
@@ -183,7 +182,7 @@ void other (int a) {
       .. " edit the patch by hand", found[1].text)
   end)
 
-  it("may only add outside of functions, and say who they are", function ()
+  it("may only add lines outside functions, and need a description", function ()
     local text = patch_of("equal", "@@ -1,1 +1,1 @@\n"
       .. '-#include "base/types.h"\n+#include "other.h"\n')
     assert.matches("it changes what is outside of functions",

@@ -78,7 +78,7 @@ describe("raft_hash #once", function()
     end
   end)
 
-  it("every field of an engine is hashed, or said not to matter", function()
+  it("covers every engine field that is not declared irrelevant", function()
     assert.is_nil(probe.state_gaps())
   end)
 end)
@@ -113,7 +113,7 @@ local function breaks(engine, name, fields)
 end
 
 describe("raft_violated_invariant #once", function()
-  it("names what does not hold of a leader", function()
+  it("names the invariant that a leader violates", function()
     local engine = settled().members[1].engine
     breaks(engine, "applied_order", { applied = 5 })
     breaks(engine, "applied_order", { applying = 5 })
@@ -145,7 +145,7 @@ describe("raft_violated_invariant #once", function()
       { ["membership.previous_index"] = 2 })
   end)
 
-  it("names what does not hold of a follower", function()
+  it("names the invariant that a follower violates", function()
     local engine = settled().members[2].engine
     breaks(engine, "leader_term_is_durable", { durable_term = 3 })
     breaks(engine, "leader_is_known", { leader = 2 })
@@ -157,7 +157,7 @@ describe("raft_violated_invariant #once", function()
     breaks(engine, "acknowledged_is_verified", { answered = 5 })
   end)
 
-  it("names what does not hold of a candidate", function()
+  it("names the invariant that a candidate violates", function()
     local t = round_table.new { members = 3 }
     local engine = t.members[1].engine
     t:hold(1)

@@ -127,7 +127,7 @@ local function compare(random, log, twin)
 end
 
 describe("raft_log", function()
-  it("agrees with a list, through random lives", function()
+  it("agrees with a plain list under random operations", function()
     helper.check(400, function(random)
       local terms, term = {}, 1
       for i = 1, random:integer(0, 6) do
@@ -181,7 +181,7 @@ describe("raft_log", function()
     end)
   end)
 
-  it("a write says nothing of an index that was cut since", function()
+  it("a completed write does not make a truncated index durable", function()
     local log = probe.log_new { 1 }
     log:append(2, 100)
     local first = log:write()
@@ -219,7 +219,7 @@ describe("raft_log", function()
     assert.is_false(log:is_behind(9, 2))
   end)
 
-  it("is as before when memory ends, wherever that is", function()
+  it("is unchanged, whichever allocation fails", function()
     for nth = 1, 10 do
       local log = probe.log_new { 1 }
       log:fail_allocation(nth)

@@ -36,7 +36,7 @@ local function moves(t, us)
 end
 
 describe("raft: priorities", function ()
-  it("who should lead campaigns first, whatever chance says", function ()
+  it("the preferred member always campaigns first", function ()
     for _ = 1, 20 do
       local t = new { 50, 200 }
       t:run(1000 * MS)
@@ -44,7 +44,7 @@ describe("raft: priorities", function ()
     end
   end)
 
-  it("a leader hands over to one that should lead, once it is settled",
+  it("a leader transfers to a preferred member once that is stable",
     function ()
       local t = led_by(1, { [3] = 200 })
       t:run(SETTLE - 200 * MS)
@@ -55,19 +55,19 @@ describe("raft: priorities", function ()
       assert.equal(0, moves(t, 10 * SETTLE)) -- the leader does not change again
     end)
 
-  it("among several to the one that should most", function ()
+  it("the member with the highest priority is chosen", function ()
     local t = led_by(1, { [2] = 150, [3] = 200, [4] = 180 }, { members = 5 })
     t:run(SETTLE + 200 * MS)
     assert.equal(3, t:leader())
   end)
 
-  it("equal ones, and lower ones, move nobody", function ()
+  it("equal or lower priorities cause no transfer", function ()
     local t = led_by(1, { 200, 200, 50 })
     assert.equal(0, moves(t, 10 * SETTLE))
     assert.equal(1, t:leader())
   end)
 
-  it("one that comes and goes does not move leadership each time",
+  it("a flapping member does not move leadership each time",
     function ()
       local t = led_by(1, { [3] = 200 })
       for _ = 1, 10 do
@@ -81,7 +81,7 @@ describe("raft: priorities", function ()
       assert.equal(3, t:leader())
     end)
 
-  it("one that does not take over is asked again, but not at once", function()
+  it("a failed transfer is retried after a delay", function()
     local t, asked = led_by(1, { [3] = 200 }), {}
     local deliver = t.deliver
     function t:deliver(wanted) -- drops every TimeoutNow message
@@ -101,7 +101,7 @@ describe("raft: priorities", function ()
     end
   end)
 
-  it("one that lags or is stalled is not handed to", function ()
+  it("a lagging or stalled member is not chosen", function ()
     for _, what in ipairs { "stalled", "disk_full" } do
       local t = led_by(1, { [3] = 200 })
       t:step(3, { kind = what, yes = true })
@@ -112,7 +112,7 @@ describe("raft: priorities", function ()
     end
   end)
 
-  it("0 does not lead while another one can", function ()
+  it("priority 0 does not lead while another member can", function ()
     local t = led_by(1, { 0 })
     t:run(SETTLE + 200 * MS)
     local leader = t:leader()
@@ -122,14 +122,13 @@ describe("raft: priorities", function ()
     assert.equal(5 - leader, t:leader())
   end)
 
-  it("0 gives the others the time of three elections", function ()
+  it("priority 0 waits for three election timeouts", function ()
     local t = led_by(1, { [2] = 0 })
     t:run(100 * MS)
     assert.is_true(t.members[2].engine:deadline() - t.now >= 1500 * MS)
   end)
 
-  it("0 leads when nobody else can be elected, until another one has its "
-    .. "entries", function ()
+  it("priority 0 leads if it must, until another member catches up", function ()
     local t = led_by(2, { 0 })
     t:cut(2, 3)
     t:propose(2, 1)
@@ -160,14 +159,14 @@ describe("raft: priorities", function ()
     assert.equal(2, t:terms(3)[last])
   end)
 
-  it("without a name the one that should most is chosen", function ()
+  it("a transfer without a target picks the highest priority", function ()
     local t = led_by(1, { [3] = 200 }, { members = 5 })
     t:transfer(1)
     t:settle()
     assert.equal(3, t:leader())
   end)
 
-  it("nobody has one until it is said", function ()
+  it("no member is preferred by default", function ()
     local t = new {}
     t:elect(1)
     assert.equal(0, moves(t, 10 * SETTLE))

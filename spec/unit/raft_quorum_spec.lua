@@ -23,11 +23,11 @@ describe("raft_quorum: reached", function()
     assert.equal(7, probe.quorum_reached { 9, 7, 2 })
   end)
 
-  it("of four needs three", function()
+  it("needs three of four voters", function()
     assert.equal(2, probe.quorum_reached { 9, 7, 2, 1 })
   end)
 
-  it("§4.3 an empty half never holds back a joint majority", function()
+  it("§4.3 an empty voter set never blocks a joint majority", function()
     assert.equal(math.huge, probe.quorum_reached {})
   end)
 
@@ -43,7 +43,7 @@ describe("raft_quorum: reached", function()
 end)
 
 describe("raft_quorum: vote", function()
-  it("agrees with trying both ways for those that have not voted", function()
+  it("agrees with enumerating the outstanding votes", function()
     for voters = 1, 15 do
       for granted = 0, voters do
         for refused = 0, voters - granted do
@@ -58,7 +58,7 @@ describe("raft_quorum: vote", function()
     end
   end)
 
-  it("§4.3 an empty half has granted", function()
+  it("§4.3 an empty voter set counts as granting", function()
     assert.equal("won", probe.quorum_vote(0, 0, 0))
   end)
 end)

@@ -60,7 +60,7 @@ end)
 
 describe("raft: a member that replays its log", function ()
   for slow = 2, 3 do
-    it("stands back in an election, as member " .. slow, function ()
+    it("delays its campaign, as member " .. slow, function ()
       local t = led_by_1()
       t:crash(1)
       run(t, { [slow] = REPLAYS }, 1000)
@@ -107,7 +107,7 @@ describe("raft: a transfer", function ()
     assert.equal(3, t:leader())
   end)
 
-  it("is not made to a disk that is as slow", function ()
+  it("is not made to a member with an equally slow disk", function ()
     local t, slow = led_by_1(), { sync_us = 2000 * MS }
     t:step(1, { kind = "stalled", yes = true })
     run(t, { slow, slow, slow }, 600)

@@ -36,7 +36,7 @@ describe("replica: a backup", function ()
       client:ask("backup", { "stale" }).result.index)
   end)
 
-  it("is one of four, until it has been idle for 30 s", function ()
+  it("occupies one of four slots until it has been idle for 30 s", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     for _ = 1, 4 do

@@ -70,7 +70,7 @@ describe("replica: calls", function ()
     assert.equal(1, client:apply(("x"):rep(98)).result)
   end)
 
-  it("are told what the machine says of a failure, up to 1023 bytes",
+  it("receive the machine's error text, up to 1023 bytes",
     function ()
       local made = desk.new {}
       local client = desk.client(made, 1)
@@ -84,7 +84,7 @@ describe("replica: calls", function ()
       end
     end)
 
-  it("that are too large do no harm to others of their turn", function ()
+  it("that are too large do not affect others in their batch", function ()
     local made = desk.new { limits = { entry_bytes = 180 } }
     local client = desk.client(made, 1)
     client:propose "small"
@@ -155,7 +155,7 @@ describe("replica: calls", function ()
     assert.is_number(third:apply("x").result)
   end)
 
-  it("of one turn are one batch, one sync, one work", function ()
+  it("of one loop iteration share a batch, a sync and an apply job", function ()
     local made = desk.new { traces = true }
     local client = desk.client(made, 1)
     local before = made:status(1)
@@ -173,7 +173,7 @@ describe("replica: calls", function ()
     assert.equal(2, select(2, made:traces():gsub("replica.applied ", "")))
   end)
 
-  it("past the bounds of one event become several", function ()
+  it("are split into several batches at the limits", function ()
     local made = desk.new { traces = true, limits = { append_entries = 3,
       append_bytes = 400 } }
     local client = desk.client(made, 1)
@@ -203,7 +203,7 @@ describe("replica: calls", function ()
     assert.same({ "left behind" }, desk.applied(made, 1))
   end)
 
-  it("whose entry was cut are unknown, and applied once when repeated",
+  it("whose entry was truncated are unknown, and apply once if retried",
     function ()
       local made = desk.new { members = 3 }
       local old = desk.leader(made, 3)
@@ -299,7 +299,7 @@ describe("replica: calls", function ()
       error_after({ role = "client", protocol = 1 }, "destroy"))
   end)
 
-  it("of a client of another cluster end", function ()
+  it("from a client of another cluster end the connection", function ()
     local made = desk.new {}
     local _, hello = core.encode { 2, "hello", { { role = "client",
       protocol = 1, cluster = 5 } } }

@@ -32,20 +32,22 @@ end
 local SOON, TIMEOUT = 150, 190 -- ms; heartbeats are less than 60 ms old
 
 describe("replica: a link to the leader", function ()
-  it("that ended, and was refused then, says that it is gone", function ()
+  it("that closes and is then refused shows that the leader is gone",
+      function ()
     assert.is_true(time_to_lead("ended", "refused") < SOON)
   end)
 
-  it("that only ended says nothing", function ()
+  it("that only closes causes no early election", function ()
     assert.is_true(time_to_lead("ended") > TIMEOUT)
   end)
 
-  it("that fell silent says nothing, also when it is refused", function ()
+  it("that times out causes no early election, even if refused later",
+      function ()
     assert.is_true(time_to_lead("silent", "refused") > TIMEOUT)
     assert.is_true(time_to_lead("ended", "silent", "refused") > TIMEOUT)
   end)
 
-  it("that ended is told of once, and refusals each time", function ()
+  it("is reported once when it closes, and at each refusal", function ()
     assert.is_true(time_to_lead("ended", "refused", "refused") < SOON)
   end)
 end)

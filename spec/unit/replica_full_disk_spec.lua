@@ -35,7 +35,7 @@ local function stuck()
 end
 
 describe("replica: on a full disk", function ()
-  it("a vote goes before entries that have no room", function ()
+  it("a vote overtakes entries that do not fit", function ()
     local made, leader, full, third = stuck()
     local term, stable = made:status(full).term, made:status(full).stable
     made:crash(leader)
@@ -52,7 +52,7 @@ describe("replica: on a full disk", function ()
       { made:status(full).term, made:status(full).vote })
   end)
 
-  it("with the other member gone a write is refused, and told why",
+  it("a write is refused with the reason if another member is down",
     function ()
       local made, leader, full, third = stuck()
       made:crash(leader)
@@ -72,7 +72,7 @@ describe("replica: on a full disk", function ()
         :apply("small").result)
     end)
 
-  it("with room again all is as it was", function ()
+  it("normal operation resumes when there is space", function ()
     local made, leader, full, third = stuck()
     made:crash(leader)
     made:run(3e6)

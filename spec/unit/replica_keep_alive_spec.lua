@@ -43,8 +43,8 @@ describe("replica: keep-alives", function ()
     assert.same({ ["1 alive"] = 20 }, counted(made))
   end)
 
-  it("end when the member leads no more: a session's commands are to be sent"
-    .. " elsewhere", function ()
+  it("stop when leadership is lost, so that session commands are resent",
+    function ()
       local made = desk.new { members = 3 }
       local leader = desk.leader(made, 3)
       local client = desk.client(made, leader)

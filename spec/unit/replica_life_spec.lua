@@ -2,7 +2,7 @@
 
 local desk = require "spec.desk"
 
-describe("replica: life", function ()
+describe("replica: life cycle", function ()
   it("finds after a restart everything that it acknowledged", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
@@ -45,14 +45,15 @@ describe("replica: life", function ()
     assert.same({ "refused", "not_initialised" }, { state, code })
   end)
 
-  it("refuses to be made where a log is", function ()
+  it("refuses to initialise over an existing log", function ()
     local made = desk.new {}
     made:kill(1)
     local done, _, code = made:init(1)
     assert.same({ nil, "not_empty" }, { done, code })
   end)
 
-  it("stops loudly when the disk fails, and lies to nobody", function ()
+  it("stops with an error when the disk fails, and gives no false answer",
+      function ()
     for _, kind in ipairs { "write", "sync" } do
       local made = desk.new {}
       local client = desk.client(made, 1)
@@ -109,7 +110,7 @@ describe("replica: life", function ()
     assert.same({ "in flight" }, desk.applied(made, 1))
   end)
 
-  it("has the entries that are cached, none before and none after", function ()
+  it("holds exactly the cached range of entries", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     for _ = 1, 40 do -- makes the ring buffer fill up and grow
@@ -125,7 +126,7 @@ describe("replica: life", function ()
     end
   end)
 
-  it("answers who waits when it closes, each once", function ()
+  it("answers each waiting call once when it closes", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     made:hold_machine(1, true)

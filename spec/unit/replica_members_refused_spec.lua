@@ -62,7 +62,7 @@ describe("replica: set_members refuses", function ()
         .. "than 128 bytes")
   end)
 
-  it("more members than there can be, those who leave included", function ()
+  it("too many members, counting those that leave", function ()
     local many = {}
     for i = 1, 16 do
       many[i] = { i, "many:" .. i }
@@ -102,7 +102,7 @@ describe("replica: set_members refuses", function ()
     assert.is_table(await(made, operator, request).result)
   end)
 
-  it("nobody who asks for the same again when the first has gone", function ()
+  it("no repeated request after the first caller has disconnected", function ()
     made:kill(4)
     operator:administer("set_members",
       { { voters = members { 1, 2, 3, 4 } } })
@@ -117,7 +117,7 @@ describe("replica: set_members refuses", function ()
     assert.is_table(await(made, second, request).result)
   end)
 
-  it("whoever asks another member, with the leader's address", function ()
+  it("a request to a follower, naming the leader's address", function ()
     local other = desk.client(made, leader % 3 + 1, 102)
     other:greet()
     local answer = other:order("set_members", { { voters = { 1 } } })
@@ -126,7 +126,7 @@ describe("replica: set_members refuses", function ()
       answer.detail)
   end)
 
-  it("clients that did not come through the directory", function ()
+  it("clients that did not use the local admin socket", function ()
     local client = desk.client(made, leader, 103)
     for _, method in ipairs { "members", "set_members", "transfer",
       "step_down" } do
@@ -134,7 +134,7 @@ describe("replica: set_members refuses", function ()
     end
   end)
 
-  it("what is no such request", function ()
+  it("a malformed request", function ()
     for _, params in ipairs { {}, { 1 }, { { voters = 1 } },
       { { voters = { "1" } } }, { { voters = { 0 } } },
       { { voters = { { 1, 2 } } } }, { { voters = { { 1 } } } },

@@ -71,7 +71,7 @@ describe("replica: set_members", function ()
       or made:status(rest[2]).role == "leader")
   end)
 
-  it("ends the connections of who was removed, and has not heard",
+  it("disconnects a member that is unaware of its removal",
     function ()
       local made, leader, operator = new(3)
       local gone, other = leader % 3 + 1, (leader + 1) % 3 + 1
@@ -114,7 +114,7 @@ describe("replica: set_members", function ()
     assert.same({ { 1, 2, 3, 4 }, 0 }, { sets.voters, found.lease_us })
   end)
 
-  it("is done again without an entry", function ()
+  it("appends no entry when it is repeated", function ()
     local made, leader, operator = new(4)
     local wanted = { voters = members { 1, 2, 3, 4 } }
     local index = set(made, operator, wanted).result.index
@@ -200,7 +200,7 @@ describe("replica: set_members", function ()
 end)
 
 describe("replica: transfer", function ()
-  it("is answered when the other one leads", function ()
+  it("is answered when the target has become leader", function ()
     local made, leader, operator = new(3)
     local to = leader % 3 + 1
     local answer = await(made, operator, operator:administer("transfer",
@@ -249,7 +249,7 @@ describe("replica: a change of members", function ()
     end
   end)
 
-  it("that is cut leaves the configuration before", function ()
+  it("that is truncated restores the previous configuration", function ()
     local made, leader, operator = new(4)
     local others = { leader % 3 + 1, (leader + 1) % 3 + 1 }
     for _, other in ipairs(others) do
@@ -270,7 +270,7 @@ describe("replica: a change of members", function ()
     assert.equal("up", (made:state(leader)))
   end)
 
-  it("is found again after a restart, also when it is cut then", function ()
+  it("survives a restart, and can still be truncated then", function ()
     local made, leader, operator = new(4)
     local others = { leader % 3 + 1, (leader + 1) % 3 + 1 }
     for _, other in ipairs(others) do

@@ -26,7 +26,7 @@ describe("replica: memory", function ()
     assert.equal(12000, #made:applied(1))
   end)
 
-  it("keeps no room for results of which one was large", function ()
+  it("releases the result buffer after a large result", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     local function kept_after(command)
@@ -181,7 +181,8 @@ describe("replica: the Nth allocation fails", function ()
     return needed
   end
 
-  it("for a second: it waits, not in a circle, and comes back", function ()
+  it("for a second: the member waits without spinning, and recovers",
+      function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     made:hold_disk(1, true)
@@ -210,7 +211,7 @@ describe("replica: the Nth allocation fails", function ()
     assert.is_true(enumerate(3, false, 1, 1) > 30)
   end)
 
-  it("and all of a while after it", function ()
+  it("and so do several allocations after it", function ()
     for _, count in ipairs { 2, 10, 60 } do
       enumerate(1, true, helper.full and 1 or 3, count)
       enumerate(3, true, helper.full and 1 or 3, count)

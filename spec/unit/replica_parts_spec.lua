@@ -25,8 +25,8 @@ local function look(sessions)
     memory = memory }
 end
 
-describe("session table: of very many results", function ()
-  it("each is found, whatever others were forgotten", function ()
+describe("session table: with very many results", function ()
+  it("finds each result, whichever others were discarded", function ()
     local sessions = filled(5000, 8)
     for sequence = 1, 5000 do
       assert.equal("duplicate", (sessions:command(1, sequence, 1)))
@@ -40,7 +40,7 @@ describe("session table: of very many results", function ()
     assert.equal("duplicate", (sessions:command(1, 5000, 1)))
   end)
 
-  it("one command forgets no more than 256", function ()
+  it("one command discards at most 256 results", function ()
     local sessions = filled(1000, 8)
     sessions:command(1, 1001, 1001, 8)
     assert.equal(745, look(sessions).records)
@@ -51,7 +51,7 @@ describe("session table: of very many results", function ()
     assert.equal(2, look(sessions).records)
   end)
 
-  it("a session that goes counts nothing at once, and is given back by parts",
+  it("a closed session stops counting at once, and is freed gradually",
     function ()
       local sessions = filled(5000, 8)
       assert.is_true(sessions:close(1))
@@ -70,7 +70,7 @@ describe("session table: of very many results", function ()
       assert.equal("duplicate", (sessions:command(2, 7, 1)))
     end)
 
-  it("pages of large ones are parts as well", function ()
+  it("pages of large results are also freed gradually", function ()
     local sessions = filled(20, 1000000)
     local before = look(sessions).memory
     sessions:close(1)
@@ -80,7 +80,7 @@ describe("session table: of very many results", function ()
     assert.is_false(sessions:is_swept())
   end)
 
-  it("a table that goes, goes by parts", function ()
+  it("a discarded table is freed gradually", function ()
     local sessions = filled(5000, 8)
     for id = 2, 200 do
       sessions:open(id)
@@ -96,7 +96,7 @@ describe("session table: of very many results", function ()
   end)
 
   -- The sessions discarded these results while the snapshot was being written.
-  it("what only a snapshot has goes by parts", function ()
+  it("results that only a snapshot uses are freed gradually", function ()
     local left, memory = probe.meta_sheds(1000, 1000)
     local before = 1000
     for _, count in ipairs(left) do
@@ -112,7 +112,7 @@ describe("replica: large results", function ()
   local LIMITS = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
     segment_bytes = 4096, batch_bytes = 1024, snapshot_rate = 2 ^ 30 }
 
-  it("of one batch are kept and told a MiB per turn", function ()
+  it("of one batch are stored and sent at 1 MiB per loop iteration", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     local session = client:open_session()
@@ -166,7 +166,7 @@ describe("replica: large results", function ()
     assert.is_true(made:status(1).snapshot > 12)
   end)
 
-  it("are decoded as they come, and those of before go by parts",
+  it("are decoded on arrival, while old results are freed gradually",
     function ()
       local made = desk.new { members = 3, limits = LIMITS }
       local leader = desk.leader(made, 3)

@@ -10,7 +10,7 @@ local function match_of(made, leader, id)
 end
 
 describe("replica: peers", function ()
-  it("that come back wiped are refused by all who met them", function ()
+  it("that return wiped are refused by all members that knew them", function ()
     local made = desk.new { members = 3 }
     local leader = desk.leader(made, 3)
     local wiped = leader % 3 + 1
@@ -42,7 +42,7 @@ describe("replica: peers", function ()
     assert.same("wiped", (select(2, made:state(3))))
   end)
 
-  it("are not heard before their incarnation is durable", function ()
+  it("are ignored until their incarnation is durable", function ()
     local made = probe.desk { members = 3 }
     assert(made:init())
     made:start(1)
@@ -131,7 +131,7 @@ describe("replica: results that differ", function ()
     assert.not_equal(leader, desk.leader(made, 3))
   end)
 
-  it("are only reported when nobody knows who is right",
+  it("are only reported if no majority agrees",
     function ()
       local made, leader = skewed(2, function (made, leader)
         made:skew(3 - leader, 6)
@@ -170,7 +170,7 @@ describe("replica: results that differ", function ()
     assert.same({ "stopped", "diverged" }, { state, code })
   end)
 
-  it("are told to a new leader by those who have computed them before",
+  it("are reported again to a new leader",
     function ()
       local made = desk.new { members = 3, hash_interval = 4 }
       local old = desk.leader(made, 3)
@@ -194,7 +194,7 @@ describe("replica: results that differ", function ()
       assert.equal("up", (made:state(old)))
     end)
 
-  it("name the first entry, whichever of an interval it is", function ()
+  it("name the first differing entry, anywhere in an interval", function ()
     for index = 5, 9 do
       -- The faulty member is first the leader, then a follower.
       for behind = 0, 1 do
@@ -208,7 +208,7 @@ describe("replica: results that differ", function ()
     end
   end)
 
-  it("name it also when the leader computes it last", function ()
+  it("name that entry even if the leader applies it last", function ()
     local made = desk.new { members = 3, hash_interval = 4, traces = true }
     local leader = desk.leader(made, 3)
     made:skew(leader, 6)
@@ -226,7 +226,7 @@ describe("replica: results that differ", function ()
     assert.matches("the result of entry 6 differs", text)
   end)
 
-  it("are named by a leader that computes last, too, when nobody is right",
+  it("are located by a lagging leader even without a majority",
     function ()
       local made = desk.new { members = 2, hash_interval = 4, traces = true }
       local leader = desk.leader(made, 2)

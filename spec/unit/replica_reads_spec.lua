@@ -63,7 +63,7 @@ describe("replica: reads", function ()
     assert.same({ read, "not_leader" }, { answers[1].id, answers[1].code })
   end)
 
-  it("ask the others, unless a lease was asked for", function ()
+  it("confirm leadership unless they request a lease", function ()
     local made, leader, operator = members_desk.new(3)
     assert.is_table(members_desk.set(made, operator,
       { lease_us = 400000 }).result)
@@ -205,7 +205,7 @@ describe("replica: stalls", function ()
     assert.is_false(made:status(1).stalled)
   end)
 
-  it("are as old as the first commit that the machine has not", function ()
+  it("are measured from the oldest unapplied commit", function ()
     local made = desk.new { limits = { apply_stall_us = 1000000,
       apply_entries = 32 } }
     local client = desk.client(made, 1)
@@ -252,7 +252,7 @@ describe("replica: stalls", function ()
       assert.is_false(made:status(slow).stalled)
     end)
 
-  it("of the disk are seen while ever more is to be written", function ()
+  it("of the disk are detected while new writes keep arriving", function ()
     local made = desk.new { members = 3, limits = { sync_stall_us = 300000 } }
     local leader = desk.leader(made, 3)
     local slow = leader % 3 + 1

@@ -53,7 +53,7 @@ local function recover(made, id, given)
 end
 
 describe("replica: a survivor", function ()
-  it("says what stands on its disk, and nothing is changed", function ()
+  it("can be inspected without changing its disk", function ()
     local made = new(20)
     local before = made:status(2)
     crash(made, 1, 2, 3)
@@ -70,7 +70,7 @@ describe("replica: a survivor", function ()
     assert.equal("up", (made:state(2)))
   end)
 
-  it("says what it has also without its state, and is not recovered from",
+  it("without its state can be inspected, but not recovered",
     function ()
       local made = new(40)
       made:snapshot(2)
@@ -114,7 +114,7 @@ describe("replica: a survivor", function ()
     assert.equal(41, desk.client(made, 2):apply("more").result)
   end)
 
-  it("takes of a batch only what is behind the snapshot", function ()
+  it("keeps only the part of a batch that follows the snapshot", function ()
     local made = desk.new { members = 3, limits = { snapshot_bytes = 500,
       retained_entries = 1, apply_entries = 2, apply_bytes = 2 ^ 20 } }
     local client = desk.client(made, desk.leader(made, 3))
@@ -134,7 +134,7 @@ describe("replica: a survivor", function ()
     assert.same(commands, desk.applied(made, 2))
   end)
 
-  it("is another cluster each time, and its last entry the latest",
+  it("becomes a new cluster each time, with the newest last entry",
     function ()
       local made = new(5)
       crash(made, 1, 2, 3)
@@ -147,7 +147,8 @@ describe("replica: a survivor", function ()
       assert.equal(old.last_time + 2, second.last_time)
     end)
 
-  it("commits what it had and nobody else, and nothing of others", function ()
+  it("commits its own unreplicated entries, but none of other members",
+      function ()
     local made, client = new(10)
     local leader = desk.leader(made, 3)
     local other = leader % 3 + 1
@@ -166,7 +167,7 @@ describe("replica: a survivor", function ()
     assert.equal(10, #desk.applied(made, other))
   end)
 
-  it("§6.3 knows the sessions of before", function ()
+  it("§6.3 keeps its sessions", function ()
     local made = new(3)
     local leader = desk.leader(made, 3)
     local client = desk.client(made, leader)
@@ -182,7 +183,7 @@ describe("replica: a survivor", function ()
     assert.equal(first + 1, client:apply("next", session, 2, 1).result)
   end)
 
-  it("has its snapshot, and the entries behind it", function ()
+  it("keeps its snapshot and the entries after it", function ()
     local made, client = new(30)
     local leader = desk.leader(made, 3)
     local session = desk.client(made, leader):open_session()
@@ -213,7 +214,7 @@ end)
 -- ---- configurations ---------------------------------------------------------
 
 describe("replica: a survivor whose configuration is", function ()
-  it("joint: all of both sets give way to it", function ()
+  it("joint replaces both voter sets", function ()
     local made, leader, operator = members_desk.new(6)
     local learners = members_desk.members { 4, 5, 6 }
     assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
@@ -238,7 +239,7 @@ describe("replica: a survivor whose configuration is", function ()
     assert.same({ leader }, members_desk.voters(made, leader))
   end)
 
-  it("not committed: what it says counts, and ids stay used", function ()
+  it("uncommitted uses that configuration, whose ids stay reserved", function ()
     local made, leader, operator = members_desk.new(4)
     assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
       learners = { { 4, members_desk.address(4) } } }).result)
@@ -257,7 +258,7 @@ describe("replica: a survivor whose configuration is", function ()
     assert.equal(4, value.used)
   end)
 
-  it("one in which it has no vote: it has one then", function ()
+  it("one in which it is a learner becomes a voter", function ()
     local made, _, operator = members_desk.new(4)
     assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
       learners = { { 4, members_desk.address(4) } } }).result)
@@ -280,7 +281,7 @@ describe("replica: a survivor whose configuration is", function ()
   end)
 end)
 
-describe("replica: members of before", function ()
+describe("replica: members of the old cluster", function ()
   it("are refused by the survivor, and refuse it", function ()
     local made = new(10)
     local leader = desk.leader(made, 3)

@@ -62,7 +62,8 @@ describe("replica: a refusal", function ()
     return now, code, text
   end
 
-  it("is told with what was expected, what came and from where", function ()
+  it("is logged with the expected value, the given value and the sender",
+      function ()
     assert.equal("wrong_cluster", hear(greeting {}))
     assert.equal(('replica.refused peer=2 code=wrong_cluster why="expected '
       .. 'cluster %s (desk) group 0, got %s group 0, of member 2 from the '
@@ -82,14 +83,14 @@ describe("replica: a refusal", function ()
     assert.is_true(status.last_error_ms_ago < 4000)
   end)
 
-  it("names both virtual machines, and what allows them", function ()
+  it("names both Lua VMs and the option that allows mixing them", function ()
     assert.equal("unsupported", hear(greeting { cluster = own,
       vm = "Lua 5.1" }))
     assert.matches('why="expected the VM C, got Lua 5.1 (mixed_vm = true on '
       .. "all members allows it)", made:traces(), 1, true)
   end)
 
-  it("is told once, however often it is repeated, and counted", function ()
+  it("is logged once and counted each time", function ()
     for _ = 1, 50 do
       hear(greeting {})
       made:run(1e6)
@@ -99,7 +100,7 @@ describe("replica: a refusal", function ()
     assert.equal(50, status.greetings_refused)
   end)
 
-  it("is told again when its reason is another", function ()
+  it("is logged again when its reason changes", function ()
     hear(greeting {})
     made:run(6e6)
     hear(greeting { cluster = own, vm = "Lua 5.1" })
@@ -108,14 +109,14 @@ describe("replica: a refusal", function ()
     assert.equal(2, count_of(made:traces(), "replica.refused "))
   end)
 
-  it("of strangers is told once for all of them", function ()
+  it("of unknown peers is logged once for all of them", function ()
     for id = 100, 200 do
       hear(greeting { member = id })
     end
     assert.equal(1, count_of(made:traces(), "replica.refused "))
   end)
 
-  it("by another is told, and stops a member whom nobody is left for",
+  it("by a peer is logged, and stops a member that all peers refuse",
     function ()
       hear(refusal("wrong_cluster", OTHER, 2, "expected another"), 2)
       assert.equal('replica.refused_by peer=2 code=wrong_cluster '
@@ -131,20 +132,20 @@ describe("replica: a refusal", function ()
         .. "--dir the right directory", text, 1, true)
     end)
 
-  it("by another as wiped stops at once", function ()
+  it("for being wiped stops the member immediately", function ()
     hear(refusal("wiped", own, 2), 2)
     assert.same({ "stopped", "wiped" }, { (select(1, state())),
       (select(2, state())) })
   end)
 
-  it("as wiped is not believed of another cluster, nor of another member",
+  it("for being wiped is ignored if its cluster or member is wrong",
     function ()
       hear(refusal("wiped", OTHER, 2), 2)
       hear(refusal("wiped", own, 3), 2)
       assert.equal("up", (state()))
     end)
 
-  it("stops nobody when a stranger sends it", function ()
+  it("from an unknown peer does not stop the member", function ()
     for id = 0, 9 do
       hear(refusal("wiped", own, id), id > 3 and id or 0)
       hear(refusal("wrong_cluster", OTHER, id), id > 3 and id or 0)
@@ -152,7 +153,7 @@ describe("replica: a refusal", function ()
     assert.equal("up", (state()))
   end)
 
-  it("stops nobody when it comes of who has accepted this process",
+  it("from a peer that had accepted this process does not stop it",
     function ()
       made:start(2)
       made:start(3)
@@ -172,7 +173,7 @@ describe("replica: a refusal", function ()
     assert.equal("up", (state()))
   end)
 
-  it("that says anything at all is shown as one line", function ()
+  it("with arbitrary text is shown on one line", function ()
     hear(refusal("not_found", own, 2, 'a "line"\n\27[31m\\'), 2)
     assert.equal('replica.refused_by peer=2 code=not_found '
       .. 'why="a \\"line\\"??[31m\\\\"\n', made:traces())
@@ -180,7 +181,7 @@ describe("replica: a refusal", function ()
     assert.equal("malformed", hear("\147\2\167refused\148\1\1\1\1", 2))
   end)
 
-  it("is none for another machine, which is told once", function ()
+  it("is not caused by a different machine, which is logged once", function ()
     for _, hash in ipairs { 77, 77, 78, 78 } do
       assert.is_nil(hear(greeting { cluster = own, machine_hash = hash }))
     end

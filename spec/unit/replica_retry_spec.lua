@@ -42,7 +42,7 @@ describe("replica: a retry", function ()
       assert.equal(last, made:status(1).last)
     end)
 
-  it("waits at a new leader for the entry that this inherited", function ()
+  it("waits for the entry that a new leader inherited", function ()
     local made = desk.new { members = 3 }
     local old = desk.leader(made, 3)
     local client = desk.client(made, old)

@@ -79,7 +79,7 @@ describe("replica: sessions", function ()
       assert.same({}, desk.applied(made, 1))
     end)
 
-  it("past their number the one longest without a command expires",
+  it("expire least recently used first when there are too many",
     function ()
       local made = desk.new { limits = { sessions = 2 } }
       local client = desk.client(made, 1)
@@ -92,7 +92,7 @@ describe("replica: sessions", function ()
       assert.equal(2, made:status(1).sessions)
     end)
 
-  it("without a command for long expire by the times in the log", function ()
+  it("expire when idle, according to the times in the log", function ()
     local made = desk.new { members = 3,
       limits = { session_expire_us = 1000000 } }
     local client = desk.client(made, desk.leader(made, 3))
@@ -112,7 +112,7 @@ describe("replica: sessions", function ()
     assert.equal(4, #desk.applied(made, 1))
   end)
 
-  it("that were closed make room for as many", function ()
+  it("free their slots when closed", function ()
     local sessions = probe.session_table { sessions = 9 }
     local calls
     for round = 1, 20 do
@@ -127,7 +127,7 @@ describe("replica: sessions", function ()
     end
   end)
 
-  it("past their bytes expire, at an index that all members share",
+  it("expire at the byte limit, at the same index on all members",
     function ()
       local made = desk.new { members = 3,
         limits = { session_bytes = 5000 } }
@@ -155,7 +155,7 @@ describe("replica: sessions", function ()
     assert.equal(1, #desk.applied(made, 1))
   end)
 
-  it("a machine that kept its state knows no results of before", function ()
+  it("have no earlier results if the machine kept its own state", function ()
     local made = desk.new {}
     made:keep_machine(1, true)
     local client = desk.client(made, 1)

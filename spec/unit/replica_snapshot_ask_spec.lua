@@ -56,7 +56,7 @@ describe("replica: an operator who asks for a snapshot", function ()
       assert.equal(index + 1, desk.answers(made)[1].result.index)
     end)
 
-  it("of a machine that takes none is told so, the first time and later",
+  it("always gets an error for a machine without snapshots",
     function ()
       local made = new()
       made:bare_machine(1, true)
@@ -79,7 +79,7 @@ describe("replica: an operator who asks for a snapshot", function ()
     assert.equal(made:status(1).applied, (ask(made)))
   end)
 
-  it("asks for nothing else with it, and over no other door", function ()
+  it("must use the admin interface, without extra parameters", function ()
     local made = new()
     fill(made, 1, 5)
     local client = desk.client(made, 1, 9)
@@ -89,8 +89,8 @@ describe("replica: an operator who asks for a snapshot", function ()
   end)
 end)
 
-describe("replica: sessions that are many bytes", function ()
-  it("are written down a part per turn, and nothing is applied meanwhile",
+describe("replica: large sessions", function ()
+  it("are encoded in steps, during which nothing is applied",
     function ()
       local made = desk.new { limits = { snapshot_bytes = 2 ^ 30 } }
       local client = desk.client(made, 1)
@@ -115,13 +115,12 @@ describe("replica: sessions that are many bytes", function ()
     end)
 end)
 
-describe("replica: one who joins", function ()
+describe("replica: a joining member", function ()
   local function first(made, id)
     return desk.client(made, id, 8):ask("first_entry", {})
   end
 
-  it("gets the first entry of a log that begins after it, also after a "
-    .. "restart", function ()
+  it("gets entry 1 from a compacted log, also after a restart", function ()
     local made = new()
     local before = first(made, 1).result
     assert.is_string(before)
@@ -140,7 +139,7 @@ describe("replica: one who joins", function ()
     end
   end)
 
-  it("gets it from a member that had nothing but a snapshot", function ()
+  it("gets entry 1 from a member that started from a snapshot", function ()
     local made = new(3)
     local leader = desk.leader(made, 3)
     local away = leader % 3 + 1
@@ -158,7 +157,7 @@ describe("replica: one who joins", function ()
     assert.equal(before, first(made, away).result)
   end)
 
-  it("is asked to come again where nothing is applied yet", function ()
+  it("must retry if nothing is applied yet", function ()
     local made = desk.new { members = 3, limits = LIMITS }
     for id = 1, 3 do
       made:crash(id)

@@ -43,7 +43,7 @@ end
 describe("replica: a member whose snapshots are damaged", function ()
   -- Offsets in the header and the first block.
   for _, place in ipairs { 40, 520 } do
-    it("gets its leader's, damaged at " .. place, function ()
+    it("recovers from damage at offset " .. place, function ()
       local made, leader, broken = new()
       local before = desk.applied(made, leader)
       damage(made, broken, place)
@@ -62,7 +62,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     end)
   end
 
-  it("is half of a majority meanwhile, and says that it has no state",
+  it("counts towards a majority, and reports its missing state",
     function ()
       local made, leader, broken = new()
       local other = 6 - leader - broken
@@ -94,7 +94,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       assert.same(desk.applied(made, leader), desk.applied(made, broken))
     end)
 
-  it("brings another one up to what it alone has, who leads then", function ()
+  it("replicates its entries to another member, which then leads", function ()
     local made, leader, broken = new()
     local other = 6 - leader - broken
     made:hold_machine(leader, true) -- so that no snapshot is taken
@@ -123,7 +123,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.is_nil(desk.client(made, other, 5):apply("more").code)
   end)
 
-  it("keeps what is in its log behind the leader's snapshot", function ()
+  it("keeps the entries that follow the leader's snapshot", function ()
     local made, leader, broken = new()
     local other = 6 - leader - broken
     made:snapshot(leader)
@@ -180,7 +180,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       end)
   end
 
-  it("lets the leader take one, when its newest ends too early", function ()
+  it("makes the leader take a snapshot if the newest is too old", function ()
     local made, leader, broken = new()
     assert.equal(0, made:status(leader).snapshot)
     damage(made, broken)
@@ -190,7 +190,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.equal(1, status.snapshots_taken)
   end)
 
-  it("knows the members also when its log has only what followed a snapshot",
+  it("knows the configuration even if its log starts after a snapshot",
     function ()
       local made, leader, broken = new()
       cut(made, broken, true)
@@ -223,7 +223,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       assert.same(desk.applied(made, leader), desk.applied(made, broken))
     end)
 
-  it("waits for a leader that knows what it asks for", function ()
+  it("waits for a leader that supports snapshot requests", function ()
     local made, leader, broken = new()
     for id = 1, 3 do
       if id ~= broken then
@@ -254,7 +254,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     made:run(1e6)
   end
 
-  it("may lose its vote meanwhile", function ()
+  it("can be demoted meanwhile", function ()
     local made, leader, broken = new()
     change(made, leader, broken, { broken })
     made:crash(broken)
@@ -276,7 +276,7 @@ describe("replica: a member whose snapshots are damaged", function ()
 
   -- Only the damaged snapshots show which entries may have been compacted
   -- (snapshot/choose.c).
-  it("keeps the damaged ones until it has another", function ()
+  it("keeps the damaged files until it has a new snapshot", function ()
     local made, leader, broken = new()
     made:snapshot(broken)
     fill(made, leader, 1)
@@ -301,7 +301,7 @@ describe("replica: a member whose snapshots are damaged", function ()
   end)
 
   for kind, count in pairs { allocation = 600, write = 12, sync = 12 } do
-    it("gets there though the Nth " .. kind .. " fails", function ()
+    it("recovers although the Nth " .. kind .. " fails", function ()
       for nth = 1, count, kind == "allocation" and 7 or 1 do
         local made, leader, broken = new()
         damage(made, broken, nil, function ()
@@ -326,7 +326,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     end)
   end
 
-  it("does not start where nobody could send it one", function ()
+  it("does not start if no member could send a snapshot", function ()
     local made = desk.new { limits = SMALL }
     fill(made, 1, 40)
     made:snapshot(1)

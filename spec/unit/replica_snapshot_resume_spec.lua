@@ -6,7 +6,7 @@ local desk = require "spec.desk"
 
 local BLOCKS = 20
 
-describe("replica: a snapshot that is cut off", function ()
+describe("replica: an interrupted snapshot transfer", function ()
   local made, leader, away
 
   before_each(function ()
@@ -35,7 +35,7 @@ describe("replica: a snapshot that is cut off", function ()
     error "it is not sent"
   end
 
-  it("goes on where it was", function ()
+  it("resumes where it stopped", function ()
     run_until(12)
     desk.cut_off(made, away, true)
     made:run(2e6)

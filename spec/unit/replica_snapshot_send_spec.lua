@@ -36,7 +36,7 @@ local function lagging(count, size, more)
   return made, leader, away, session
 end
 
-describe("replica: a member whose entries are gone", function ()
+describe("replica: a member that needs compacted entries", function ()
   it("is sent a snapshot, and has state, sessions and result hash",
     function ()
       local made, leader, away, session = lagging(20, 10)
@@ -60,7 +60,7 @@ describe("replica: a member whose entries are gone", function ()
       assert.equal(0, made:refused())
     end)
 
-  it("takes many blocks, and goes on where it was when the link comes back",
+  it("resumes a transfer of many blocks after reconnecting",
     function ()
       local made, leader, away = lagging(60, 9000)
       desk.cut_off(made, away, false)
@@ -77,7 +77,7 @@ describe("replica: a member whose entries are gone", function ()
       assert.is_false(contains(made, away, "snapshot-new"))
     end)
 
-  it("that loses power while it comes begins again, and gets there",
+  it("restarts and completes the transfer after a power loss",
     function ()
       local made, leader, away = lagging(60, 9000)
       for mask = 0, 3 do
@@ -93,7 +93,7 @@ describe("replica: a member whose entries are gone", function ()
       assert.same(desk.applied(made, leader), desk.applied(made, away))
     end)
 
-  it("whose disk refuses it stays as it was, and is sent it again",
+  it("is unchanged by a failed write, and gets the snapshot again",
     function ()
       local made, leader, away = lagging(20, 10)
       local before = desk.applied(made, away)
@@ -150,7 +150,7 @@ describe("replica: the blocks of a snapshot", function ()
     return sent, made:status(leader).blocks_sent
   end
 
-  it("are on their way up to a window", function ()
+  it("in flight are limited by the window", function ()
     for _, window in ipairs { 1, 3, 8 } do
       local count, all = unanswered(window)
       assert.equal(window, count)
@@ -159,10 +159,10 @@ describe("replica: the blocks of a snapshot", function ()
   end)
 end)
 
-describe("replica: the pace of a snapshot", function ()
+describe("replica: the rate limit of a snapshot", function ()
   local RATE = 256 * 1024
 
-  it("is kept when it is sent", function ()
+  it("applies to sending", function ()
     local made, leader, away = lagging(80, 16000, { snapshot_rate = RATE })
     made:run(9e6)
     desk.cut_off(made, away, false)
@@ -178,7 +178,7 @@ describe("replica: the pace of a snapshot", function ()
     assert.equal(20, made:status(leader).blocks_sent) -- each block is sent once
   end)
 
-  it("is kept when it is written, and commands go on", function ()
+  it("applies to writing, while commands continue", function ()
     local made = desk.new { limits = { snapshot_bytes = 2 ^ 30,
       snapshot_rate = RATE } }
     local client = desk.client(made, 1)

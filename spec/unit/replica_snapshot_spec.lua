@@ -23,7 +23,7 @@ local function restart(made)
 end
 
 describe("replica: a snapshot", function ()
-  it("is taken when so many bytes were applied, and the log is cut",
+  it("is taken after snapshot_bytes, and the log is compacted",
     function ()
       local made = new()
       fill(made, 1, 8)
@@ -46,7 +46,7 @@ describe("replica: a snapshot", function ()
     assert.equal(1, made:status(1).snapshots_taken)
   end)
 
-  it("two are kept, and no half one", function ()
+  it("leaves two complete files and no partial file", function ()
     local made = new()
     fill(made, 1, 90)
     assert.is_true(made:status(1).snapshots_taken > 3)
@@ -55,7 +55,7 @@ describe("replica: a snapshot", function ()
     assert.equal(made:status(1).snapshot, tonumber(found[2]:match "%d+$"))
   end)
 
-  it("waits while a command is with the machine", function ()
+  it("waits while the machine applies a command", function ()
     local made = new { snapshot_bytes = 2 ^ 30 }
     fill(made, 1, 3)
     made:hold_machine(1, true)
@@ -69,7 +69,7 @@ describe("replica: a snapshot", function ()
     assert.equal(applied + 1, made:status(1).snapshot)
   end)
 
-  it("of a machine that takes none is refused, and never tried by size",
+  it("is refused and never scheduled if the machine lacks support",
     function ()
       local made = new()
       made:bare_machine(1, true)
@@ -82,7 +82,7 @@ describe("replica: a snapshot", function ()
       assert.equal(1, select(2, made:traces():gsub("snapshot_failed", "")))
     end)
 
-  it("that the machine breaks off leaves nothing, and the next one is whole",
+  it("that the machine aborts leaves no file, and the next succeeds",
     function ()
       local made = new { snapshot_bytes = 2 ^ 30 }
       fill(made, 1, 20)
@@ -121,7 +121,7 @@ describe("replica: a member that starts from a snapshot", function ()
     assert.equal(51, desk.client(made, 1):apply("more").result)
   end)
 
-  it("§6.3 knows the sessions of before", function ()
+  it("§6.3 restores its sessions", function ()
     local made = new { snapshot_bytes = 2 ^ 30 }
     local client = desk.client(made, 1)
     local session, other = client:open_session(), client:open_session()
@@ -143,7 +143,7 @@ describe("replica: a member that starts from a snapshot", function ()
     assert.equal(6, client:apply("new", session, 4, 1).result)
   end)
 
-  it("expires sessions in the same order as without", function ()
+  it("expires sessions in the same order as without a restart", function ()
     local made = new { snapshot_bytes = 2 ^ 30, sessions = 2 }
     local client = desk.client(made, 1)
     local first, second = client:open_session(), client:open_session()
@@ -169,7 +169,7 @@ describe("replica: a member that starts from a snapshot", function ()
     assert.equal("session_expired", client:apply("y", first, 1, 1).code)
   end)
 
-  it("a machine that kept its state is not given an older one", function ()
+  it("does not restore it over a machine's newer stored state", function ()
     local made = new { snapshot_bytes = 2 ^ 30 }
     made:keep_machine(1, true)
     fill(made, 1, 5)
@@ -201,7 +201,7 @@ describe("replica: a member that starts from a snapshot", function ()
       end
     end)
 
-  it("does not start when the log does not reach the older one", function ()
+  it("does not start if the log begins after the older snapshot", function ()
     local made = new()
     fill(made, 1, 60)
     local found, last = snapshots(made, 1), made:status(1).last
@@ -242,7 +242,7 @@ describe("replica: a member that starts from a snapshot", function ()
     assert.same(before, desk.applied(made, 1))
   end)
 
-  it("does not take one of another directory", function ()
+  it("refuses a snapshot from another directory", function ()
     local made = desk.new { members = 2, traces = true }
     fill(made, desk.leader(made, 2), 9)
     made:run(2e6)

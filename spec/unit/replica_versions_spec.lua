@@ -39,13 +39,13 @@ local NEWER, OLDER = { 2, 1, AGREE + NEW }, { 1, 1, 0 }
 local OWN = { 1, 1, AGREE }
 
 describe("replica: versions", function ()
-  it("one build alone proposes nothing of the kind", function ()
+  it("members of one build propose no feature agreement", function ()
     local made = cluster {}
     assert.same({ 0, 0, 0 }, agreed(made))
     assert.equal(2, page(made, 1).last, "configuration and no-op")
   end)
 
-  it("members of three builds speak what they have in common", function ()
+  it("members of three builds use their common protocol", function ()
     local made = cluster { NEWER, OWN, { 4, 1, AGREE } }
     desk.leader(made, 3)
     local client = desk.client(made, desk.leader(made, 3), 77)
@@ -86,7 +86,7 @@ describe("replica: versions", function ()
       assert.same({ NEW, NEW, NEW }, agreed(made))
     end)
 
-  it("one that is not heard has announced nothing", function ()
+  it("an unreachable member counts as announcing no features", function ()
     local made = probe.desk { members = 3, traces = true }
     assert(made:init())
     for id = 1, 2 do
@@ -101,7 +101,7 @@ describe("replica: versions", function ()
     assert.same({ NEW, NEW, NEW }, agreed(made))
   end)
 
-  it("a build before agreement holds it back, too", function ()
+  it("a build without feature agreement also blocks new features", function ()
     local made = cluster { NEWER, OLDER, NEWER }
     assert.same({ 0, 0, 0 }, agreed(made))
     made:run(5e6)
@@ -109,8 +109,8 @@ describe("replica: versions", function ()
     assert.same({ 0, 0, 0 }, agreed(made))
   end)
 
-  it("once it is on, it stays on over restarts, and a build without it is"
-    .. " refused and stops", function ()
+  it("an enabled feature survives restarts and excludes builds without it",
+    function ()
       local made = cluster { NEWER, NEWER, NEWER }
       assert.same({ NEW, NEW, NEW }, agreed(made))
       made:crash(2)
@@ -137,8 +137,8 @@ describe("replica: versions", function ()
     return sum
   end
 
-  it("§6.4 a follower asks no leader of an older build, and an older one none "
-    .. "at all", function ()
+  it("§6.4 follower reads need support on both follower and leader",
+    function ()
       local now = { 1, 1, AGREE + READ }
       for older = 1, 3 do
         local builds = { now, now, now }
@@ -157,7 +157,7 @@ describe("replica: versions", function ()
       end
     end)
 
-  it("nor is one answered that has become an older build since", function ()
+  it("a follower that was downgraded meanwhile gets no read answer", function ()
     local made = desk.new { members = 5 }
     local leader = desk.leader(made, 5)
     local one = leader % 5 + 1
@@ -186,7 +186,7 @@ describe("replica: versions", function ()
   local LACKS = "the members have agreed on features 20, this version lacks 20"
     .. ": run a newer one"
 
-  it("a build that finds it in its own log stops, and says why", function ()
+  it("a build stops with a reason at an unknown feature in its log", function ()
     local made = probe.desk { members = 1 }
     assert(made:init())
     made:set_version(1, NEWER[1], NEWER[2], NEWER[3])
@@ -200,7 +200,7 @@ describe("replica: versions", function ()
     assert.same({ "stopped", "unsupported", LACKS }, { made:state(1) })
   end)
 
-  it("it is in snapshots", function ()
+  it("snapshots store the enabled features", function ()
     local made = probe.desk { members = 1, traces = true,
       limits = { snapshot_bytes = 1000, retained_entries = 2,
         segment_bytes = 4096, batch_bytes = 1024 } }

@@ -4,7 +4,7 @@
 local shell = require "raft.support.shell"
 
 describe("scripts/rock #once", function ()
-  it("refuses a folder that holds anything of a user", function ()
+  it("refuses a folder that contains the user's files", function ()
     local _, folder = shell.finish "mktemp -d"
     finally(function () shell.run("rm -r -- %s", folder) end)
     for _, name in ipairs { "mine", ".mine" } do

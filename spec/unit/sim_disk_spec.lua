@@ -110,7 +110,7 @@ describe("sim_disk: bytes", function ()
     assert.equal("....", it_:seen())
   end)
 
-  it("agree with a naive twin over random writes, syncs and crashes",
+  it("agree with a simple model over random writes, syncs and crashes",
   function ()
     helper.check(200, function (random)
       local it_ = new_disk()
@@ -154,7 +154,7 @@ describe("sim_disk: bytes", function ()
 end)
 
 describe("sim_disk: a failed sync", function ()
-  it("stores what chance says, and a later sync proves nothing", function ()
+  it("stores a random subset, which a later sync does not complete", function ()
     for mask = 0, 3 do
       local it_ = new_disk()
       it_:write(0, sectors "xy")
@@ -209,8 +209,7 @@ describe("sim_disk: names", function ()
     assert.same({ "a", "b" }, it_.disk:names(true))
   end)
 
-  it("of a rename survive power loss or not, never both or none",
-  function ()
+  it("change atomically in a rename, even at a power loss", function ()
     for mask = 0, 1 do
       local it_ = new_disk()
       it_:ask { operation = "rename", name = "a", target = "b" }
@@ -231,7 +230,7 @@ describe("sim_disk: names", function ()
     assert.equal("y...", letters(it_.disk:contents "b"))
   end)
 
-  it("of a removal come back when it is lost", function ()
+  it("reappear if their removal is lost", function ()
     local it_ = new_disk()
     it_:ask { operation = "remove", name = "a" }
     assert.same({}, it_.disk:names())
@@ -294,7 +293,7 @@ describe("sim_disk: requests", function ()
     assert.equal("xy..", it_:seen())
   end)
 
-  it("say what is not there", function ()
+  it("report missing files", function ()
     local disk = probe.disk {}
     assert.equal("not_found", disk:perform { operation = "lock" }.status)
     disk:perform { operation = "make" }
@@ -339,7 +338,7 @@ describe("sim_disk: space", function ()
 end)
 
 describe("sim_disk: a copy", function ()
-  it("is a disk of its own, with all that is unsynced", function ()
+  it("is independent, and includes the unsynced changes", function ()
     local it_ = new_disk()
     it_:write(0, sectors "xy")
     it_:ask { operation = "create", name = "b" }
@@ -353,7 +352,7 @@ describe("sim_disk: a copy", function ()
     assert.is_not.equal(it_.disk:hash(), copy:hash())
   end)
 
-  it("hashes alike however it came to its bytes", function ()
+  it("has a hash that depends only on its contents", function ()
     local one, two = new_disk(), new_disk()
     one:write(0, sectors "xy")
     one:ask { operation = "sync", file = one.file }

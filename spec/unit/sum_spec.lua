@@ -49,7 +49,7 @@ describe("scripts/sum #once", function ()
     assert.equal(1, status)
   end)
 
-  it("counts a run that ended without its line as a crash", function ()
+  it("counts a run without a summary line as a crash", function ()
     for _, code in ipairs { 0, 139 } do
       local last, status, text = sum {
         ["specs-5.4"] = { status = code, log = "++++\nspecs: 40 passed\n" },
@@ -70,7 +70,7 @@ describe("scripts/sum #once", function ()
     assert.matches("tidy: failed", text, 1, true)
   end)
 
-  it("does not take nothing for a success", function ()
+  it("does not count an empty run as a success", function ()
     local last, status = sum {}
     assert.equal("0 passed, 1 failed", last)
     assert.equal(1, status)

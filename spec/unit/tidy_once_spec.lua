@@ -27,7 +27,7 @@ describe("tidy: commands", function ()
     assert.equal("", said("commands", "spec/x.lua", "os.execute(x)"))
   end)
 
-  it("have a text that stands in the source", function ()
+  it("must be string literals", function ()
     local computed = ": a computed line for a shell: pass its words as %s"
     for _, good in ipairs { "shell.run('rm -- %s', dir)", "shell.run 'ls'",
       "shell.open('a' .. \"b\", x)", "shell.finish [[ls]]",

@@ -120,7 +120,7 @@ describe("tidy: sizes", function ()
       .. "function M.f()\n" .. ("  g()\n"):rep(69) .. "end\n", "2: M.f: 71")
   end)
 
-  it("lets a pure dispatch have 100, and no more", function ()
+  it("allows 100 lines for a function that only dispatches", function ()
     local function dispatch(rows, before)
       return "int f (int x) {\n" .. ("  g ();\n"):rep(before)
         .. "  switch (x) {\n" .. ("    case 1: return 2;\n"):rep(rows)
@@ -131,7 +131,8 @@ describe("tidy: sizes", function ()
     refuses(text.function_size, "a.c", dispatch(60, 12), "the limit is 70")
   end)
 
-  it("does not take describe for a function, but it for one", function ()
+  it("limits the length of 'it' blocks, but not of 'describe' blocks",
+      function ()
     local body = ("  x()\n"):rep(80)
     accepts(text.function_size, "spec/a_spec.lua",
       'describe("a", function ()\n' .. body .. "end)\n")
@@ -275,7 +276,8 @@ describe("tidy: includes", function ()
       dependencies(files, "| `core/b` | | |\n| `core/a` | | b |\n"))
   end)
 
-  it("writes the tables, and wants to know what a directory is for", function ()
+  it("writes the tables, and requires a description of each directory",
+      function ()
     local files = {
       { path = "core/a/a.c", text = '#include "a/b/b.h"\n' },
       { path = "core/a/b/b.h", text = '#include "z/z.h"\n' },
@@ -328,7 +330,7 @@ describe("tidy: objects", function ()
       .. "                 U memcpy\n"))
   end)
 
-  it("finds impurity in ring 0", function ()
+  it("finds impure calls in the engine", function ()
     local base = object.symbols "0 T raft_allocate\n U malloc\n"
     local function purity(lines)
       return texts(object.purity(object.symbols(lines), base))
@@ -364,7 +366,7 @@ describe("tidy: objects", function ()
     assert.same({ "core/wal must not call rand" }, texts(object.calls(symbols)))
   end)
 
-  it("finds calls into the world", function ()
+  it("finds calls to the operating system", function ()
     local function calls(room, name, more)
       return texts(object.calls(object.symbols("core/" .. room .. "/a.o:\n U "
         .. name .. "\n" .. (more or ""))))
@@ -390,7 +392,7 @@ describe("tidy: objects", function ()
       object.folder("a.o", "\0/a/b/core/raft/log.c\0", "/a/b")[1].path)
   end)
 
-  it("lets a module export how it is opened, and nothing else", function ()
+  it("lets a module export only its luaopen function", function ()
     local function exports(lines)
       return texts(object.exports(object.symbols(lines)))
     end

@@ -26,7 +26,7 @@ local function disk_of_fixture()
 end
 
 describe("wal: a log in format version 1", function ()
-  it("opens, and says what it said then", function ()
+  it("opens with its original contents", function ()
     local log = desk.opened(disk_of_fixture())
     local told = log:told()
     assert.equal(5, told.last)

@@ -27,7 +27,7 @@ describe("an entry in format 2", function ()
     end
   end)
 
-  it("has optional fields, and is incomplete at each earlier byte", function ()
+  it("has optional fields, and is incomplete if truncated anywhere", function ()
     local bytes = head(7, "\7\9\1\3ann\4")
     local entry = probe.entry_decode(bytes)
     assert.same({ "command", 7, 9, 8, 4 }, { entry.kind, entry.session,

@@ -37,7 +37,7 @@ describe("wal: init", function ()
     assert.equal("not_empty", (desk.log(disk):init(desk.first_entry())))
   end)
 
-  it("goes on where an init that never ended left its file", function ()
+  it("succeeds over the file of an interrupted init", function ()
     local disk = probe.disk {}
     disk:put("log-new", "half")
     desk.made(nil, disk)
@@ -83,7 +83,7 @@ describe("wal: open", function ()
     assert.same({ desk.segment(1), desk.segment(2) }, disk:names())
   end)
 
-  it("leaves names alone that are not the log's", function ()
+  it("ignores unrelated files", function ()
     local disk = desk.made()
     disk:put("admin.sock", "")
     disk:put("log-12", "x")
@@ -103,7 +103,7 @@ describe("wal: open", function ()
     assert.truthy(text:find(desk.segment(3), 1, true))
   end)
 
-  it("refuses a segment of another life of the directory", function ()
+  it("refuses a segment from another incarnation of the directory", function ()
     -- Each run fills segment 1 with two batches, whose entries depend on
     -- 'last'.
     local function life(last)
@@ -268,7 +268,7 @@ describe("wal: the next segment", function ()
 end)
 
 describe("wal: a mark", function ()
-  it("comes once the log is quiet, and only once", function ()
+  it("is written once when the log becomes idle", function ()
     local log, disk = desk.fresh()
     desk.write(log, disk, 1, 2, { 2, 2 })
     local syncs = log:status().syncs
@@ -282,8 +282,7 @@ describe("wal: a mark", function ()
     assert.equal(syncs + 1, log:status().syncs)
   end)
 
-  it("always has room: damage of a last batch of any size is seen",
-  function ()
+  it("always fits, so damage to any last batch is detected", function ()
     for size = 1, 3000, 61 do
       local log, disk = desk.fresh()
       desk.write(log, disk, 1, 2, { 2, 2, size })
@@ -303,7 +302,7 @@ describe("wal: a mark", function ()
     end
   end)
 
-  it("holds room for what is queued, and no longer", function ()
+  it("reserves memory only while writes are queued", function ()
     local log, disk = desk.fresh { segment_bytes = 1048576 }
     local ticket = 0
     local function rounds(count)

@@ -41,11 +41,11 @@ describe("wal: a segment of many MiB", function ()
     return log, log:open()
   end
 
-  it("is read by parts of one", function ()
+  it("is read 1 MiB at a time", function ()
     assert.equal(2 * 4, count_requests(5 * MIB) - count_requests(MIB))
   end)
 
-  it("is whole wherever its batches lie", function ()
+  it("is read correctly at any batch alignment", function ()
     local log, status = open((filled()))
     assert.equal("ok", status)
     assert.equal(LAST, log:told().last)
@@ -53,7 +53,7 @@ describe("wal: a segment of many MiB", function ()
     assert.is_true(desk.entry(LAST, 2, SIZE) == read[1])
   end)
 
-  it("is refused where a batch is damaged that a later one proves",
+  it("is refused if a damaged batch is followed by a valid batch",
     function ()
       local disk, batches = filled()
       assert.equal(LAST, #batches)
@@ -68,7 +68,7 @@ describe("wal: a segment of many MiB", function ()
       end
     end)
 
-  it("is cut where the last one is torn, and zeros follow", function ()
+  it("is truncated at a torn last batch that is followed by zeros", function ()
     local disk, batches = filled()
     local torn = batches[LAST]
     disk:flip(desk.segment(1), torn.offset + SIZE, 0)

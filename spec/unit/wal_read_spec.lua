@@ -37,7 +37,7 @@ describe("wal: read", function ()
     assert.equal(1, #read)
   end)
 
-  it("has no room for more entries than there can be", function ()
+  it("allocates for no more entries than can exist", function ()
     local log = filled()
     local before = log:peak()
     for _, max_bytes in ipairs { 1000, 1e15 } do
@@ -48,7 +48,7 @@ describe("wal: read", function ()
     assert.is_true(log:peak() - before < 29 * 380 + 10000)
   end)
 
-  it("checks again: a bit that rots after opening is named", function ()
+  it("reports a bit that flips after the log was opened", function ()
     local log, disk = filled()
     local name = desk.segment(2)
     local batch = probe.wal_scan(disk:contents(name)).batches[2]
@@ -68,7 +68,8 @@ describe("wal: read", function ()
     assert.equal("invalid", (log:read(0, 1)))
   end)
 
-  it("gives the entries that stand, when a batch cut its own", function ()
+  it("returns the surviving entries of a batch that truncates itself",
+      function ()
     local log, disk = desk.fresh()
     log:persist { ticket = 1, term = 2 }
     log:persist { ticket = 2, term = 2, first = 2, entries = {
@@ -84,7 +85,7 @@ describe("wal: read", function ()
 end)
 
 describe("wal: close", function ()
-  it("waits for what is queued, and proves it with a mark", function ()
+  it("waits for queued writes, and then writes a mark", function ()
     local log, disk = desk.fresh()
     for i = 2, 9 do
       log:persist { ticket = i, term = 2, first = i,
@@ -98,7 +99,7 @@ describe("wal: close", function ()
     assert.equal(9, desk.opened(disk, { seed = 2 }):told().last)
   end)
 
-  it("in the middle of opening ends after it, at any moment", function ()
+  it("during opening completes after the opening, at any step", function ()
     local steps, ended = 0, false
     while not ended do
       local log, disk = desk.fresh()
@@ -132,7 +133,7 @@ describe("wal: close", function ()
     return log, disk
   end
 
-  it("in the middle of a read ends it, too, at any moment", function ()
+  it("during a read also ends the read, at any step", function ()
     for steps = 0, 12 do
       local log = read_before()
       assert.same({ true, "ok" }, { log:close_in_read(2, 3, steps) })

@@ -26,7 +26,7 @@ local function put(bytes, offset, new)
 end
 
 describe("wal_record: a segment", function ()
-  it("has the head that its specification says", function ()
+  it("has the documented header", function ()
     local bytes = sample()
     assert.equal("luaraft\0", bytes:sub(1, 8))
     assert.equal(1, u32(bytes, 8)) -- version
@@ -40,8 +40,7 @@ describe("wal_record: a segment", function ()
     assert.equal(4096, #bytes)
   end)
 
-  it("has batches at sectors, one behind the other, numbered by one",
-  function ()
+  it("has sector-aligned, consecutively numbered batches", function ()
     local scan = assert(probe.wal_scan((sample())))
     local at = format.sector
     for i, batch in ipairs(scan.batches) do
@@ -53,7 +52,7 @@ describe("wal_record: a segment", function ()
     assert.equal(at, scan["end"])
   end)
 
-  it("says in records what was written, and term and vote in each head",
+  it("stores writes as records, and term and vote in each batch header",
   function ()
     local batches = assert(probe.wal_scan((sample()))).batches
     assert.same({ { kind = format.checkpoint, size = 0, a = 0, b = 0 },
@@ -70,8 +69,7 @@ describe("wal_record: a segment", function ()
     assert.equal(3, batches[4].term)
   end)
 
-  it("ends with a mark when it was closed: a batch that says nothing new",
-  function ()
+  it("ends with a mark, an empty batch, after it is closed", function ()
     local batches = assert(probe.wal_scan((sample()))).batches
     local mark = batches[#batches]
     assert.same({}, mark.records)
@@ -79,7 +77,7 @@ describe("wal_record: a segment", function ()
     assert.equal(batches[#batches - 1].vote, mark.vote)
   end)
 
-  it("has a batch nowhere but where it was written", function ()
+  it("accepts a batch only at its original offset", function ()
     local bytes = sample()
     local batch = assert(probe.wal_scan(bytes)).batches[2]
     local copy = bytes:sub(batch.offset + 1, batch.offset + batch.size)
@@ -88,8 +86,7 @@ describe("wal_record: a segment", function ()
     assert.equal(#scan.batches, #assert(probe.wal_scan(moved)).batches)
   end)
 
-  it("has no batch under another number, even with the same bytes",
-  function ()
+  it("accepts a batch only under its original number", function ()
     local bytes = sample()
     local batch = assert(probe.wal_scan(bytes)).batches[2]
     local renumbered = put(bytes, batch.offset + 8, "\3")
@@ -121,7 +118,7 @@ describe("wal_record: a segment", function ()
   end)
 end)
 
-describe("wal_record: a head of another time", function ()
+describe("wal_record: an unexpected header", function ()
   local function open_with(offset, new)
     local bytes, disk = sample()
     disk:put(desk.segment(1), probe.wal_seal_head(put(bytes, offset, new)))
@@ -142,7 +139,7 @@ describe("wal_record: a head of another time", function ()
     assert.equal("log-0000000001: expected feature bits 0x0, got 0x4", text)
   end)
 
-  it("with a flipped bit in the version is rot, not another version",
+  it("with a flipped version bit counts as damage, not as a new version",
   function ()
     local _, disk = sample()
     disk:flip(desk.segment(1), 8, 1)

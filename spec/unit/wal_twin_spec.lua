@@ -150,7 +150,7 @@ function Run:reopen_after_crash()
   self:reopen()
 end
 
-describe("wal against its naive twin", function ()
+describe("wal compared with a simple model", function ()
   local function agree(count, steps)
     helper.check(count, function (random)
       local log, disk = desk.fresh()
@@ -165,11 +165,11 @@ describe("wal against its naive twin", function ()
     end)
   end
 
-  it("agrees over 150 random lives", function ()
+  it("agrees over 150 random runs", function ()
     agree(150, 25)
   end)
 
-  it("agrees over 5000 random lives #full", function ()
+  it("agrees over 5000 random runs #full", function ()
     agree(5000, 40)
   end)
 end)

@@ -28,7 +28,7 @@ local function value_of(...)
 end
 
 describe("wire_configuration", function ()
-  it("is the canonical value that is written down", function ()
+  it("has the documented canonical encoding", function ()
     local bytes = probe.configuration_encode(configuration(
       member(1, 1, "a:1"), member(2, 2, "[::1]:7102")))
     assert.equal(pack(value_of({ 1, "a:1", 1 }, { 2, "[::1]:7102", 2 })),
@@ -62,7 +62,7 @@ describe("wire_configuration", function ()
     assert.same(value, read)
   end)
 
-  it("remembers the highest id that has gone, and only that", function ()
+  it("remembers only the highest removed id", function ()
     local value = configuration(member(2, 1, "a:1"))
     local plain = pack(value_of({ 2, "a:1", 1 }))
     assert.equal(plain, probe.configuration_encode(value))
@@ -160,7 +160,7 @@ describe("wire_configuration: what is refused", function ()
       refusal(value_of({ 2, "a:1", 1 }, { 2, "b:1", 1 })))
   end)
 
-  it("wants someone who votes", function ()
+  it("requires a voter", function ()
     assert.equal("configuration: no voter", refusal(value_of()))
     assert.equal("configuration: no voter",
       refusal(value_of({ 1, "a:1", 2 }, { 2, "a:2", 4 })))
@@ -181,7 +181,7 @@ describe("wire_configuration: what is refused", function ()
     end
   end)
 
-  it("wants its three keys, and none but recovered and used beside them",
+  it("requires three keys, and allows only 'recovered' and 'used' besides",
     function ()
     local function value(changes)
       local copy = value_of({ 1, "a:1", 1 })
@@ -250,7 +250,7 @@ describe("wire_first_entry", function ()
     assert.equal(probe.configuration_encode(value), read.payload)
   end)
 
-  it("names the cluster by all that is in it", function ()
+  it("derives the cluster id from its entire contents", function ()
     local _, cluster = probe.first_entry(7, value)
     local seen = { [cluster] = true }
     local renamed = configuration(member(1), member(2), member(3))

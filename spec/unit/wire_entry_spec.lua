@@ -26,7 +26,7 @@ end
 describe("wire_entry", function ()
   local bytes = probe.entry_encode(ENTRY, "payload")
 
-  it("has the layout that is written down", function ()
+  it("has the documented layout", function ()
     assert.equal(87, #bytes)
     assert.equal("03000000" .. "07000000" .. "0700000000000000"
       .. "0300000000000000" .. "0900000000000000" .. "0400000000000000"
@@ -83,7 +83,7 @@ describe("wire_entry", function ()
         with { number = 200, group = "ffffffffffffffff" }, "x"))))
     end)
 
-  it("tells a payload that was damaged, at every bit", function ()
+  it("detects any flipped bit in the payload", function ()
     for offset = 80, 86 do
       for bit = 0, 7 do
         local byte = bytes:byte(offset + 1)

@@ -48,7 +48,7 @@ describe("wire_greeting", function ()
     end
   end)
 
-  it("needs little of a foreign client", function ()
+  it("requires few fields from a third-party client", function ()
     assert.same(CLIENT, decode(LEAST_CLIENT))
     assert.equal(7, decode(with(LEAST_CLIENT, "cluster", 7)).cluster)
     assert.equal("member", decode(LEAST_MEMBER).role)
@@ -63,7 +63,7 @@ describe("wire_greeting", function ()
         refusal(with(LEAST_MEMBER, "oldest", 0)))
     end)
 
-  it("skips keys of the future, and keeps their protocol", function ()
+  it("skips unknown keys, and preserves a newer protocol number", function ()
     local map = with(LEAST_CLIENT, "colour", { "red", { deep = { 1 } } })
     map[5] = "five"
     map.protocol = 2

@@ -113,7 +113,7 @@ describe("wire_message", function ()
     end
   end)
 
-  it("carries the very bytes of its entries", function ()
+  it("carries the bytes of its entries unchanged", function ()
     local entries = { entry(5, 3, "x", { time = 9000 }),
       entry(6, 3, ("y"):rep(300)),
       entry(7, 4, "") }
@@ -174,7 +174,7 @@ describe("wire_message", function ()
 end)
 
 describe("wire_message: checksum", function ()
-  it("tells one changed bit anywhere in the params", function ()
+  it("detects one flipped bit anywhere in the params", function ()
     for _, name in ipairs { "vote", "append", "append_result",
       "result_hash" } do
       local params = params_of(probe.sample_encode(name))
@@ -211,7 +211,7 @@ describe("wire_message: checksum", function ()
   end)
 
   if #core.bugs > 0 then
-    it("is not looked at by a member with that bug", function ()
+    it("is ignored when the corresponding bug is switched on", function ()
       local params = params_of(probe.sample_encode "vote_result")
       local changed = params:sub(1, -2) .. "\194"
       assert.is_nil((probe.message_decode(changed, room())))
@@ -221,8 +221,8 @@ describe("wire_message: checksum", function ()
   end
 end)
 
-describe("wire_message: what no honest member sends", function ()
-  it("is no envelope", function ()
+describe("wire_message: a message is refused if it", function ()
+  it("has an invalid envelope", function ()
     for _, value in ipairs { 5, {}, { 1, 7, 1, 2 }, { 1, 7, 0, 2, "x" },
       { 1, 7, 1, 0, "x" }, { 1, 7, 1, 2, "x", 0 }, { 1, 7, 1, 2, 5 },
       { "x", 7, 1, 2, "x" }, { 1, -7, 1, 2, "x" }, { 1, 7, 1.5, 2, "x" } } do
@@ -272,7 +272,7 @@ describe("wire_message: what no honest member sends", function ()
     assert.equal("malformed", (refusal "\147\205\1\0\6\195"))
   end)
 
-  it("claims a previous entry that cannot be", function ()
+  it("claims an impossible previous entry", function ()
     for _, fields in ipairs {
       { term = 5, previous_index = 0, previous_term = 1 },
       { term = 5, previous_index = 1, previous_term = 0 },
@@ -284,7 +284,7 @@ describe("wire_message: what no honest member sends", function ()
     end
   end)
 
-  it("has entries that do not follow", function ()
+  it("has entries out of sequence", function ()
     local fields = { term = 5, previous_index = 3, previous_term = 2 }
     local function code_of(...)
       return (refusal(append_body(fields, { ... })))
@@ -304,7 +304,7 @@ describe("wire_message: what no honest member sends", function ()
       .. "term from 2 to 5, got index 4, group 7, term 6", message)
   end)
 
-  it("has entries whose bytes are none", function ()
+  it("has malformed entries", function ()
     local fields = { term = 5, previous_index = 3, previous_term = 2 }
     for _, bytes in ipairs { entry(4, 2):sub(1, 79), entry(4, 2, "xy") .. "z",
       entry(4, 2, "xy"):sub(1, -2), ("\0"):rep(80),
@@ -329,7 +329,7 @@ describe("wire_message: what no honest member sends", function ()
       .. "checksum", message)
   end)
 
-  it("has an entry of a kind that must be understood", function ()
+  it("has an entry of an unknown mandatory kind", function ()
     local fields = { term = 5, previous_index = 3, previous_term = 2 }
     local code, message = refusal(append_body(fields,
       { entry(4, 2, "", { number = 57 }) }))
@@ -340,7 +340,7 @@ describe("wire_message: what no honest member sends", function ()
     assert.equal(1, read.message.entry_count)
   end)
 
-  it("has a configuration that is none", function ()
+  it("has an invalid configuration", function ()
     local fields = { term = 5, previous_index = 3, previous_term = 2 }
     local code, message = refusal(append_body(fields,
       { entry(4, 2, "\128", { kind = "configuration" }) }))
@@ -349,7 +349,7 @@ describe("wire_message: what no honest member sends", function ()
   end)
 end)
 
-describe("wire_message: room", function ()
+describe("wire_message: scratch memory", function ()
   local params = params_of(probe.sample_encode "append")
 
   it("is not allocated again for messages that fit", function ()
@@ -380,7 +380,7 @@ describe("wire_message: room", function ()
     assert.equal(3, failures)
   end)
 
-  it("does not grow for a count that lies", function ()
+  it("does not grow for a false count", function ()
     local shared = room()
     local body = append_body({ term = 5 }, {}):sub(1, -2)
       .. "\220\255\255" .. ("\192"):rep(70000)

@@ -67,7 +67,7 @@ describe("wire_rpc: responses", function ()
       probe.rpc_decode(probe.rpc_error(3, "not_leader", "no", detail)))
   end)
 
-  it("give every code of the table back", function ()
+  it("round-trip every error code", function ()
     for name, row in pairs(core.errors) do
       local read = probe.rpc_decode(probe.rpc_error(1, name))
       assert.equal(name, read.error)
@@ -75,7 +75,7 @@ describe("wire_rpc: responses", function ()
     end
   end)
 
-  it("make 'unknown' of errors that are not ours", function ()
+  it("map foreign errors to 'unknown'", function ()
     for _, foreign in ipairs { "boom", { 999, "boom" }, { 0, "boom" },
       { 2 ^ 40, "boom" } } do
       local read = decode { 1, 3, foreign, core.null }
@@ -92,7 +92,7 @@ describe("wire_rpc: responses", function ()
   end)
 end)
 
-describe("wire_rpc: what is no RPC", function ()
+describe("wire_rpc: an invalid message", function ()
   it("is refused", function ()
     for _, value in ipairs { 1, "x", { a = 1 }, {}, { 0 }, { 0, 1, "m" },
       { 0, 1, "m", {}, {} }, { 3, 1, "m", {} }, { -1, 1, "m", {} },
@@ -109,7 +109,7 @@ describe("wire_rpc: what is no RPC", function ()
     end
   end)
 
-  it("is refused when cut anywhere, or with bytes behind", function ()
+  it("is refused if truncated or followed by extra bytes", function ()
     for _, name in ipairs { "propose", "error", "append", "result" } do
       local bytes = probe.sample_encode(name)
       assert.is_table((probe.rpc_decode(bytes)))
@@ -131,7 +131,7 @@ describe("wire_propose", function ()
       checksum = checksum }, probe.propose_decode("\145" .. command))
   end)
 
-  it("takes one of a session without a checksum, and computes it", function ()
+  it("computes a missing checksum for a session's command", function ()
     assert.same({ command = command, session = 7, sequence = 9, first = 8,
       checksum = checksum }, probe.propose_decode("\148" .. command
       .. "\7\9\8"))
@@ -182,7 +182,7 @@ describe("wire_propose", function ()
     assert.matches("first must be", message_of(1, 1, "ffffffffffffffff"))
   end)
 
-  it("refuses a command that is no value", function ()
+  it("refuses a command that is not a valid value", function ()
     for _, hex in ipairs { "c1", "d40100", "81c001" } do
       local code, message = refused(probe.propose_decode,
         "\145" .. bytes_of(hex))
@@ -195,7 +195,7 @@ describe("wire_propose", function ()
     assert.is_table((probe.propose_decode("\145" .. deep:sub(2))))
   end)
 
-  it("refuses other counts of params, and bytes behind", function ()
+  it("refuses a wrong number of params, and trailing bytes", function ()
     for _, params in ipairs { pack {}, pack { 1, 2 }, pack { 1, 2, 3, 4 },
       pack { 1, 0, 0, 0, 0, 0 }, pack { a = 1 }, pack(5), "",
       "\145" .. command .. "\0" } do
@@ -237,7 +237,7 @@ describe("wire_query", function ()
     end
   end)
 
-  it("refuses a question that is no value", function ()
+  it("refuses a query that is not a valid value", function ()
     for _, hex in ipairs { "81c001", "d40100", "c1",
       ("91"):rep(64) .. "90" } do
       assert.equal("malformed",
@@ -245,7 +245,7 @@ describe("wire_query", function ()
     end
   end)
 
-  it("refuses all else, saying what came", function ()
+  it("refuses other params, and describes them in the error", function ()
     local _, message = refused(probe.query_decode, pack { 1, "leased" })
     assert.equal('query: expected "linear", "lease", "follower" or "stale", '
       .. 'got "leased"', message)
@@ -280,7 +280,7 @@ describe("wire_leader_detail", function ()
       pack { leader = 3, retry_ms = 5, zone = { "a", { b = 1 } } }))
   end)
 
-  it("refuses what is no such map", function ()
+  it("refuses a malformed map", function ()
     for _, value in ipairs { 5, { 1 }, { leader = "x" }, { leader = -1 },
       { address = 5 }, { [1.0] = 1, x = 1 } } do
       assert.equal("malformed", (refused(probe.leader_decode, pack(value))))

@@ -93,7 +93,7 @@ local function random_object(random, depth)
 end
 
 describe("wire_scan: feed", function ()
-  it("finds the same objects whatever the steps, as its twin does",
+  it("agrees with the reference for any chunk size",
     function ()
       helper.check(500, function (random)
         local bytes, sizes = "", {}
@@ -151,7 +151,7 @@ describe("wire_scan: feed", function ()
 end)
 
 describe("wire_scan: what is too large", function ()
-  it("is known from the head, before the bytes have come", function ()
+  it("is detected from the header, before the body arrives", function ()
     for hex, limits in pairs {
       ["dbffffffff"] = { bytes = 1000 },     -- a string of 4 GiB
       -- Too large once the header is counted.
@@ -170,7 +170,7 @@ describe("wire_scan: what is too large", function ()
     end
   end)
 
-  it("is judged to the byte and to the element", function ()
+  it("is decided exactly at the byte and element limits", function ()
     local array = bytes_of "9401a26162c0c3" -- 7 bytes, 5 elements
     assert.same({ 7 }, (scan(array, 1, { bytes = 7, elements = 5 })))
     assert.equal("too_large", (select(2, scan(array, 1, { bytes = 6 }))))
@@ -182,7 +182,7 @@ describe("wire_scan: what is too large", function ()
     assert.equal("too_large", (select(2, scan("\1", 1, { elements = 0 }))))
   end)
 
-  it("counts what siblings of open containers still need", function ()
+  it("includes the elements that open containers still need", function ()
     -- The header announces four elements, each of which needs at least one
     -- byte.
     local _, code, at = scan(bytes_of "94a3616263", 1, { bytes = 7 })

@@ -6,7 +6,7 @@ local probe = require "raft.probe"
 local bytes_of = canonical.bytes
 
 describe("wire_is_utf8", function ()
-  it("agrees with decoding, on all sequences of two bytes and edges of more",
+  it("agrees with decoding on all byte pairs and longer edge cases",
     function ()
       for first = 0, 255 do
         for second = 0, 255 do
@@ -51,7 +51,7 @@ describe("wire_is_utf8", function ()
 end)
 
 describe("wire_key_compare", function ()
-  it("orders by bytes, a prefix before what it begins", function ()
+  it("orders by bytes, with a prefix first", function ()
     helper.check(3000, function (random)
       local stem = random:bytes(0, 3)
       local a = stem .. random:bytes(0, 3)
@@ -73,7 +73,7 @@ describe("wire_cursor: skip", function ()
     assert.equal(5, probe.value_skip(bytes_of "df00000000 0001"))
   end)
 
-  it("refuses what is cut, at every length", function ()
+  it("refuses a value truncated at any length", function ()
     for _, name in ipairs { "value", "propose", "error", "append" } do
       local bytes = probe.sample_encode(name)
       assert.equal(#bytes, probe.value_skip(bytes))
@@ -83,7 +83,7 @@ describe("wire_cursor: skip", function ()
     end
   end)
 
-  it("knows every head, with an empty length behind it", function ()
+  it("handles every header type with a length of zero", function ()
     local sizes = { [0xc0] = 1, [0xc2] = 1, [0xc3] = 1, [0xc4] = 2,
       [0xc5] = 3, [0xc6] = 5, [0xca] = 5, [0xcb] = 9, [0xcc] = 2,
       [0xcd] = 3, [0xce] = 5, [0xcf] = 9, [0xd0] = 2, [0xd1] = 3,
@@ -122,7 +122,7 @@ describe("wire_value: admit", function ()
     end
   end)
 
-  it("refuses keys that no Lua table of values has", function ()
+  it("refuses unsupported key types", function ()
     for _, hex in ipairs { "81c001", "81c201", "819001", "818001",
       "81cb3ff800000000000001" } do
       local ok, message, code = probe.value_admit(bytes_of(hex))
@@ -151,9 +151,8 @@ describe("wire_number", function ()
   end)
 end)
 
-describe("core/wire under memory that ends", function ()
-  it("every encoder leaves its buffer as it was and loses nothing, at every "
-    .. "allocation", function ()
+describe("core/wire when memory runs out", function ()
+  it("every encoder keeps its buffer unchanged and leaks nothing", function ()
     for _, name in ipairs(probe.sample_names()) do
       local n = 0
       repeat
@@ -171,7 +170,7 @@ describe("core/wire under memory that ends", function ()
 end)
 
 describe("core/wire's bytes", function ()
-  it("are those first recorded", function ()
+  it("match the recorded fixture", function ()
     local fixture = require "spec.fixture.wire"
     local count = 0
     for _, name in ipairs(probe.sample_names()) do
@@ -190,7 +189,7 @@ describe("wire_cursor", function ()
   local KINDS = { "next", "value", "array", "map", "unsigned", "boolean",
     "string" }
 
-  it("stays where it was when it cannot take what is asked for", function ()
+  it("does not advance after a failed read", function ()
     local taken = {}
     helper.check(3000, function (random)
       local bytes = "x" .. (random:boolean() and random:bytes(0, 9)

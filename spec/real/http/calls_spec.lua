@@ -47,7 +47,7 @@ describe("HTTP", function ()
     assert.equal('{"result":' .. text .. "}", post(propose, '["get","v"]').body)
   end)
 
-  it("writes keys that JSON lacks as strings", function ()
+  it("converts non-string keys to strings in JSON", function ()
     assert(cluster.watcher:propose({ "set", "v", { [7] = 1, ["\255"] = 2 } },
       { timeout = "60s" }))
     assert.equal('{"result":{"7":1,"$bytes:ff":2}}',

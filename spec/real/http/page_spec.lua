@@ -45,7 +45,7 @@ describe("the live page #once", function ()
     assert.equal(0, seen.images)
   end)
 
-  it("needs nothing from elsewhere", function ()
+  it("loads no external resource", function ()
     local own = "http://" .. cluster.addresses[2]
     assert.same({ own .. "/", own .. "/cluster" }, seen.urls)
   end)

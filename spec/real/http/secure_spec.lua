@@ -57,7 +57,7 @@ describe("HTTPS", function ()
       "--json", '["get","x"]', base .. "/{query,propose}?timeout=1min" })
   end
 
-  it("gives each role its calls", function ()
+  it("permits each role only its own calls", function ()
     assert.equal("200 200 200 200 200 200 200 200",
       statuses(leader, as "write"))
     assert.equal("200 200 200 200 200 200 200 403", statuses(leader, as "read"))

@@ -103,7 +103,7 @@ describe("connections that are not authenticated", function ()
 end)
 
 describe("handshakes that begin at the same time", function ()
-  it("do not all come before the next request", function ()
+  it("do not all delay the next request", function ()
     local cluster = Cluster.new { count = 1, tls = true,
       member = { machine = "raft.kv", tls_allow_plain = true,
         limits = { segment_bytes = 65536, greeting = "10min" } } }
