@@ -576,6 +576,11 @@ foreach (version IN LISTS RAFT_LUA)
   endif ()
   raft_module (${version} probe ${probe_sources}
     $<TARGET_OBJECTS:bindings_${version}>)
+  # raft.probe replaces finalizers of raft.core with its own copies. Lua 5.1 and
+  # LuaJIT would unload it before they finalize objects that are older than it.
+  if (NOT APPLE)
+    target_link_options (probe_${version} PRIVATE LINKER:-z,nodelete)
+  endif ()
 endforeach ()
 
 # ---- fuzz targets ---------------------------------------------------------
