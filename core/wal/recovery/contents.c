@@ -176,12 +176,16 @@ void wal_contents_shorten (struct wal_contents *contents, raft_index index) {
 /* Returns how many elements of 'places' are in segments before 'segment'. */
 static size_t places_before (const struct wal_contents *contents,
                              uint64_t segment) {
-  size_t count = 0;
-  while (count < contents->place_count
-         && contents->places[count].segment < segment) {
-    count++;
+  size_t low = 0, high = contents->place_count;
+  while (low < high) {
+    size_t middle = low + (high - low) / 2;
+    if (contents->places[middle].segment < segment) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
   }
-  return count;
+  return low;
 }
 
 raft_index wal_contents_last_in (const struct wal_contents *contents,
