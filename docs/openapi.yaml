@@ -51,7 +51,7 @@ paths:
           example: 30s
         - name: index
           in: query
-          description: With read=stale, a log entry that must be applied.
+          description: With read=stale, the log index that the member must have applied.
           schema: {type: integer, format: int64, minimum: 0}
           example: 1
         - $ref: "#/components/parameters/timeout"
@@ -73,18 +73,18 @@ paths:
       operationId: health
       summary: Whether this member can serve
       parameters:
-        - {name: leader, in: query, description: It must lead., schema: {type: boolean}, example: true}
+        - {name: leader, in: query, description: The member must be the leader., schema: {type: boolean}, example: true}
         - {name: linear, in: query, description: A linear read must succeed here., schema: {type: boolean}, example: true}
-        - {name: live, in: query, description: It only has to answer., schema: {type: boolean}, example: false}
+        - {name: live, in: query, description: The member only has to answer., schema: {type: boolean}, example: false}
         - name: max_lag
           in: query
-          description: It must have applied what was committed this long ago.
+          description: The member must have applied what was committed this long ago.
           schema: {$ref: "#/components/schemas/duration"}
           example: 30s
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
-          description: It can.
+          description: The member meets all conditions.
           content:
             application/json:
               schema:
@@ -144,7 +144,7 @@ paths:
                 properties:
                   id: {type: integer}
                   cluster_name: {type: string}
-                  clock_us: {type: integer, format: int64, description: Monotonic.}
+                  clock_us: {type: integer, format: int64, description: The monotonic clock of this member.}
                   members:
                     type: array
                     items:
@@ -162,7 +162,7 @@ paths:
                       type: object
                       required: [time_us, level, term, text]
                       properties:
-                        time_us: {type: integer, format: int64, description: Since 1970.}
+                        time_us: {type: integer, format: int64, description: Microseconds since 1970.}
                         level: {type: string, enum: [error, warn, info]}
                         term: {type: integer, format: int64}
                         text: {type: string}
@@ -252,7 +252,7 @@ components:
           address: {type: string}
           voter: {type: boolean}
           learner: {type: boolean}
-          lag: {type: integer, format: int64, description: Only the leader knows it.}
+          lag: {type: integer, format: int64, description: How many entries the member lags. Only the leader reports this.}
     status:
       type: object
       description: docs/inspect.md lists all keys.

@@ -13,7 +13,7 @@ local shell = require("raft.support.shell")
 ---@class scripts.Cluster
 ---@field dir string
 ---@field machine string
----@field flags string[] further words for luaraft serve
+---@field flags string[] extra arguments for luaraft serve
 ---@field tls string? a folder of certificates, for members and clients
 ---@field hosts table? network namespaces, see raft/chaos/hosts.lua
 ---@field addresses string[] by member id
@@ -31,7 +31,7 @@ local LUARAFT = { "lua5.4", "scripts/luaraft" }
 local WAIT = 30 -- seconds, the limit of each wait
 local PAUSE = 0.01 -- seconds between two status requests to a member
 
---- Seconds of a monotonic clock.
+--- Returns the monotonic time in seconds.
 ---@return number
 function Cluster.now()
   return raft.core.now() / 1e6
@@ -59,7 +59,7 @@ end
 --- Makes the directories of the members; does not start them.
 ---@param given table { dir = "…", count = 3, machine = "raft.kv", hosts = a
 --- result of raft.chaos.hosts: each member gets its own network namespace,
---- flags = further words for luaraft serve }
+--- flags = extra arguments for luaraft serve }
 ---@return scripts.Cluster
 function Cluster.new(given)
   local self = setmetatable({
@@ -94,7 +94,7 @@ function Cluster:client(timeout)
   return assert(raft.client(given))
 end
 
---- What a member has printed.
+--- Returns everything that a member has written to stdout and stderr.
 function Cluster:log_of(id)
   return read_all(("%s/%d.log"):format(self.dir, id))
 end
@@ -203,7 +203,8 @@ function Cluster:wait(what, fn, meanwhile)
   end
 end
 
---- The id of the leader with the highest term, from the last answers.
+--- Returns the id of the leader with the highest term, according to the latest
+-- status of each member.
 ---@return integer? id
 function Cluster:leader()
   local best

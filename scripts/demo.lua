@@ -30,8 +30,8 @@ local function fail(format, ...)
   error(format:format(...), 0)
 end
 
--- Returns a map from path to package, and the list of its paths. Paths that
--- belong to several packages are left out.
+-- Returns the list of installed paths, and a map from path to package. Paths
+-- that belong to several packages are left out.
 local function read_data()
   local owner, paths = {}, {}
   local names = shell.open("ls %s 2> /dev/null", LISTS)
@@ -185,8 +185,8 @@ local function kill_leader(cluster, load, turn)
       return true
     end
   end, turn)
-  -- Answers that the old leader sent before it died may still have arrived, so
-  -- they do not show that writes have resumed.
+  -- Only answers from now on show that writes have resumed. Earlier ones may
+  -- have been sent by the old leader before it died.
   local mark = now()
   cluster:wait("a write after the kill", function()
     return load.acknowledged_at > mark

@@ -18,9 +18,9 @@ local sim = require "raft.sim"
 local RESET = "impossible by design: one record both installs a snapshot "
     .. "and empties the log"
 
--- Maps the number of each known bug of other implementations to the names of
--- its patches in spec/bugs, or to a text that says why the bug is impossible
--- here.
+-- Known bugs of other implementations, numbered as in the output. Each value is
+-- either the names of the bug's patches in spec/bugs, or a text that says why
+-- the bug is impossible here.
 local ENTRIES = {
   [1] = { "stale_vote" },
   [2] = { "step_down_forgets_vote" },
@@ -91,8 +91,7 @@ local ENTRIES = {
 local ENTRY_COUNT = 56
 
 -- Bugs that no general simulation finds within a minute, each with the spec
--- that finds it. spec/paper/paper_bugs_spec.lua runs these with the bug
--- switched on.
+-- that finds it. This script only lists them; it does not run those specs.
 local BY_SPEC = {
   file_before_first_version = "spec/sim/upgrade_bugs_spec only",
   lease_gone_with_link = "spec/paper/diss_6_4_1 only",
@@ -189,10 +188,10 @@ local function reduce(bug, found, seconds)
   local result = sim.run(sim.mix(sim.profiles[found.profile],
     { seed = found.seed, bug = bug, record = 1 }))
   local ends = os.clock() + seconds
-  local bound = 2 * result.events + 100000 -- the most events of a replay
+  local bound = 2 * result.events + 100000 -- event limit for each replay
   local best = assert(shrink.run(result.schedule, function (candidate)
     if os.clock() > ends then
-      return nil, nil, math.huge -- ends the search
+      return nil, nil, math.huge -- exhausts the event budget, ending the search
     end
     local again = sim.replay(candidate,
       { bug = bug, record = 2, events_max = bound })

@@ -6,8 +6,9 @@
 -- Later changes to luaraft shift the times of messages by some milliseconds. A
 -- schedule that fails only with exact timing would then pass. So a schedule is
 -- saved only if it fails with several seeds, which change the election timeouts
--- and the random faults. The spec needs only one of those seeds to fail. Where
--- possible, its rows do not refer to a message by its number.
+-- and the random faults. The spec needs only one of those seeds to fail.
+-- Schedules that do not name individual messages ("drop the 17th append") are
+-- tried first.
 
 local core = require "raft.core"
 local quantity = require "raft.support.quantity"
@@ -31,7 +32,7 @@ local function copied(given, options, rows)
     copy[name] = value
   end
   copy.options, copy.schedule, copy.weather = {}, rows, nil
-  copy.sim_options = nil -- the name of the options in a file
+  copy.sim_options = nil -- saved schedules use this name for 'options'
   for name, value in pairs(options) do
     copy.options[name] = name ~= "events_max" and value or nil
   end
@@ -48,8 +49,8 @@ local function actions_of(given)
   return rows
 end
 
--- The same actions, with random faults at the recorded rates in place of the
--- recorded faults.
+-- Returns a schedule with the same actions, in which the recorded faults are
+-- replaced by random faults at the same rates.
 local function with_random_faults(given)
   local options = chances.options { options = given.options,
                                     weather = given.weather, redraw = true }

@@ -34,8 +34,8 @@ local ROW = "^%s*%S+  (%S+)%s+(%S+)%s+(%d+)%s+([%d.]+)%s+(%S+)%s+(%S+)(.*)$"
 
 -- Parses one line of the output.
 ---@return string? bug
----@return string[]|string|nil cells of its row; without a bug: the reason why
---- it is impossible
+---@return string[]|string|nil cells the bug's table cells; for a line about an
+--- impossible bug, the reason why it is impossible
 local function read(line)
   local bug, check, seeds, seconds, rows, profile, hint = line:match(ROW)
   if bug then

@@ -149,7 +149,8 @@ local function add_changes(list, path)
   end
 end
 
--- The C files in a list of directories and files.
+-- Expands a list of directories and files into C files. Subdirectories are not
+-- searched.
 local function files_of(places)
   local files = {}
   for _, place in ipairs(places) do

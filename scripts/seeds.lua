@@ -17,7 +17,7 @@ local TWICE = 100          -- every hundredth seed runs twice
 local LEAST_US = 30000000  -- the shortest simulated time with faults
 
 -- The file with the results. Coverage runs use a separate file, because they
--- are always repeated.
+-- must not skip seeds that have run before.
 local function path_of(given)
   return ("build/seeds/%s%s.%s"):format(given.profile,
     given.seconds and "-" .. given.seconds or "",

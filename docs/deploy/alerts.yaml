@@ -49,7 +49,7 @@ groups:
         annotations:
           summary: "More than 5% of the commands to {{ $labels.cluster }} fail."
       - alert: RaftKeysAlmostFull
-        # An idle member keeps expired keys until its next commands.
+        # Ignores idle members: only new commands free their expired keys.
         expr: >-
           raft_idempotency_key_bytes / raft_idempotency_key_limit_bytes > 0.8
           and changes(raft_idempotency_key_bytes[15m]) > 0

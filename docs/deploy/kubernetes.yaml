@@ -62,8 +62,9 @@ spec:
           labelSelector:
             matchLabels: {app.kubernetes.io/name: luaraft}
       initContainers:
-        # Waits for an operator. A pod that initialised every empty volume would
-        # let a member that has lost its volume vote twice.
+        # Waits until an operator has run luaraft init. A pod that initialised
+        # every empty volume would let a member that has lost its volume vote
+        # twice.
         - name: init
           image: &image luaraft
           imagePullPolicy: IfNotPresent
@@ -92,7 +93,7 @@ spec:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           ports: [{name: raft, containerPort: 7101}]
-          # Reading a long log takes time.
+          # Allows 10 minutes, because a member reads its whole log at start.
           startupProbe:
             httpGet: {scheme: HTTPS, port: raft, path: "/health?live"}
             periodSeconds: 2

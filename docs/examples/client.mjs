@@ -11,10 +11,10 @@ async function call(method, ...params) { // asks one member after the other
     if (!error) return result;
     if (![3, 4, 7].includes(error[0]) || tries > 98) throw Error(error[1]);
     await new Promise((resolve) => setTimeout(resolve, 100));
-  } // not_leader, overloaded, unknown
+  } // retries after errors 3, 4 and 7: not_leader, overloaded, unknown
 }
 
-const session = await call("open_session"); // what is sent again: once
+const session = await call("open_session"); // makes retries safe
 await call("propose", ["add", "visits", 2], session, 1, 1);
 await call("propose", ["add", "visits", 3], session, 2, 2);
 console.log(await call("query", ["get", "visits"], "linear"));

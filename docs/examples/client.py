@@ -10,11 +10,11 @@ def call(method, *params):  # asks one member after the other, until one leads
         except (OSError, StopIteration) as lost:
             answer = [1, 1, [7, str(lost)], None]
         if not answer[2] or answer[2][0] not in (3, 4, 7):
-            break  # else not_leader, overloaded, unknown: another one
+            break  # only not_leader, overloaded and unknown are retried
         time.sleep(0.1)
     return answer[3] if not answer[2] else sys.exit(answer[2][1])
 
-session = call("open_session")  # what is sent again is applied once
+session = call("open_session")  # retried commands are applied only once
 call("propose", ["add", "visits", 2], session, 1, 1)
 call("propose", ["add", "visits", 3], session, 2, 2)
 print(call("query", ["get", "visits"], "linear"))

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 local HELLO = { role = "client", protocol = 1, errors = "text" }
-local function call(method, ...) -- asks one of $MEMBERS after the other
+local function call(method, ...) -- tries each address in $MEMBERS in turn
   for _, at in ipairs(vim.fn["repeat"](vim.split(vim.env.MEMBERS, ","), 33)) do
     local is_up, member = pcall(vim.fn.sockconnect, "tcp", at, { rpc = true })
     if is_up then
@@ -14,7 +14,7 @@ local function call(method, ...) -- asks one of $MEMBERS after the other
   end
 end
 
-local session = call "open_session" -- what is sent again is applied once
+local session = call "open_session" -- retried commands are applied only once
 call("propose", { "add", "visits", 2 }, session, 1, 1)
 call("propose", { "add", "visits", 3 }, session, 2, 2)
 print(call("query", { "get", "visits" }, "linear"))

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 local raft = require "raft"
 
-local path = os.tmpname() -- all files of this example begin with it
+local path = os.tmpname() -- the prefix of all files that this example creates
 local file = assert(io.open(path, "w"))
 file:write [[
 local Counter = {}

@@ -9,7 +9,7 @@ local client = raft.client { node:address() }
 local member, caller, clock = uv.new_poll(node:fd()),
   uv.new_poll(client:fd()), uv.new_timer()
 
--- The client wants to be called again after a time, too.
+-- Steps the client, and sets the timer for the client's next timeout.
 local function turn()
   client:step()
   clock:stop()

@@ -5,10 +5,9 @@
 **   cc loop_poll.c $(pkg-config --cflags --libs lua5.4) -o loop_poll
 **   ./loop_poll DIR            DIR was made by luaraft init
 **
-** The program waits for what is its own (here: a line on stdin, which is a
-** command to the cluster) and for the descriptors of the member and a client.
-** Only when one of them is readable, or the client's time has come, is Lua
-** called at all. */
+** The program polls its own input (stdin, where each line is a number to add to
+** a counter) and the descriptors of the member and a client. It calls Lua only
+** when a descriptor is readable or the client's timeout expires. */
 
 #include <lauxlib.h>
 #include <lua.h>
@@ -37,7 +36,7 @@ static const char glue[]
     "end\n"
     "return glue\n";
 
-/* Calls glue[name] with a text or nothing; returns the number it gave. */
+/* Calls glue[name] (text). Returns its numeric result, or -2 on an error. */
 static double call (lua_State *L, const char *name, const char *text) {
   double number;
   lua_getfield (L, 1, name);
@@ -85,7 +84,7 @@ int main (int count, char **words) {
   lua_State *L = luaL_newstate ();
   int status = L == NULL || count != 2;
   if (status == 0) {
-    (void)setvbuf (stdin, NULL, _IONBF, 0); /* poll sees what is not read */
+    (void)setvbuf (stdin, NULL, _IONBF, 0); /* poll misses buffered input */
     luaL_openlibs (L);
     status = luaL_loadstring (L, glue);
     lua_pushstring (L, words[1]);

@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests extreme settings, like the profile "extremes": one entry is kept before
--- a snapshot, the state has several snapshot blocks, links are slower than the
--- 16 heartbeats that leases remember, senders are forged, and all members
--- restart with clocks that are behind.
+-- Tests extremes: the log keeps one entry behind a snapshot, snapshots have
+-- several blocks, answers arrive after the leader has forgotten their heartbeat
+-- (it tracks 16 for leases), senders are forged, and all members restart with
+-- clocks that are behind. The simulator's profile "extremes" is similar.
 --
 -- Real processes can only run a few faults per minute, too few to reach these
 -- situations by chance. So each phase sets up one of them.

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Each member in turn is stopped and started, as for an upgrade, again and
--- again. The cluster must always serve and lose nothing.
+-- Each member in turn is killed and restarted, again and again. The history of
+-- the clients must stay linearizable, so no acknowledged write may be lost.
 
 local raft = require "raft"
 local nemesis, workload = raft.nemesis, raft.workload

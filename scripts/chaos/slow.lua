@@ -12,7 +12,7 @@ local nemesis, workload = raft.nemesis, raft.workload
 
 local ROUND_TRIPS_MS = { 0, 50, 50, 200, 400 }
 local SYNCS = { "400ms", "1s", "2s", "5s" }
-local LASTS = "8s" -- exceeds the bound, so writes must resume during a fault
+local LASTS = "8s" -- a fault lasts longer than a write is allowed to wait
 
 local function slow_disk(by, target)
   return nemesis.disk { kind = "slow", by = by, target = target, lasts = LASTS }
@@ -33,7 +33,7 @@ end
 
 local CLOCKS = nemesis.clock { kind = "skew", by = "72h", lasts = "5s" }
 
--- Keeps writing. Each write must meet the largest bound in force while it ran.
+-- Keeps writing. No write may exceed the longest time limit set while it ran.
 local function write(cluster, bound)
   local client = cluster:client { timeout = "2min" }
   while cluster:is_running() do

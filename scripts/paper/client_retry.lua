@@ -18,7 +18,7 @@ return require "raft".scenario {
   members = 3,
   run = function(cluster)
     local client = cluster:client()
-    client:propose { "set", "visits", 0 } -- it has a session now
+    client:propose { "set", "visits", 0 } -- opens the client's session
     for visit = 1, 5 do
       local leader = cluster:await_leader()
       cluster:note(("visit %d is committed, and its answer is lost")

@@ -21,7 +21,7 @@ return require "raft".scenario {
   run = function(cluster)
     for _ = 1, 8 do
       cluster:await_leader()
-      cluster:sleep "400ms" -- other candidates have received its messages
+      cluster:sleep "400ms" -- lets rival candidates learn of the leader
       local leader = cluster:await_leader()
       cluster:note("all disks are slow; the leader loses power")
       for _, id in ipairs(cluster:members()) do

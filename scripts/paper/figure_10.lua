@@ -6,8 +6,8 @@
 -- Meanwhile a majority of the old one and a majority of the new one need not
 -- overlap and could decide differently. So for a time, decisions need both.
 -- Look for: raft.configure "voters=5 outgoing=3": both configurations count.
--- After the partition, three of five new members are not enough for the
--- leader: two old members are on the other side and elect a leader.
+-- After the partition the leader reaches three of five members but cannot
+-- commit: the other two are a majority of the old three, and elect a leader.
 -- To break it: cut off only one of the old members: the leader has a majority
 -- of both configurations, and no other member can be elected.
 

@@ -2,16 +2,16 @@
 --
 -- Figure 11, §6: joint consensus, from the old members to the new ones.
 --
--- The paper: first comes an entry with both configurations, which counts as
--- soon as it is in a log. When majorities of both have it, an entry with the
--- new one follows; when a majority of that has it, the old members may stop. A
--- leader that is not in the new configuration leads until then, and steps
+-- The paper: the leader appends an entry with both configurations, which takes
+-- effect as soon as it is in a log. Once majorities of both have stored it, the
+-- leader appends the new configuration alone. When that is committed, the old
+-- members may stop, and a leader that is not in the new configuration steps
 -- down.
 -- Look for: raft.configure three times: learners that catch up, both
 -- configurations ("outgoing=3"), the new one; then the lanes of the old
 -- members end.
--- To break it: kill two of the new members before they are requested: they do
--- not catch up, and the old configuration stays.
+-- To break it: kill two of the new members before set_members: they do not
+-- catch up, and the old configuration stays.
 
 return require "raft".scenario {
   name = "Figure 11: all three members are replaced",

@@ -8,7 +8,7 @@
 -- term of the last entry in it, which the next append is checked against. When
 -- the snapshot is on disk, the server deletes the entries.
 -- Look for: raft.snapshot in one lane only, while the others keep their logs.
--- After the last note wal.recovered finds few entries, and x is there.
+-- After the last note wal.recovered finds few entries, yet x is still 40.
 -- To break it: --bug compact_before_snapshot deletes the entries first: after
 -- note 2 there is neither log nor snapshot. Or retained_entries = 100: that
 -- many entries are kept for followers that lag, here all of them.

@@ -8,8 +8,8 @@
 -- has voted for itself and answers "already voted for another member" to the
 -- others.
 -- To break it: --bug campaign_forgets_vote: a candidate also votes for others,
--- and two members lead in one term. Or delay_max_us = 100, and the same for
--- delay_min_us: the first candidate has all votes before another starts.
+-- and two members lead in one term. Or set delay_min_us and delay_max_us to
+-- 100: the first candidate has all votes before another starts.
 
 return require "raft".scenario {
   name = "Figure 3: two candidates, and one leader at most",

@@ -16,7 +16,7 @@ return require "raft".scenario {
   name = "Figure 3: logs that match at an index match before it",
   members = 5, sim_options = { limits = { append_entries = 2 } },
   run = function(cluster)
-    local function tail(leader, key, count) -- written and never committed
+    local function tail(leader, key, count) -- adds uncommitted entries
       local client = cluster:client(leader, { only = true, session = false })
       for i = 1, count do
         client:start("propose", { "set", key, i })

@@ -7,7 +7,7 @@
 -- majority, and stored means on disk: the entry is there after a power
 -- failure.
 -- Look for: the answers to the client before all members crash; the same
--- entries are applied again afterwards. The tick wal.sync comes before every
+-- entries are applied again afterwards. A wal.sync record comes before every
 -- append_result.
 -- To break it: --bug ack_before_sync answers before the entry is on disk, and
 -- --bug commit_unsynced counts the leader's own log before it is written.

@@ -6,7 +6,7 @@
 -- a leader becomes a candidate; with the votes of a majority it leads; a
 -- member that receives a higher term becomes a follower. (Here a pre-candidate
 -- first asks whether it would be elected, section 9.6 of the dissertation.)
--- Look for: one lane that is thin, dashed, dotted, thick, and thin again.
+-- Look for: a lane that goes from thin (follower) to thick (leader) and back.
 -- To break it: --bug late_step_down: the leader receives the higher term and
 -- stays leader. Or sleep 10 ms instead of waiting for "to=leader": no election
 -- timeout has passed, and the leader remains.

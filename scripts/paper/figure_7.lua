@@ -9,7 +9,7 @@
 -- Look for: after the last note, rejected answers and raft.truncate on three
 -- lanes, each from another index; no truncation where entries were missing.
 -- To break it: --bug reject_truncates: a follower with a conflict deletes too
--- many entries. Or { 0, 0, 5 } for { 2, 3, 5 }: only one log has a conflict.
+-- many entries. Or change { 2, 3, 5 } to { 0, 0, 5 }: only one log conflicts.
 
 return require "raft".scenario {
   name = "Figure 7: a new leader repairs all logs",
@@ -26,7 +26,7 @@ return require "raft".scenario {
       end
     end
     local leader = cluster:await_leader()
-    for _, count in ipairs { 2, 3, 5 } do -- f, e, c
+    for _, count in ipairs { 2, 3, 5 } do -- logs (f), (e), (c) of the figure
       write(leader, 2)
       cluster:note(("leader %d is cut off, and appends %d entries that reach"
         .. " no other member"):format(leader, count))

@@ -5,11 +5,11 @@
 -- The paper: an entry of an earlier term may be on a majority, and still a
 -- member without it can be elected and delete it. So a leader counts only
 -- entries of its own term; older entries are committed together with these.
--- Look for: raft.append on S3 before note 4, raft.truncate of it before note
--- 6.
--- To break it: --bug commit_old_term counts it: leader_completeness fails when
--- S5 is elected. Or sleep 300 ms after note 4: S3 also receives the leader's
--- own entry, and refuses to vote for S5.
+-- Look for: S3 stores x = 1 before note 4 (raft.append), and deletes that entry
+-- again before note 6 (raft.truncate).
+-- To break it: --bug commit_old_term commits x = 1: leader_completeness fails
+-- when S5 is elected. Or sleep 300 ms after note 4: S3 also receives the
+-- leader's own entry, and refuses to vote for S5.
 
 return require "raft".scenario {
   name = "Figure 8: an old entry on a majority is not committed yet",
@@ -45,7 +45,7 @@ return require "raft".scenario {
     cluster:await("raft.append", rest[1])
     cluster:note(("x = 1 is on S1, S2 and S3 (member %d): a majority, but not"
       .. " committed"):format(rest[1]))
-    cluster:sleep "30ms" -- the leader knows; its own entry is on its way
+    cluster:sleep "30ms" -- the leader knows that S3 has stored x = 1
     cluster:crash(leader)
     cluster:note("(d) S5 restarts; S3 and S4 vote for it: its log is newer")
     cluster:heal()

@@ -9,7 +9,7 @@
 -- Look for: the voter that is in both majorities. Among the three members that
 -- are connected after note 2, only it can win.
 -- To break it: --bug last_term_is_current: a candidate claims a newer log. Or
--- cut off only the leader, { leader } from the rest: either of two can win.
+-- cut off only the leader: two members have the entry, and either can win.
 
 return require "raft".scenario {
   name = "Figure 9: a voter is in both majorities",

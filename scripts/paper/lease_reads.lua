@@ -3,14 +3,14 @@
 -- Reads by lease, dissertation §6.4.1: clocks that are wrong.
 --
 -- The dissertation: a member that answers a heartbeat votes for no other
--- member for some time. During this lease the leader may answer reads alone,
--- if no clock is wrong by more than was declared: the leader uses only a part
--- of the time.
+-- member for some time. During this lease the leader may answer reads alone. It
+-- stops early enough to allow for the declared clock drift, so reads are safe
+-- unless a clock drifts more than that.
 -- Look for: a leader that is cut off answers for a while and stops before the
 -- next one leads, although its clock is slow and the others are fast.
--- To break it: --bug lease_ignores_drift: it uses the whole time by its slow
--- clock, and returns an old value after the others have written. Or use
--- "stale" reads, which guarantee nothing.
+-- To break it: --bug lease_ignores_drift: the leader times the full lease on
+-- its slow clock, and returns an old value after the others have written. Or
+-- use "stale" reads, which guarantee nothing.
 
 return require "raft".scenario {
   name = "Leases: a leader stops answering before the next one leads",

@@ -6,8 +6,8 @@
 -- overlap. The erratum: that holds for a change and the one before it, not for
 -- two uncommitted changes of different leaders. So a leader changes nothing
 -- before an entry of its own term is committed.
--- Look for: after note 3 S2 gets a request, but there is no raft.configure: its
--- first entry is on two of four members. Then S1, S4 and S5 go on.
+-- Look for: after note 3 S2 does not remove S1 (no raft.configure), because its
+-- no-op is on only two of four members. Then S1, S4 and S5 go on.
 -- To break it: --bug change_before_noop: S2 commits the change with S3 alone,
 -- and S1, which does not know of it, commits another one with S4 and S5.
 

@@ -6,8 +6,8 @@
 -- does not know which entries are committed. It knows after it has committed
 -- an entry of its own term. So it appends an empty entry when its term begins,
 -- and reads wait for it.
--- Look for: client 2 asks when the lane has just become thick. The answer
--- comes after the next commit index (c…) below that lane.
+-- Look for: client 2 reads right after the election. The answer comes only
+-- after the next commit index (c…) below the new leader's lane.
 -- To break it: --bug read_before_noop: the answer comes too early and is the
 -- old value of x. Or ask with { read = "stale" }, which allows that.
 
@@ -29,7 +29,7 @@ return require "raft".scenario {
 
     local _, new = cluster:await "to=leader"
     for _, id in ipairs(cluster:members()) do
-      cluster:disk(id, { slow = "200ms" }) -- its first entry takes a while
+      cluster:disk(id, { slow = "200ms" }) -- delays the leader's no-op
     end
     cluster:note(("member %d is elected: it has x = 2 and receives a read")
       :format(new))

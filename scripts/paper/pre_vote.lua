@@ -7,7 +7,7 @@
 -- again, and would end the leader's term when it reconnects. So it first asks
 -- whether it would be elected, for a term that it does not enter yet.
 -- Look for: the lane that is cut off is dashed (pre-candidate), and its term
--- does not increase. After the third note a voter with an old term is needed.
+-- does not increase. After note 3 no election can succeed without that member.
 -- To break it: --bug pre_vote_stale_term: a voter in an old term grants the
 -- pre-vote with its own term, the answer is ignored, and no member ever leads.
 

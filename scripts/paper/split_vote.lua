@@ -12,7 +12,7 @@
 
 return require "raft".scenario {
   name = "Split votes: no winner until timeouts differ",
-  seed = 3, -- three terms without a leader
+  seed = 3, -- chosen because its first elections have no winner
   members = 4, sim_options = { -- an even number, so that votes split easily
     election_us = 150000, election_spread_us = 100000,
     delay_min_us = 30000, delay_max_us = 30000,

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- The timing requirement, §5.6: broadcast time much below the election
--- timeout, and that much below the time between failures.
+-- The timing requirement, §5.6: the election timeout must be far above the
+-- broadcast time, and far below the time between failures.
 --
 -- The paper: safety never depends on time, but availability does: votes must
 -- arrive before the election timeouts of candidates end, and a leader must run
 -- longer than it takes to elect one.
--- Look for: after note 2, lanes that alternate between dashed and dotted and
--- are never thick: each answer arrives too late.
+-- Look for: after note 2, members campaign (dashed or dotted lanes), but none
+-- becomes leader (thick lane), because each answer arrives too late.
 -- To break it: delay = "100ms" instead of "600ms": that is well below the
 -- election timeout (which follows round trips up to 800 ms), there is a leader,
 -- and the assertion that there is none fails.

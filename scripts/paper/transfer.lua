@@ -7,7 +7,7 @@
 -- date and tells it to start an election at once. Voters normally refuse a
 -- candidate while they have a leader, but this request says that the leader
 -- wants it.
--- Look for: raft.transfer, then vote arrows without a dashed phase before them,
+-- Look for: raft.transfer, then vote requests without a pre-vote before them,
 -- and the operations of the client, none of which takes long.
 -- To break it: --bug transfer_refused: the voters refuse because they have a
 -- leader. Or kill the successor first: the old leader gives up and stays.
@@ -28,7 +28,7 @@ return require "raft".scenario {
         end
       end)
       cluster:transfer(heir)
-      cluster:await("to=leader", heir, "200ms") -- no timeout was waited for
+      cluster:await("to=leader", heir, "200ms") -- below the election timeout
       writer:wait()
       leader = heir
     end

@@ -34,8 +34,8 @@ local function is_heading(line)
   return line:find("^[%a_]") and not line:find(":$")
 end
 
---- The definition that line 'at' belongs to.
--- @return its first line, or nil at the top of a file
+--- Finds the C definition that line 'at' belongs to.
+-- @return the number of its first line, or nil if no definition precedes 'at'
 function diff.heading(lines, at)
   for i = math.min(at, #lines), 1, -1 do
     if is_heading(lines[i]) then
@@ -51,9 +51,9 @@ function diff.name(heading)
     or heading
 end
 
---- The function around line 'at'.
--- @return its first line, the one that ends with "{" and the one with "}"; or
--- nil: it is outside of all functions
+--- Finds the C function that contains line 'at'.
+-- @return the line numbers of its start, its opening brace and its closing
+-- brace; or nil if 'at' is outside all functions
 function diff.function_at(lines, at)
   local first = diff.heading(lines, at)
   if not first or not lines[first]:find("%(") then
@@ -117,7 +117,8 @@ end
 
 -- ---- placing ----------------------------------------------------------------
 
--- The lines that a hunk expects, and its edits relative to the first of them.
+-- Returns the lines that a hunk expects in the source, and the hunk's edits
+-- with positions relative to those lines.
 local function sides(hunk)
   local old, edits, edit = {}, {}, nil
   for _, line in ipairs(hunk.lines) do
@@ -285,7 +286,7 @@ local function write_hunk(out, lines, edits, shift)
   return shift + count
 end
 
---- The diff of one file.
+--- Returns the edits of one file as a unified diff.
 function diff.write(path, lines, edits)
   local out, group, shift = { "--- a/" .. path, "+++ b/" .. path }, {}, 0
   for i, edit in ipairs(edits) do

@@ -64,7 +64,7 @@ end
 --- Returns a source file with all its bugs added.
 -- @param changes { { bug = "stale_vote", edits = { … } } }, as diff.place
 -- found them
--- @return its lines; or nil, a message and the bug that it is about
+-- @return the new lines; or nil, a message and the bug that could not be added
 function switched.file(lines, changes)
   local found = { functions = {}, outside = {} }
   for _, change in ipairs(changes) do

@@ -9,9 +9,9 @@
 --   | `core/wal` | the log on disk | base port raft wal/recovery wire |
 --
 -- A row covers the directory and the file of that name (lua/raft/chaos and
--- lua/raft/chaos.lua). A file belongs to the longest row that covers it. The
--- dependencies in the last column may be relative to core/, bindings/ or
--- lua/raft/. A row names only rows above it, or rows of its own module
+-- lua/raft/chaos.lua). A file belongs to the row with the longest matching
+-- path. The dependencies in the last column may be relative to core/, bindings/
+-- or lua/raft/. A row names only rows above it, or rows of its own module
 -- (core/sim and core/sim/net), so there is no cycle between modules.
 -- `scripts/tidy --sync` writes that column.
 
@@ -19,7 +19,7 @@ local source = require "scripts.rules.source"
 
 local include = {}
 
---- The file with the tables.
+--- The document that holds the dependency tables.
 include.DOCUMENT = "docs/architecture.md"
 
 -- Headers of the C library that need no operating system.
@@ -113,7 +113,7 @@ function include.rows(document)
   return rows
 end
 
---- The row that covers a file, or nil.
+--- Returns the table row with the longest path that matches a file, or nil.
 function include.row_of(rows, path)
   local name = path:gsub("%.%w+$", "")
   while name do
@@ -174,7 +174,7 @@ local function required(line, exists)
     return "lua/raft/init.lua"
   end
   local path = "lua/" .. name:gsub("%.", "/") .. ".lua"
-  return exists[path] and path or nil -- an old name: compat/moved.lua
+  return exists[path] and path or nil -- old module names have no file
 end
 
 -- Returns the table row of a file. C code needs a row for each directory, Lua
@@ -191,8 +191,9 @@ local function has_row_to_have(path)
   return root_of(path) and path:find("%.[chl][ua]*$")
 end
 
--- Calls see(row, other, file, number) for each line by which a file of one row
--- includes a file of another; 'other' is nil where that file has no row.
+-- Calls see(row, other, file, number, target) for each include or require that
+-- crosses from one table row to another. 'other' is the row of the included
+-- file 'target', or nil if that file has no row.
 local function each_include(rows, files, see)
   local exists = {}
   for _, file in ipairs(files) do

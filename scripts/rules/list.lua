@@ -6,7 +6,7 @@
 
 local list = {}
 
---- Loads a module that was renamed, by its old name.
+--- The file that the rock installs under the old name of each renamed module.
 list.MOVED = "lua/raft/compat/moved.lua"
 
 local function sorted(set)
@@ -29,8 +29,8 @@ function list.on_disk(paths)
   return sorted(set)
 end
 
---- Lists the same sources according to CMakeLists.txt. There module.c is not
--- in a list.
+--- Lists the sources of raft.core according to CMakeLists.txt. That file names
+-- bindings/module.c outside its source lists, so it is searched for separately.
 function list.in_cmake(text)
   local set = {}
   for line in text:gmatch("[^\n]+") do
@@ -134,7 +134,7 @@ function list.moved(moved, rockspec)
   return found
 end
 
---- Reports whether the rock installs scripts/luaraft as the command luaraft.
+--- Complains unless the rock installs scripts/luaraft as the command luaraft.
 function list.command(paths, rockspec)
   local install = rockspec.build.install or {}
   local installed = (install.bin or {}).luaraft
@@ -152,7 +152,8 @@ function list.command(paths, rockspec)
   return {}
 end
 
--- Replaces the lines between two marks of the rockspec.
+-- Replaces the lines between the rockspec's comments "begin NAME" and "end
+-- NAME".
 local function between(text, name, lines)
   local first, last = "-- begin " .. name .. "\n", "-- end " .. name .. "\n"
   local _, from = text:find(first, 1, true)

@@ -2,14 +2,15 @@
 --
 -- object.lua - checks the symbols that compiled directories define and use.
 --
--- The engine must be pure, no directory may have variables outside its structs,
+-- The engine must be pure, no directory may have global or static variables,
 -- and a module may export only its open function. Symbols come from nm. The
 -- layers are described in docs/architecture.md.
 
 local object = {}
 
 -- Parses a line of nm -f sysv, which names the section. In position-independent
--- code, a constant table of pointers is data that only the loader writes.
+-- code, a constant table of pointers is listed as writable data (.data.rel.ro).
+-- Only the loader writes it, so it counts as read-only here.
 local function sysv_symbol(line)
   local name, kind, section = line:match("^(%S-)%s*|[^|]*|%s*(%a)%s*|.*|(.*)$")
   if name and section:find("^%.data%.rel%.ro") then
@@ -19,7 +20,7 @@ local function sysv_symbol(line)
 end
 
 --- Parses the output of nm: { { file = "core/raft/log.o", kind = "T",
--- name = "raft_log_append" } }; the file is "" before the first is named.
+-- name = "raft_log_append" } }; 'file' is "" if the output names no file.
 function object.symbols(listing)
   local found, current = {}, ""
   for line in listing:gmatch("[^\n]+") do
@@ -97,7 +98,8 @@ local HARMLESS = set [[
 local BASE_ONLY = set [[
   malloc realloc free abort longjmp __longjmp_chk fprintf stderr
 ]]
--- The simulator allocates its own memory and sets a guard around its calls.
+-- The simulator allocates its own memory and uses setjmp to catch failed
+-- assertions.
 local SIM_ONLY = set "_setjmp setjmp malloc calloc realloc free strdup"
 
 local function may_call(directory, name)
@@ -136,7 +138,7 @@ end
 
 --- Checks that an object does not contain the path of its checkout, so that two
 -- checkouts give equal objects.
--- @param bytes of an object that was compiled by absolute paths
+-- @param bytes the contents of the object file
 function object.folder(path, bytes, folder)
   if bytes:find(folder, 1, true) then
     return { { path = path, text = "names the folder of the checkout: is there"
@@ -147,7 +149,7 @@ end
 
 --- Checks that a module exports only its open function: other libraries in the
 -- process may use the same names.
--- @param symbols of nm --dynamic --defined-only
+-- @param symbols the parsed output of nm --dynamic --defined-only
 function object.exports(symbols)
   local found = {}
   for _, symbol in ipairs(symbols) do

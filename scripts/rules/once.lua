@@ -34,9 +34,9 @@ end
 
 -- ---- commands --------------------------------------------------------------
 
--- Returns whether the first argument is fixed text: a literal, a constant, or a
--- format that a wrapper function passes on. String literals have already been
--- reduced to "".
+-- Returns whether the first argument of a shell call is fixed text: a literal,
+-- a constant, or a format that a wrapper function passes on. String literals
+-- have already been reduced to "".
 local function is_literal(arguments)
   local first = arguments:match '^%s*""' and '""'
     or arguments:match "^%s*%(([^,()]*)[,)]" or ""

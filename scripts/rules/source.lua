@@ -86,7 +86,8 @@ local function count_parameters(list)
   return commas + 1
 end
 
--- Parses the text before an opening brace. Returns a function, or nil.
+-- Parses the text before an opening brace. Returns { name, parameters } if the
+-- text is a function's signature, else nil.
 local function function_of(head)
   head = head:gsub("__attribute__%s*%b()", "")
   local name, parameters = head:match("([%a_][%w_]*)%s*(%b())%s*$")
