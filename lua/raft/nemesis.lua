@@ -175,7 +175,8 @@ end
 
 --- Runs several nemeses concurrently, each with its own pauses.
 ---@param given table { a, b, every = "1s" }. 'every' is the pause between
---- rounds, and applies only if this nemesis is nested in another.
+--- rounds. It applies only if a combinator such as nemesis.limit runs this
+--- nemesis one round at a time.
 ---@return Nemesis
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {
@@ -303,7 +304,7 @@ local function set_of(names)
   return set
 end
 
---- Mixes all faults, with up to three at a time.
+--- Mixes the faults listed in EVERYTHING, with up to three active at a time.
 ---@param given { every: string|string[]?, lasts: string|string[]?,
 ---  without: string[]? }? without: names of faults to leave out
 ---@return Nemesis

@@ -47,9 +47,10 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 
 ---@class raft.node.Options
 ---@field dir string the directory that raft.init made
----@field machine string? module name or Lua file of the first version; optional
---- once the log contains the machine's code
----@field upgrade boolean? for development: upgrades if the file has changed
+---@field machine string? module name or Lua file of the state machine's first
+--- version; optional once the log contains the machine's code
+---@field upgrade boolean? for development: upgrades the cluster to the code in
+--- 'machine' if that differs from the active version
 ---@field repair integer? number of a machine version that cannot start; the
 --- file in 'machine' runs in its place
 ---@field machine_options any? passed to the machine's new()
@@ -75,17 +76,18 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- election timeout; default "250ms"
 ---@field check_quorum string? a leader steps down if no majority has answered
 --- for this long; default "500ms"
----@field idle_after string? default "5s", "0s" is never; see docs/timing.md
+---@field idle_after string? a leader that has no work for this long slows its
+--- heartbeats; "0s": never; for the default see docs/timing.md
 ---@field on_log fun(record: raft.node.Record)?
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info" (default), "debug" or "wire"
----@field format integer? 1 keeps the cluster at stored format 1, which older
---- builds can read; 2: a new cluster does not wait for absent members
+---@field format integer? 1 keeps stored format 1, which older builds can read;
+--- 2 lets a new cluster adopt format 2 before all members have connected
 ---@field replace_state boolean? discards the machine's state, and gets the
 --- leader's state
 ---@field mixed_vm boolean? allows members that run on different Lua versions
----@field hold_unsynced boolean? for tests of power loss
----@field bug string? in a build with bugs: the bug to switch on
+---@field hold_unsynced boolean? for tests: a kill loses unsynced data
+---@field bug string? a deliberate bug to switch on, see support/bug.lua
 ---@field is_controlled boolean? raft.chaos controls the member through stdin
 ---@field addresses string|table? where members are now, if the addresses in
 --- the log are outdated: "2=host:port"

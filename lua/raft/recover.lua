@@ -27,8 +27,8 @@ local recover = {}
 --- are not in 'dir'
 ---@field accept_loss boolean? with 'into': required, because acknowledged
 --- writes may be lost
----@field accept_second boolean? makes a new cluster although one was already
---- made from another member
+---@field accept_second boolean? makes a new cluster even if a cluster recovered
+--- from another member is already running
 ---@field tls string? a folder of certificates, used to check that the lost
 --- members are really unreachable
 ---@field limits table? as for raft.node
@@ -58,15 +58,17 @@ local RECOVER = {
 ---@field members table[] { id = 1, address = "…", voter = true, learner =
 --- false, outgoing = false, priority = 100 }
 ---@field used integer the highest member id that was ever used
----@field damage string? why the state of this member is lost: a new cluster
---- cannot be made from it, but it can run beside healthy members
+---@field damage string? set if the member's machine state is lost, and says
+--- why. Such a member cannot be the source of a new cluster, although it can
+--- still run in a cluster with healthy members.
 
 ---@class raft.recover.Found
----@field best raft.recover.Survivor the one with the latest entries
+---@field best raft.recover.Survivor the member with the most up-to-date log
 ---@field survivors raft.recover.Survivor[] one for each given directory
 ---@field missing integer[] voters whose directories were not given
 ---@field majority boolean the given members are a majority: no recovery needed
----@field made raft.recover.Survivor? the new directory, with 'into'
+---@field made raft.recover.Survivor? describes the new directory, if the option
+--- 'into' was given
 
 -- ---- options ---------------------------------------------------------------
 

@@ -7,11 +7,12 @@
 --     run = function(cluster) … end,
 --   }
 --
--- Instead of 'run', a scenario may have a workload, with or without a nemesis,
--- or a recorded schedule (schedule.lua). With a schedule, the option 'of' names
--- the file of the original scenario. That scenario's machine is used, and its
--- workload checks the recorded operations. With live = true that scenario's
--- code runs again, and only the random decisions come from the schedule.
+-- Instead of 'run', a scenario may have a workload, with or without a nemesis
+-- (fault injector), or a recorded schedule (schedule.lua). With a schedule, the
+-- option 'of' names the file of the original scenario. The replay uses the
+-- machine of the original, and the original's workload checks the recorded
+-- operations. With live = true the original's code runs again, and only the
+-- simulator's random decisions come from the schedule.
 --
 -- A run depends only on the scenario, its machine and the seed.
 
@@ -26,17 +27,18 @@ local user_line = require "raft.support.user_line"
 
 ---@class Workload an object whose methods act as the clients of a cluster
 ---@field client fun(self, cluster: Cluster, process: integer) runs once per
---- client, as a coroutine, until it returns or cluster:is_running() is false;
---- it writes what it does to cluster:history()
+--- client, as a coroutine. It should perform operations while
+--- cluster:is_running() is true, and record them in cluster:history().
 ---@field setup fun(self, cluster: Cluster)? runs before the clients
----@field finish fun(self, cluster: Cluster)? runs when the faults have ended
---- and the cluster has settled, for the last reads
+---@field finish fun(self, cluster: Cluster)? performs the final reads, after
+--- all faults have ended and the cluster has recovered
 ---@field judge (fun(self, history: History): true?, string?, table?)? returns
---- true if the history is correct, or else nil and a message.
---- detail.verdict = "unknown" says that it could not be decided
+--- true if the history is correct, or else nil and a message. A third result
+--- with verdict = "unknown" means that the check was inconclusive.
 ---@field observe (fun(self, f: string, result: any): any)? extracts the value
 --- to record in the history from a result, see scenario/recorder.lua
----@field model string|table|nil checks the history, see check.lua
+---@field model string|table|nil the sequential model against which the history
+--- is checked for linearizability, see check.lua
 ---@field initial any the initial state of the model
 
 ---@class ScenarioNemesis an object that causes faults
@@ -114,7 +116,8 @@ local function base_of(self)
   return self.base
 end
 
--- Options that a schedule does not inherit from the original scenario.
+-- Options that a schedule file may override. If the file omits one of them, the
+-- original scenario's value applies.
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
               "concurrency", "bug" }
 
@@ -164,9 +167,9 @@ function Scenario:run(given)
     given and given.world)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
     runtime)
-  -- Upgrades need stored format 2, so a scenario that attempted an upgrade is
-  -- run again with that format. Other scenarios keep format 1, so that existing
-  -- seeds still produce the same runs.
+  -- Machine upgrades need stored format 2, but simulations default to format 1
+  -- so that existing seeds still produce the same runs. If the scenario
+  -- attempted an upgrade, it is therefore run again with format 2.
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2

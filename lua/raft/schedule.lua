@@ -49,7 +49,7 @@
 --   partition A, B and join A, B          the same for both directions
 --   heal                                  unblocks everything
 --   reset FROM, TO                        closes the connection
---   slow_link FROM, TO, US                delays each message; 0: no more
+--   slow_link FROM, TO, US                delays each message; 0 ends the delay
 --   rot M, "flip" | "short" | "gone", file = 1, place = 77  damages the log
 --   fail M, "disk" | "machine", N         the Nth request fails; 0: none
 --   fail_memory M, N [, COUNT]            the Nth memory allocation fails
@@ -58,15 +58,19 @@
 --   jump M, US                            moves the wall clock; may be negative
 --   drift M, PPM                          the monotonic clock is too fast; may
 --                                         be negative; 0: correct
---   set_members M, VOTERS [, LEARNERS]    an admin request to M; 0: the leader
---   transfer M [, TO]                     the same, for another leader
---   snapshot M                            the same, for a snapshot
---   upgrade M, CODE [, "beside" | "close_first" [, US]]  the same, with timeout
---   short_memory M, "off" | "copy" | "any"  which conversions lack memory
---   lie M, "on" | "off"                   syncs do nothing; no disk may do that
+--   set_members M, VOTERS [, LEARNERS]    asks M to change the membership;
+--                                         M = 0 is the leader
+--   transfer M [, TO]                     asks M to transfer leadership
+--   snapshot M                            asks M to take a snapshot
+--   upgrade M, CODE [, "beside" | "close_first" [, US]]  asks M to upgrade the
+--                                         machine; US is the timeout
+--   short_memory M, "off" | "copy" | "any"  which state conversions of an
+--                                         upgrade run out of memory
+--   lie M, "on" | "off"                   the disk acknowledges syncs without
+--                                         performing them
 --   invoke CLIENT, "write" | "read" | "stale" | "lease" | "follower"
 --     | "bounded", COMMAND [, deadline = US, max_age = US]  "bounded" is a
---                                         stale read with a greatest age
+--                                         stale read limited by max_age
 --   set OPTION, VALUE
 --   settle                                faults end, the cluster must settle
 --
@@ -221,8 +225,9 @@ local function take_starts(rows, nodes)
   return true
 end
 
--- Sets the time at which faults end. If the last action was "settle", it is
--- the time of that action; otherwise the run ends with its last event.
+-- Sets options.duration_us, the time at which a replay ends all faults. If the
+-- last action is "settle", its time is used and its row is removed. Otherwise
+-- the duration is the length of the recorded run.
 local function set_end(options, rows, result, start)
   local last, has_settled
   for _, row in ipairs(rows) do
@@ -243,7 +248,7 @@ local function set_end(options, rows, result, start)
 end
 
 --- Returns the schedule of a run.
----@param world raft.core.Sim with record = 1
+---@param world raft.core.Sim a simulation created with the option record = 1
 ---@param read table the options that it was created with
 ---@return Schedule
 function schedule.of(world, read)

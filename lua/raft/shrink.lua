@@ -3,11 +3,12 @@
 -- shrink.lua - minimizes a failing schedule, so that the cause of the failure
 -- is easy to see.
 --
--- It repeats the run with fewer rows, members, clients and options, and keeps a
--- smaller schedule if it fails the same check. Rows are removed in chunks that
--- get smaller (ddmin, Zeller & Hildebrandt 2002, on complements only). The
--- number of runs and events is limited, not the time, and nothing is random, so
--- the same schedule always gives the same result.
+-- The shrinker repeats the run with fewer rows, members, clients and options,
+-- and keeps a smaller schedule if it fails the same check. It removes rows in
+-- chunks of decreasing size, as in delta debugging (ddmin, Zeller & Hildebrandt
+-- 2002). Its budget counts runs and simulator events rather than time, and its
+-- random choices use fixed seeds, so the same schedule always gives the same
+-- result.
 --
 -- A recorded random decision refers to the Nth message of some kind, so
 -- removing one decision changes which messages the later decisions hit. If a
@@ -33,9 +34,9 @@ local shrink = {}
 ---@field name string the name of the failure
 ---@field runs integer
 ---@field events integer
----@field cost integer number of events in the best run
----@field budget integer limit of runs
----@field events_budget integer limit of events
+---@field cost integer number of simulator events in a run of 'best'
+---@field budget integer maximum number of runs
+---@field events_budget integer maximum number of events in all runs together
 local Shrinker = {}
 Shrinker.__index = Shrinker
 
@@ -95,9 +96,9 @@ function Shrinker:seeds()
     / (self.cost + 1))))
 end
 
---- Runs a candidate with several seeds, until one fails. The seed determines
---- the members' random numbers and, with 'redraw', the simulator's random
---- decisions.
+--- Runs a candidate with several seeds, until one reproduces the failure. The
+--- seed determines the members' random numbers and, if candidate.redraw is set,
+--- the simulator's random decisions.
 ---@param candidate Schedule
 ---@param seeds integer
 ---@param is_smaller function? see Shrinker:try
@@ -126,7 +127,8 @@ local function has_fewer_actions(made, best)
   return count_of(made, is_action) < count_of(best, is_action)
 end
 
---- Tries the best schedule without some rows.
+--- Removes the rows selected by 'is_dropped' from the smallest failing schedule
+--- so far, and keeps the result if it still fails.
 ---@param is_dropped fun(row: table): boolean
 ---@return boolean is_kept
 function Shrinker:try_without(is_dropped)
@@ -139,7 +141,8 @@ function Shrinker:try_without(is_dropped)
 end
 
 --- Groups the rows into classes, and tries to remove each class as a whole.
----@param key_of fun(row: table): any returns the class of a row; false: none
+---@param key_of fun(row: table): any returns the class of a row, or false for a
+--- row that must stay
 function Shrinker:drop_classes(key_of)
   local seen, keys = {}, {}
   for _, row in ipairs(self.best.schedule) do
@@ -219,11 +222,12 @@ function Shrinker:polish()
   self:try_each(cut.smaller_values)
 end
 
--- If the result has more rows than this, it is shrunk again using shorter time
--- windows.
+-- If the shrunk schedule still has more rows than this, the shrinker tries to
+-- cut it down to a shorter time window and then shrinks it again.
 local LONG = 25
 
--- Event budget of the first runs without random decisions.
+-- The first shrinking step tries each candidate with up to three extra seeds,
+-- but only with as many as fit into this number of simulator events.
 local CALM_EVENTS = 50000
 
 function Shrinker:all()

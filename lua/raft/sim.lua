@@ -20,12 +20,13 @@ local user_line = require "raft.support.user_line"
 
 ---@class SimResult
 ---@field ok boolean whether every check held
----@field trace_hash string equal for two equal runs
+---@field trace_hash string a hash of the run's trace, to check that two runs
+--- are identical
 ---@field now integer the simulated time at the end, in microseconds
 ---@field events integer how many events were processed
 ---@field violation { name: string, text: string, time: integer }? the check
 --- that failed
----@field schedule Schedule? with record = 1: the run, recorded
+---@field schedule Schedule? the recorded run, if the option 'record' is set
 ---@field seed integer
 ---@field nodes integer? how many members there were
 ---@field not_applicable string? why the scenario cannot run here
@@ -73,8 +74,8 @@ end
 
 --- Creates a raft.core simulation. Raises a one-line error on failure.
 ---@param flat table options as sim.read_options returns them
----@param machine table? a Lua machine, see lua/raft/scenario/machine.lua; nil:
---- the simulator's own register
+---@param machine table? a Lua state machine, see lua/raft/scenario/machine.lua;
+--- nil selects the simulator's built-in register machine
 ---@param place string? "file.lua:12: ", put before the error; default: the
 --- user's line
 ---@return raft.core.Sim handle

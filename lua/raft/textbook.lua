@@ -253,10 +253,13 @@ function Node:has_ready()
     or #self.reads > 0
 end
 
---- Returns what has to be done now: { hard_state = { term = 2, vote = 1 } or
---- nil, first = 5 or nil, entries = { … } from index 'first' on, messages = {
---- … }, committed = { { index = 4, term = 2, data = … } }, reads = { { id = 7,
---- index = 4, status = "ok" } } }.
+--- Returns the work that the caller must do before it calls advance():
+---   hard_state  { term = 2, vote = 1 } to store, or nil
+---   first       the index of the first entry to store, or nil
+---   entries     the entries that replace the stored log from 'first' on
+---   messages    the messages to send
+---   committed   the commands to apply: { { index = 4, term = 2, data = … } }
+---   reads       finished reads: { { id = 7, index = 4, status = "ok" } }
 ---@return table
 function Node:ready()
   local entries = {}

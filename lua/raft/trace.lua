@@ -38,7 +38,8 @@ local trace_fault = require "raft.trace.fault"
 ---@field violation table?
 ---@field dropped integer?
 ---@field service { leaders: { time: integer, member: integer }[] }?
----@field window { from: integer, to: integer }? the part that was collected
+---@field window { from: integer, to: integer }? the time range covered, if only
+--- a part of the run was collected
 
 local trace = {}
 
@@ -96,11 +97,12 @@ end
 
 local LOG_ENTRIES = 16 -- how many final entries of the longest log are shown
 
---- Returns the terms of the latest entries in the log of each member: { {
---- member = 1, first = 1, last = 3, terms = { 1, 2, 2 }, commit = 2, down =
---- false }, … }. 'first' is the same for all members, so a log may end before
---- it.
----@param handle table a world of raft.core, or real processes
+--- Returns the terms of the latest entries in the log of each member:
+---   { { member = 1, first = 1, last = 3, terms = { 1, 2, 2 }, commit = 2,
+---       down = false }, … }
+--- The range of indexes is chosen from the longest log, so a member that lags
+--- far behind has last < first and no terms.
+---@param handle table a raft.core.Sim, or a cluster of real processes
 ---@return table[]? logs nil: real processes do not report their logs
 function trace.logs(handle)
   return handle.logs and handle:logs(LOG_ENTRIES)
@@ -220,7 +222,8 @@ local function link(from, to)
   return from .. ">" .. to
 end
 
--- The simulator reports the delivery of each message by its number.
+-- The simulator numbers each message, and repeats the number in the record of
+-- the message's arrival or loss.
 Pairing["sim.sent"] = function(self, record)
   local message = self:add(record, record.fields.to)
   message.kind, message.term = "message", record.term

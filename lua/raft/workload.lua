@@ -19,8 +19,9 @@ local workload = {}
 -- ---- options ---------------------------------------------------------------
 
 ---@class WorkloadOptions
----@field concurrency integer? clients, 1 to 50; default: 5
----@field keys integer? keys that are used at a time; default: 3
+---@field concurrency integer? 1 to 50; default: 5. Only stored in the workload;
+--- the scenario's own option 'concurrency' sets how many clients run.
+---@field keys integer? how many keys are in use at a time; default: 3
 ---@field max_age string? maximum age of the data that stale reads see; default:
 --- any
 ---@field mix table<string, integer>? how often each operation is chosen,

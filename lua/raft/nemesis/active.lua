@@ -13,11 +13,12 @@ local messages = require "raft.support.messages"
 
 ---@class ActiveFaults the fault registry of one cluster
 ---@field began integer when its nemesis began, in microseconds
----@field held table<string, boolean> the resources that currently have a fault
+---@field held table<string, boolean> the resources that currently have a fault;
+--- "disk:2" is the disk of member 2
 ---@field lost table<integer, boolean> members that have lost their disks
 ---@field lost_count integer
 ---@field has_changed boolean whether a fault has changed the membership
----@field taken table<any, integer> see ActiveFaults:take
+---@field taken table<any, integer> the use counts of ActiveFaults:take
 ---@field bands table[] the time spans of faults
 local ActiveFaults = {}
 ActiveFaults.__index = ActiveFaults
@@ -85,7 +86,8 @@ end
 ---@param target integer|string "leader", "follower", "random", a member's id,
 ---  or "any": the leader half of the time, because its loss does the most harm
 ---@param what string the part that will be broken: "process", "disk", "clock"
----@return integer? id nil: that part of the target is broken already
+---@return integer? id nil if no member matches 'target', or if every match
+--- already has a fault in that part or has lost its disk
 function ActiveFaults:pick(cluster, target, what)
   local function is_free(id)
     return not self.lost[id] and not self:is_held(what, id)
@@ -140,7 +142,8 @@ end
 
 -- ---- limits ----------------------------------------------------------------
 
---- Counts one use of 'what', and returns whether it is within the run's quota.
+--- Increments the counter named by 'what', and returns whether the count is
+--- still at most 'most'. This limits how often a fault occurs in a run.
 ---@param what any
 ---@param most integer how many uses a run may have
 ---@return boolean is_allowed
@@ -156,7 +159,8 @@ end
 ---@param cluster Cluster
 ---@param name string
 ---@param targets integer[] members
----@return table band set its field 'to' when the fault ends
+---@return table band the time span of the fault; the caller sets band.to when
+--- the fault ends
 function ActiveFaults:open(cluster, name, targets)
   local band = { name = name, targets = targets, from = cluster:now() }
   self.bands[#self.bands + 1] = band

@@ -8,8 +8,8 @@ local quantity = require "raft.support.quantity"
 
 ---@class NemesisParts
 ---@field act fun(cluster: Cluster) causes the fault and ends it
----@field pause integer[] time between the starts of two actions, { least, most
---- }
+---@field pause integer[] the minimum and maximum time between the starts of two
+--- actions, in microseconds
 ---@field lack fun(cluster: Cluster): string? says what is missing if the
 --- nemesis can never act in this cluster
 
@@ -20,7 +20,9 @@ Nemesis.__index = Nemesis
 local cycle = { Nemesis = Nemesis }
 
 local PAUSE_MIN_US = 1000 -- so that time passes between two faults
-local FINE_US = 2 ^ 30 -- longer ranges are sampled in whole milliseconds
+-- cluster:random accepts bounds only up to about 2^31, so cycle.draw picks
+-- whole milliseconds from time ranges that are at least this long.
+local FINE_US = 2 ^ 30
 
 -- ---- times ----------------------------------------------------------------
 
@@ -55,7 +57,7 @@ end
 
 local draw = cycle.draw
 
---- Waits, at least one millisecond.
+--- Sleeps for 'us' microseconds, but for at least one millisecond.
 ---@param cluster Cluster
 ---@param us integer
 function cycle.sleep(cluster, us)

@@ -106,8 +106,9 @@ function nemesis.partition(given)
 end
 
 ---@class ResetOptions: FaultOptions
----@field kind string? "member" (the default): between two members; "clients":
---- all connections of clients to the target
+---@field kind string? "member" (the default) resets the connection between the
+--- target and another member; "clients" resets all client connections of the
+--- target
 
 --- Closes a connection; it is opened again at once.
 ---@param given ResetOptions?
@@ -118,10 +119,12 @@ end
 
 ---@class NetworkOptions: FaultOptions
 ---@field kind string? "loss" (the default), "duplicate", "reorder", "corrupt",
---- "delay" (random), "latency" (constant) or "tail"
----@field amount string? a share of the messages, "5%"; for delays: a time
+--- "delay" (a random delay), "latency" (a constant delay) or "tail" (a long
+--- delay for a few messages)
+---@field amount string? the share of messages affected, such as "5%"; for the
+--- kinds "delay" and "latency", a duration
 
---- Makes all messages of the cluster unreliable.
+--- Drops, duplicates, reorders, corrupts or delays messages on all links.
 ---@param given NetworkOptions?
 ---@return Nemesis
 function nemesis.network(given)
@@ -190,8 +193,10 @@ end
 ---@class DiskOptions: FaultOptions
 ---@field kind string? "slow" (the default), "full", "fail_sync", or "rot": an
 --- old segment of the log is damaged
----@field by string? slow: how much longer each sync takes; default: "100ms"
----@field left string? full: how much space is left; default: "4KiB"
+---@field by string? for the kind "slow", how much longer each sync takes;
+--- default: "100ms"
+---@field left string? for the kind "full", how much space is left; default:
+--- "4KiB"
 
 --- Makes the disk of a member slow, full or faulty.
 ---@param given DiskOptions?
@@ -207,7 +212,8 @@ function nemesis.wipe(given)
   return (single(kinds.wipe, given, 1))
 end
 
---- Restarts a member with an older copy of its directory, which it must refuse.
+--- Restarts a member with an older copy of its directory. The member is
+--- expected to detect the rollback and stop.
 ---@param given FaultOptions?
 ---@return Nemesis
 function nemesis.set_back(given)

@@ -19,10 +19,12 @@ local kinds = {}
 ---@field targets integer[] the members that it concerns
 ---@field name string? shown in reports; default: the kind
 ---@field what string? the resource that the fault affects, such as "disk"
----@field held any[]? the ids for which 'what' is broken; default: the targets
+---@field held any[]? the ids whose resource 'what' is reserved for this fault
+--- (see ActiveFaults:hold); default: the targets
 ---@field is_momentary boolean? true: the fault is over at once
 ---@field finish function? ends the fault
----@field hold fun(length: integer)? runs between begin and end; default: sleeps
+---@field hold fun(length: integer)? runs while the fault is active, instead of
+--- the default sleep of 'length' microseconds
 
 local TARGET = { "any", default = "any" }
 
@@ -169,7 +171,8 @@ add_death("kill", "kill")
 add_death("crash", "crash")
 add_death("lose_names", "lose_names")
 
--- Cuts the power of all members that are up.
+-- Cuts the power of all members, except those that another fault has stopped or
+-- paused and those that have lost their disk.
 add("crash_all", {}, function (cluster, active)
   local down = {}
   for _, id in ipairs(cluster:members()) do
@@ -286,9 +289,10 @@ function disks.fail_sync(cluster, id, _, active)
   end
 end
 
--- Wipes or damages the disk of a member, if the cluster can survive it. At most
--- one disk is wiped in a run. A wiped member has forgotten the incarnations of
--- its peers, so two wiped members could not detect each other's data loss.
+-- Wipes, damages or rolls back the disk of a member, if the cluster can survive
+-- that. At most one disk is wiped in a run. Members detect a wiped peer by
+-- remembering the identity (incarnation) of its directory, so two wiped members
+-- could not detect each other's data loss.
 local function lose(cluster, active, id, verb)
   if not active:may_lose(cluster, id) or active:is_held("process", id)
      or verb == "wipe" and not active:take("wipe", 1) then

@@ -13,8 +13,9 @@ local members = {}
 
 members.KINDS = { "vote", "replace" }
 
-local REQUESTS_MAX = 20  -- attempts while there is no leader
-local PAUSE = "100ms"    -- pause between two requests
+-- How many times a member's promotion is attempted while there is no leader.
+local REQUESTS_MAX = 20
+local PAUSE = "100ms" -- pause between two requests
 
 -- Returns the intended membership, which is initially all processes except the
 -- spares.

@@ -35,7 +35,8 @@ local NEEDS = {
   ["membership replace"] = { 1, spares },
 }
 
-local FOLLOWER = { 2, all } -- there is no follower without a leader
+-- A fault with target = "follower" needs two members: a leader and a follower.
+local FOLLOWER = { 2, all }
 
 local function text_of(name, o, need, got)
   return ("nemesis.%s %s needs at least %d %s, got %d"):format(name,

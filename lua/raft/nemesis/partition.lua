@@ -58,12 +58,12 @@ function kinds.majority(members, draw, member)
     math.floor(#members / 2) + 1)
 end
 
---- The member is separated from all others.
+--- Separates 'member' from all other members.
 function kinds.isolate(members, draw, member)
   return split(shuffled(members, draw, member), 1)
 end
 
---- One other member receives nothing from the member.
+--- Blocks the messages from 'member' to one other, randomly chosen member.
 function kinds.one_way(members, draw, member)
   local list = shuffled(members, draw, member)
   return #list > 1 and { { list[1], list[2] } } or {}

@@ -2,10 +2,11 @@
 --
 -- moved.lua - new addresses for the members of a stopped cluster.
 --
--- Addresses are part of the log, which only a leader may extend: entries added
--- to each directory could differ at the same index and term. So raft.move
--- writes the new addresses to a file beside the log. Members use them to meet,
--- the leader commits them, and each member then removes its file.
+-- Addresses are stored in the log, which only a leader may extend. If a tool
+-- appended entries to each directory, the logs could differ at the same index
+-- and term. So raft.move writes the new addresses to a file beside the log.
+-- After a restart, the members connect to these addresses and elect a leader,
+-- which commits the addresses. Each member then removes its file.
 
 local configuration = require "raft.support.configuration"
 local core = require "raft.core"
@@ -20,7 +21,7 @@ local PAUSE_US, ANSWER_US = 100 * 1000, 1000 * 1000
 ---@alias raft.node.Move { id: integer, address: string, old: string }
 
 ---@class raft.move.Options
----@field dir string the directory of a member, which must not run
+---@field dir string the directory of a stopped member
 ---@field addresses string|table<integer, string> "1=host:port,2=host:port"
 
 local MOVE = {
@@ -28,9 +29,10 @@ local MOVE = {
   dir = { "path", required = true },
 }
 
---- Adds the old addresses to the moves, and checks the result.
+--- Sets move.old in each move to the member's current address. Returns a
+--- message if a member is unknown or two members would share an address.
 ---@param moves raft.node.Move[]
----@param members table[] of the configuration in the log
+---@param members table[] the members of the latest configuration in the log
 ---@return string? problem
 local function complete(moves, members)
   local address_of, id_at = {}, {}
@@ -53,8 +55,9 @@ local function complete(moves, members)
   end
 end
 
---- raft.move: tells a stopped member where the members are from now on. It
---- replaces an earlier move that the cluster has not committed.
+--- raft.move: stores new member addresses in the directory of a stopped member.
+--- They replace the addresses of any earlier call that the cluster has not
+--- committed yet.
 ---@param given raft.move.Options
 ---@return true?
 ---@return string? message
@@ -86,7 +89,7 @@ local function is_list_of_moves(value)
   return type(value) == "table" and value[1] ~= nil
 end
 
---- Reads the moves that wait in a directory.
+--- Reads the pending address changes that raft.move stored in a directory.
 ---@param dir string
 ---@return raft.node.Move[]? moves nil: there are none, or they are unreadable
 ---@return string? problem
@@ -106,8 +109,10 @@ function moved.read(dir)
   return moves
 end
 
---- A move applies only while the log has its old address. So the file of a
---- member that was down for long does not undo later changes.
+--- Builds the membership change that commits the new addresses. A move applies
+--- only while the configuration still has the move's old address. Otherwise a
+--- member that was down for a long time could undo later address changes with
+--- its outdated file.
 ---@param moves raft.node.Move[]
 ---@param status table
 ---@return table? change parameters of set_members; nil: nothing is left to do
@@ -126,8 +131,9 @@ local function change_for(moves, status)
   return is_needed and change or nil
 end
 
---- Makes the task of a running member that gets its moves into the log. The
---- leader refuses the request during another change; it is then repeated.
+--- Creates the task that commits the new addresses if this member is the
+--- leader, and removes moved.json once they are committed. If the request is
+--- refused because another membership change is in progress, the task retries.
 ---@param dir string
 ---@param moves raft.node.Move[]
 ---@return raft.node.Task

@@ -1,19 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- tasks.lua - work that node:step does after the start of a member: storing new
--- addresses, then comparing the machine's file with the log.
+-- tasks.lua - work that node:step does after a member has started. It first
+-- commits the addresses set by raft.move, and then compares the state machine's
+-- source file with the code stored in the log.
 
 local moved = require "raft.node.moved"
 
 local tasks = {}
 
 ---@class raft.node.Task
----@field pause_us number time until the next step is useful
+---@field pause_us number how long to wait before calling 'step' again
 ---@field step fun(self: any, handle: raft.core.Node): boolean true: it is done
 
 --- Lists the tasks of a member that is about to start.
----@param o table the options of raft.node; gets the addresses of raft.move,
---- unless it has others
+---@param o table the options of raft.node; if o.addresses is nil, it is set to
+--- the addresses that raft.move stored
 ---@return raft.node.Task[]?
 ---@return string? message
 function tasks.list(o)

@@ -12,7 +12,8 @@ local tls = require "raft.support.tls"
 local checks = {}
 
 local ANSWER_TIMEOUT_US = 2 * 1000 * 1000
-local ENTRY_HEADER_BYTES = 80 -- before an entry's payload (core/wire/entry.h)
+-- Size of the header that precedes an entry's payload (core/wire/entry.h).
+local ENTRY_HEADER_BYTES = 80
 
 -- ---- the list of lost members ----------------------------------------------
 
@@ -56,8 +57,9 @@ end
 
 local NO_ARGUMENTS = "\144" -- an empty array in MessagePack
 
---- Sends a request, with TLS if there is a certificate. A cluster that was
--- migrating to TLS may still have members without it.
+--- Sends a request, with TLS if there is a certificate. If the TLS connection
+--- cannot be made, it retries without TLS, because a cluster that was migrating
+--- to TLS may still have members that do not use it.
 ---@param address string
 ---@param method string
 ---@param certificate string?

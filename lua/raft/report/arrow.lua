@@ -2,8 +2,9 @@
 --
 -- arrow.lua - the third script of the HTML page: draws messages as arrows.
 --
--- With more than DENSE visible messages, individual arrows would be unreadable.
--- Each member's timeline then shows how many messages were sent instead.
+-- With more than DENSE (see draw.lua) visible messages, individual arrows would
+-- be unreadable. Each member's timeline then shows a histogram of the messages
+-- that the member sent.
 
 return [==[
 /* ---- arrows ---- */

@@ -21,7 +21,8 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 ---@class ClientOptions
 ---@field session boolean? default: true; its commands are applied exactly once
----@field only boolean? true: asks only the given member, not the others
+---@field only boolean? if true, the client contacts only the member that was
+--- passed to cluster:client
 ---@field timeout string? timeout of each call, such as "3s"
 
 ---@class QueryOptions
@@ -34,7 +35,8 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 ---@field client Client
 ---@field verb string the method that started it
 ---@field waiting Process[]
----@field results table? packed with their count 'n'; nil until the call ends
+---@field results table? the return values, as from table.pack; nil until the
+--- call ends
 local Call = { __metatable = "call" }
 
 ---@class Client

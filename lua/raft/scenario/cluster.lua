@@ -31,10 +31,11 @@ local user_line = require "raft.support.user_line"
 ---@field clients Client[]
 ---@field processes Processes
 ---@field recorded History
----@field counts table<string, integer> faults by method
+---@field counts table<string, integer> how often each fault method was called
 ---@field initial table the initial network options
 ---@field notes table[]
----@field has_rare_fault table<integer, boolean> by member
+---@field has_rare_fault table<integer, boolean> members that were given clock
+--- drift or a disk that skips syncs; heal_all resets both
 ---@field skews table<integer, integer> offsets of wall clocks, by member
 ---@field is_stopping boolean
 ---@field keep_traces integer
@@ -218,7 +219,7 @@ function Cluster:client(member, given)
   return scenario_client.new(self, member, given)
 end
 
---- Returns the history to which the clients of a workload write what they did.
+--- Returns the history in which a workload's clients record their operations.
 ---@return History
 function Cluster:history()
   return self.recorded
@@ -237,8 +238,8 @@ function Cluster:heal()
   self.handle:heal()
 end
 
---- Ends all network, process, disk and clock faults, and restarts the members
---- that are down.
+--- Ends network faults, clock drift and lasting disk faults, and resumes or
+--- restarts all members. Wall clocks keep their offsets.
 function Cluster:heal_all()
   self.handle:heal()
   for _, field in ipairs(NETWORK_OPTIONS) do
@@ -277,9 +278,9 @@ function Cluster:not_applicable(text)
           .. tostring(text) }, 0)
 end
 
---- Changes the machine's code, and waits for the outcome. A call without a
---- machine asks for an upgrade of luaraft itself, which the simulator does not
---- support.
+--- Upgrades the state machine's code, and waits for the outcome. A call without
+--- 'machine' would mean an upgrade of luaraft itself, which is not supported
+--- and ends the run as "not applicable".
 ---@param machine string a module name or a Lua file
 ---@param given ScenarioUpgrade?
 ---@return true?
@@ -345,7 +346,7 @@ local scenario_cluster = {}
 ---@field place string "file.lua:1: ", where the scenario is defined
 ---@field options table the initial network options
 ---@field history History
----@field ties Ties? records which call belongs to which operation
+---@field ties Ties? maps client calls to the operations of the history
 ---@field versions ScenarioVersions
 ---@field takes_snapshots fun(): boolean?, string?
 ---@field keep_traces integer how many events are kept

@@ -5,7 +5,8 @@
 --
 -- To ensure that a quorum can always recover, only a minority of disks is wiped
 -- or damaged in a run. A member's disk is eligible only after all other members
--- have connected to that member.
+-- have connected to that member, because only then can they detect its data
+-- loss.
 
 local arguments = require "raft.scenario.arguments"
 local messages = require "raft.support.messages"
@@ -47,8 +48,8 @@ end
 ---@class ClockFaults
 ---@field jump string? moves the wall clock once, by "2s" or "-2s"
 ---@field skew string? sets how far the wall clock is from the true time
----@field drift string|false? speed of the monotonic clock, which times
---- elections: "-3%" is too slow; at most 5 %; false: correct
+---@field drift string|false? rate error of the monotonic clock, which drives
+--- election timeouts, from "-5%" (slow) to "5%" (fast); false removes the drift
 
 --- Injects clock faults into a member.
 ---@param id integer
@@ -146,7 +147,7 @@ end
 --- Cuts the power of a member and replaces its disk by an empty one. Start the
 --- member again with cluster:restart.
 ---@param id integer
----@return true? is_done nil: a quorum might not recover
+---@return true? is_done nil if refused because a quorum might not recover
 ---@return string? message
 function Cluster:wipe(id)
   check_id(self, "cluster:wipe", id)
@@ -162,7 +163,7 @@ end
 --- Cuts the power of a member and replaces its directory by an older copy.
 --- Start the member again with cluster:restart.
 ---@param id integer
----@return true? is_done nil: a quorum might not recover
+---@return true? is_done nil if refused because a quorum might not recover
 ---@return string? message
 function Cluster:set_back(id)
   check_id(self, "cluster:set_back", id)
@@ -192,7 +193,8 @@ end
 --- Cuts the power of a member and damages an old segment of its log. Start the
 --- member again with cluster:restart.
 ---@param id integer
----@return true? is_done nil: a quorum might not recover, or no segment is old
+---@return true? is_done nil if a quorum might not recover from the damage, or
+--- if the log has no segment that is old enough
 ---@return string? message
 function Cluster:rot(id)
   check_id(self, "cluster:rot", id)

@@ -40,7 +40,8 @@ end
 -- 'wanted' is given, only that member's events count. Returns the number at
 -- which to continue searching and, after a match, the event's line and member.
 local function next_event(self, at, pattern, wanted)
-  at = math.max(at, (self.handle:trace_span())) -- older ones are deleted
+  -- The trace keeps only recent events, so event 'at' may have been dropped.
+  at = math.max(at, (self.handle:trace_span()))
   while true do
     local text, time, member, term = self.handle:trace(at)
     if not text then

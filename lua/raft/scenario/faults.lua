@@ -143,16 +143,17 @@ end
 ---@class NetworkFaults shares are "2%" or a number of permille; false restores
 --- the value that the run began with
 ---@field loss string|integer|false? share of messages that are lost
----@field duplicate string|integer|false? share that arrive twice
----@field reorder string|integer|false? share that later messages may overtake
----@field reorder_by string|false? how much later reordered messages arrive at
---- most
----@field corrupt string|integer|false? share with flipped bits
----@field delay string|string[]|false? { "1ms", "20ms" }: shortest and longest
+---@field duplicate string|integer|false? share of messages that arrive twice
+---@field reorder string|integer|false? share of messages that are held back, so
+--- that later messages may overtake them
+---@field reorder_by string|false? maximum extra delay of a reordered message
+---@field corrupt string|integer|false? share of messages with flipped bits
+---@field delay string|string[]|false? minimum and maximum delay of a message,
+--- such as { "1ms", "20ms" }
 ---@field tail string|integer|false? share of messages that are delayed much
 --- longer, without being reordered
----@field tail_by string|false? the extra delay of 'tail' messages; twice this
---- delay is half as frequent
+---@field tail_by string|false? maximum extra delay of the messages selected by
+--- 'tail'; short delays are more likely than long ones
 
 --- Changes the fault rates of the whole network. An option that is not given
 --- keeps its value.
@@ -288,7 +289,8 @@ local function snapshot_obstacle(self, id)
   end
 end
 
---- Requests a snapshot, or adds a note to the trace that explains the obstacle.
+--- Requests a snapshot. If 'obstacle' gives a reason why the member cannot take
+--- one, adds that reason to the trace instead.
 ---@param self Cluster
 ---@param id integer
 ---@param obstacle string?

@@ -120,8 +120,9 @@ local function new_require(env, folder)
   end
 end
 
--- string.format is replaced, but ("%s"):format(t) still calls the function of
--- the interpreter, because methods of strings are shared by all code.
+-- Versions of tostring, string.format and table.concat that never show memory
+-- addresses. The method call ("%s"):format(t) still uses Lua's own function,
+-- because all code shares one string metatable.
 local TEXTS = sandbox_text.new {
   null = core.null,
   exhausted = function()
@@ -150,7 +151,8 @@ local function environment(folder)
   return env
 end
 
--- Instructions allowed per byte of the file; a recorded run needs about 7.
+-- The instruction budget for loading a scenario file, per byte of the file.
+-- Loading a recorded schedule takes about 7 instructions per byte.
 local PER_BYTE = 50
 
 -- The limit of instructions grows with the file, because a recorded run can

@@ -35,8 +35,8 @@ scenario_machine.find = find
 ---@param folder string? directory of the scenario's file, with a slash at the
 ---  end
 ---@param place string "file.lua:1: "
----@return table? machine nil: the simulator's own register, or an external
---- service
+---@return table? machine nil if the scenario has no Lua machine, because it
+--- uses the simulator's built-in register or tests an external service
 function scenario_machine.of(read, folder, place)
   if read.driver or read.machine == "register" then
     return nil
@@ -50,8 +50,8 @@ function scenario_machine.of(read, folder, place)
            instructions = read.instructions }
 end
 
--- A machine that cannot be loaded outside of a member is assumed to have
--- snapshots.
+-- Opens the machine and attempts a snapshot, to see whether it lacks that
+-- method. A machine that cannot be opened here is assumed to have the method.
 local function has_no_snapshots(machine)
   local handle = core.machine_open(machine)
   if not handle then

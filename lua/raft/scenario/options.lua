@@ -43,7 +43,8 @@ scenario_options.NO_PLACE = 1000000
 --- lua/raft/chaos/driver.lua
 ---@field sim_options table? options of the simulator, see raft.sim.options()
 ---@field timeout string? time limit of the run; default: "10min"
----@field settle boolean? false: the cluster need not settle at the end
+---@field settle boolean? false skips the final check that the cluster recovers
+--- once all faults have ended
 ---@field bug string? a known bug to switch on
 
 local SCHEMA = {

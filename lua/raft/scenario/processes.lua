@@ -49,8 +49,9 @@ local RESUMES_MAX = 100000
 ---@param driver { now: function, advance: function }? now() returns the time.
 --- advance(time) advances the clock no further than 'time', and returns whether
 --- the run continues. The driver may be nil if no process ever waits.
----@param given { limits: table?, bound: integer? } limits between two waits,
----  and the time at which the run must have ended
+---@param given { limits: table?, bound: integer? } 'limits' bounds the
+--- instructions and memory that a process may use between two waits; 'bound' is
+--- the time by which the run must have ended
 ---@return Processes
 function processes.new(driver, given)
   return setmetatable({
@@ -149,8 +150,8 @@ function Process:wait()
   end
 end
 
---- Ends the process when it next waits. A client call that it has started still
---- completes.
+--- Ends the process at once if it is sleeping, and otherwise when it next
+--- sleeps or starts a client call. A call in progress still completes.
 function Process:stop()
   self.is_stopping = true
   if self.wake then
@@ -271,8 +272,8 @@ end
 
 --- Runs until all processes have ended.
 ---@param is_over (fun(): boolean)? ends the loop earlier
----@return boolean ok false: the run has ended; if a process failed or the time
----  is over, self.failure is { text, traceback, problem }
+---@return boolean ok false if the run was aborted. If the cause was an error in
+--- a process or the time limit, self.failure describes it.
 function Processes:run(is_over)
   while true do
     run_ready(self)

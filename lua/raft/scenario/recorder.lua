@@ -32,7 +32,7 @@ local recorder = {}
 local Ties = {}
 Ties.__index = Ties
 
---- Starts to record.
+--- Creates an empty mapping from client calls to history operations.
 ---@param recorded History the history that the workload writes
 ---@return Ties
 function recorder.new(recorded)
@@ -153,7 +153,8 @@ function recorder.carry(rows, recorded)
   end)
 end
 
---- Returns whether the rows of a schedule name operations.
+--- Returns whether any row has an 'op' field, which is needed to rebuild the
+--- history in a replay.
 ---@param rows table[]
 ---@return boolean
 function recorder.has_operations(rows)
@@ -222,7 +223,9 @@ local function finish(record, moment, workload)
   end
 end
 
-local GENERATION = 100 -- as in workload.lua
+-- Added to a process number while that process has an unfinished operation, as
+-- in workload/clients.lua.
+local GENERATION = 100
 
 --- Makes the history of a replay.
 ---@param rows table[] rows of the schedule, with 'op' in them

@@ -17,7 +17,8 @@ local run = {}
 -- How long to wait for calls that are still open after a replay.
 local LAST_CALLS_US = 10000000
 
--- Returns the initial network options, which cluster:heal_all restores.
+-- Returns the initial value of every simulator option, so that cluster:heal_all
+-- can restore the network options.
 local function initial_network(flat)
   local initial = {}
   for _, row in ipairs(core.sim_options()) do
@@ -220,7 +221,8 @@ function run.schedule_of(self, read, runtime, cluster)
   return made
 end
 
---- Returns a copy of the scenario's options with the duration replaced.
+--- Returns a copy of the scenario's options with the duration replaced, and the
+--- run's timeout extended by that duration.
 ---@param duration integer? nil: keeps the scenario's duration
 ---@return table read
 function run.lasting(read, duration)

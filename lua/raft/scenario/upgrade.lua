@@ -12,7 +12,8 @@ local version = require "raft.upgrade.version"
 local upgrade = {}
 
 local WHERE = "cluster:upgrade"
--- How long to wait for a leader with a machine version.
+-- How long to wait for a leader that has applied a VERSION entry, the log entry
+-- that stores the machine's code.
 local READY_US = 10 * 1000 * 1000
 
 ---@class ScenarioUpgrade
@@ -36,8 +37,8 @@ local SCHEMA = {
 --- format does not support upgrades
 ---@field codes table<string, string> the code of each proposed version, by hash
 
--- Waits for a leader that has applied a machine version and the entries of its
--- term.
+-- Waits for a leader that has an active machine version and has applied all
+-- entries that its log held when this function first saw it as leader.
 ---@param cluster Cluster
 ---@return table? status
 local function await_version(cluster)

@@ -116,8 +116,8 @@ function verdict.of_cluster(cluster, read)
   return finished(result)
 end
 
---- Completes the result of a replayed schedule. Its history is made from the
---- recorded operations if a workload checks it.
+--- Completes the result of a replayed schedule. If the scenario has a workload,
+--- the history is rebuilt from the replayed operations and checked.
 ---@param handle raft.core.Sim
 ---@param read table the options of the scenario
 ---@param place string "file.lua:12: ", where the scenario is defined

@@ -22,8 +22,8 @@ local LONGEST = {
   slow_apply_us = false, tail_us = false,
 }
 
--- These rates do not count as fault rates, because their effects are recorded
--- as actions.
+-- These options are ratios too, but they do not count as fault rates, because
+-- their effects are recorded as actions rather than as random decisions.
 local OTHERS = { reads = true, stale_reads = true, drift_ppm = true }
 
 local DEFAULTS, names = {}, {}
@@ -76,7 +76,8 @@ end
 --- Returns the least disruptive value of a fault rate.
 ---@param name string
 ---@param options table
----@return number? value nil: the rate has no effect by itself
+---@return number? value nil for a delay such as reorder_us, which needs no
+--- lowering because setting its fault's probability to 0 disables it
 function chances.calmest(name, options)
   local least = LONGEST[name]
   if type(least) == "string" then

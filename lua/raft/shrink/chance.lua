@@ -3,10 +3,11 @@
 -- chance.lua - steps of the shrinker that deal with random decisions.
 --
 -- In a run with thousands of random decisions, removing one row changes
--- everything that follows. So these steps replay only the actions, first
--- without any random decisions, and then within a time window and with fresh
--- decisions. To keep such runs similar, the members' random numbers are derived
--- from the current time (bits_by_time) instead of from a sequence.
+-- everything that follows. So these steps discard the recorded decisions and
+-- replay only the actions, either without random faults and delays or with
+-- newly generated ones. To keep such runs similar to each other, the option
+-- bits_by_time derives the members' random numbers from the simulated time, so
+-- that they do not depend on how many numbers were generated before.
 
 local cut = require "raft.shrink.cut"
 local rows = require "raft.shrink.rows"
@@ -30,8 +31,8 @@ end
 
 -- ---- without random decisions ---------------------------------------------
 
--- Options for runs without random decisions: everything is fast, everything is
--- slow, messages are slow, or disks are slow.
+-- Fixed message and sync latencies to try in runs that have no random delays:
+-- the defaults, slow messages, slow disks, or both slow.
 local CALM = {
   {}, { delay_min_us = 1600 }, { sync_min_us = 1500 },
   { delay_min_us = 1600, sync_min_us = 1500 },
@@ -40,8 +41,8 @@ local CALM = {
 
 local MANY = 60 -- threshold of has_many_decisions
 
---- Returns whether a run has so many random decisions that removing one of them
---- would change all later ones.
+--- Returns whether the smallest failing schedule has too many random decisions
+--- to shrink it by removing them one at a time.
 ---@return boolean
 function Shrinker:has_many_decisions()
   return count_of(self.best, is_decision) > MANY
@@ -53,7 +54,8 @@ local function set_options(candidate, values)
   end
 end
 
---- Tries the actions without any random decisions, or without delays.
+--- Tries to reproduce the failure with all random decisions removed. If that
+--- does not work, removes only the decisions that are delays.
 ---@param seeds integer how many other seeds are tried
 function Shrinker:calm_down(seeds)
   for _, is_dropped in ipairs { is_decision, function (row)
@@ -77,7 +79,8 @@ local WINDOW_MIN_US = 100000
 local PARTS = { 16, 8, 4, 2 }
 local PLACES = 8
 local MOST_SEEDS = 2000
--- Event budget for the time windows of one length.
+-- How many simulator events Shrinker:try_windows may spend on one window
+-- length.
 Shrinker.WINDOW_EVENTS = 1000000
 
 local function is_shorter(made, best)
@@ -96,10 +99,10 @@ local function set_chance(candidate, number)
 end
 
 --- Tries to reproduce the failure with only the actions of one time window.
---- Every second attempt uses the last window, which usually contains the cause.
---- Some attempts lower the snapshot threshold, because a shorter run writes
---- less data.
----@param part integer the run is divided into this many windows
+--- About half of the attempts use the window at the end of the run, which
+--- usually contains the cause. Some attempts lower the snapshot threshold, so
+--- that the shorter run still writes enough data to trigger a snapshot.
+---@param part integer each window covers 1/part of the run's duration
 ---@param events integer how many events the attempts may take
 ---@return boolean has_found
 function Shrinker:try_windows(part, events)
@@ -132,7 +135,7 @@ function Shrinker:try_windows(part, events)
 end
 
 --- Repeatedly narrows the run to a shorter time window that still fails.
----@param events integer how many events the attempts for one length may take
+---@param events integer the budget of simulator events for each window length
 function Shrinker:narrow(events)
   local is_narrower
   repeat

@@ -253,8 +253,9 @@ local function round(row)
   end
 end
 
--- Removes the padding of a command { "set", "k3", 17, "xxxx" }. Operations
--- whose history is checked stay as they are.
+-- Removes the padding "xxxx" from a command { "set", "k3", 17, "xxxx" }. Rows
+-- with an 'op' field come from a workload that checks the results, so their
+-- commands are not changed.
 local function unpad(row)
   if row[1] == "invoke" and not row.op and type(row[4]) == "table"
      and #row[4] > 3 then

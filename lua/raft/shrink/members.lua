@@ -2,8 +2,8 @@
 --
 -- members.lua - reductions of a schedule to fewer members and clients.
 --
--- The remaining members and clients are renumbered without gaps. See cut.lua
--- for the definition of a reduction.
+-- The remaining members are renumbered without gaps; clients keep their
+-- numbers. See cut.lua for the definition of a reduction.
 
 local cut = require "raft.shrink.cut"
 

@@ -70,8 +70,9 @@ function shrink_rows.spares_of(schedule)
   return spares
 end
 
---- Returns a filter that accepts only matches number 'first' to 'last' of the
---- filter 'is_meant', counted from 1.
+--- Returns a filter for one pass over the rows. It numbers the rows that
+--- 'is_meant' accepts, starting at 1, and accepts only those numbered from
+--- 'first' to 'last'.
 ---@param is_meant fun(row: table): boolean
 ---@param first integer
 ---@param last integer

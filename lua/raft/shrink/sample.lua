@@ -4,12 +4,12 @@
 -- the actions with new timings.
 --
 -- Most failures need few actions, but with the right timing between them, for
--- example a change of members just before the first commit of a leader.
--- Removing a row from a long run changes the timing of everything after it, so
--- hardly any row can be removed alone. Here each attempt chooses at random
--- which actions stay, when they happen, and the random decisions. Most attempts
--- pass, and short ones take less than a millisecond. An attempt that fails is
--- much smaller than the original run.
+-- example a membership change just before a leader's first commit. Removing a
+-- row from a long run changes the timing of everything after it, so hardly any
+-- row can be removed alone. Instead, each attempt here keeps a random subset of
+-- the actions, gives them new times, and uses a new seed. Most attempts do not
+-- reproduce the failure, but a short attempt takes less than a millisecond. An
+-- attempt that does reproduce it is much smaller than the original run.
 
 local cut = require "raft.shrink.cut"
 local random = require "raft.support.random"
@@ -35,7 +35,9 @@ local function by_kind(list)
 end
 
 local FEW = 6
-local PARTS = 5 -- how often a run is halved at most
+-- The samplers in KEEP that keep a fraction of the rows choose a power of two
+-- as that fraction, no smaller than 1 / 2^PARTS.
+local PARTS = 5
 
 -- Ways to choose the rows that stay. Each returns a set of row numbers.
 local KEEP = {
@@ -136,8 +138,9 @@ local function is_smaller(made, best)
       < rows.count_of(best, rows.is_action)
 end
 
--- The search gives up if it makes no progress within EVENTS events, or within
--- RUNS times the events of the smallest failing run, whichever is less.
+-- The search gives up when it has spent a budget of simulator events without
+-- finding a smaller failure. The budget is the cost of RUNS runs of the
+-- smallest failing schedule, but at most EVENTS.
 local EVENTS, RUNS = 2000000, 400
 
 --- Tries random subsets until few actions are left or no smaller failure is

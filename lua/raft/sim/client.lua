@@ -48,8 +48,9 @@ end
 
 --- Starts a proposal and returns without waiting for it.
 ---@param value any the command for the replicated machine
----@param given { timeout: string? }|integer|nil how long it may take: "5s", or
---- a number of microseconds; default: the option of the simulation
+---@param given { timeout: string? }|integer|nil the timeout, either as in {
+--- timeout = "5s" } or in microseconds; default: the simulation's option
+--- deadline_us
 ---@return integer? number of the call; nil: it was refused
 ---@return string? message
 ---@return string? code

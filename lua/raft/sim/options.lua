@@ -119,8 +119,9 @@ function sim_options.mix(...)
   return mixed
 end
 
--- If the option "swarm" or "uses" is set, adds options chosen at random from
--- the seed. Options that the user gave keep their values.
+-- Adds options chosen at random from the seed. With swarm = 1 these include
+-- faults, limits and timings; with uses = 1, only optional features such as
+-- leases. Options that the user gave keep their values.
 local function add_drawn(given)
   local seed = tonumber(given.seed) or 1
   if given.swarm == 1 then

@@ -75,10 +75,10 @@ profiles.slow = {
   set_back = 1, crash = 1, kill = 1, isolate = 1, transfer = 1,
 }
 
---- Tests extreme values. No entries are kept before a snapshot, and the state
---- spans several snapshot blocks. A link's delay can exceed the 16 heartbeat
---- rounds that a leader tracks for its lease. Members also forge the sender of
---- messages.
+--- Tests extreme values. The log retains no entries that a snapshot covers, and
+--- the state spans several snapshot blocks. A link's delay can exceed the 16
+--- heartbeat rounds that a leader tracks for its lease. Some messages also
+--- arrive on the connection of a member that did not send them.
 profiles.extremes = {
   clients = 4, keys = 24, key_padding_bytes = 6000, operation_us = 60 * MS,
   lease_us = 600 * MS, lease_reads = 500, check_quorum_us = 3000 * MS,
@@ -157,9 +157,10 @@ local function leased(more)
   return profile
 end
 
---- Leases last longer than elections, and leaders stay longer than leases.
---- Clocks drift by as much as the lease settings allow. Voters restart within a
---- lease, or sync slowly.
+--- Tests lease reads. A lease lasts longer than an election timeout, and an
+--- isolated leader steps down only after its lease has expired. Clocks drift by
+--- as much as the lease settings allow. Voters restart during a lease, or sync
+--- slowly.
 profiles.leases = leased {
   lease_us = 1500 * MS, check_quorum_us = 4000 * MS, duration_us = 12000 * MS,
   slow_sync = 20, slow_sync_us = 400 * MS,
@@ -277,8 +278,9 @@ profiles.members = changing { obey = 1, heal = "some", wrong_expected = 1 }
 --- Membership changes, with members that have different priorities as leaders.
 profiles.priorities = changing { priorities = 1 }
 
---- Upgrades between machines whose answers differ, amid every other fault.
---- Runs are short, with quick elections.
+--- Upgrades the state machine while faults occur. The machine versions answer
+--- differently, so a member that runs the wrong version is detected. Runs are
+--- short, with quick elections.
 profiles.upgrades = changing {
   format = 2, editions = 1, upgrade = 50, short_memory = 8, uses = 1,
   spares = 2, clients = 3, stale_reads = 200, operation_us = 30 * MS,

@@ -236,9 +236,10 @@ end
 
 --- Damages an old log segment of a stopped member.
 ---@param id integer
----@param how string? "flip" (one bit), "short" or "gone"; default: decided by
---- the seed
----@param where { file: integer, place: integer }? the file, and where in it
+---@param how string? "flip" flips a bit, "short" truncates the file, "gone"
+--- deletes it; default: decided by the seed
+---@param where { file: integer, place: integer }? selects the segment file and
+--- the position of the damage in it
 ---@return boolean is_damaged false: there was no old segment
 function World:rot(id, how, where)
   return self.handle:rot(id, how, where)
@@ -289,8 +290,9 @@ function World:snapshot(id)
   return self.handle:snapshot(id)
 end
 
---- Asks a member for an upgrade; needs the options format = 2 and editions = 1.
---- Its status shows the answer as upgrade_code and upgrade_text.
+--- Asks a member to upgrade the state machine; needs the options format = 2 and
+--- editions = 1. world:status shows the answer as upgrade_code and
+--- upgrade_text.
 ---@param id integer
 ---@param edition string a machine defined in core/sim/member/editions.c, such
 --- as "third"

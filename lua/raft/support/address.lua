@@ -169,8 +169,9 @@ local function wanted_member(item)
 end
 
 --- Parses the new member list for admin:set.
----@param value string|table "1,2,4=host:port", new members with their address;
---- or a table as in the result, whose items the leader checks
+---@param value string|table a text such as "1,2,4=host:port", in which only new
+--- members need an address; or a table in the format of the result, which is
+--- left to the leader to validate
 ---@return table? members { 1, 2, { 4, "host:port" } }
 ---@return string? message
 function address.wanted_members(value)

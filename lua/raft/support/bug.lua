@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- bug.lua - switches on a known bug of another Raft implementation, to test
--- whether a scenario finds it. Only builds by `scripts/bugs build` contain
--- bugs.
+-- bug.lua - switches on a deliberate bug, modelled on a known bug of another
+-- Raft implementation, to test whether a scenario finds it. Only builds made by
+-- `scripts/bugs build` contain these bugs.
 
 local core = require "raft.core"
 local messages = require "raft.support.messages"
@@ -33,8 +33,8 @@ end
 --- Switches a bug on for all simulations and members that this thread makes
 -- later.
 ---@param name string|nil nil: no bug
----@param level integer|nil stack level at which to report an error, 1: the
---- caller of the function that calls this one; nil: none
+---@param level integer|nil stack level at which to report an error; 1 blames
+--- the caller's caller, and nil omits the source location
 function bug.set(name, level)
   if name then
     local ok, message = bug.check(name)

@@ -116,9 +116,9 @@ local function special_value(object)
   end
 end
 
--- Key under which an object keeps its members while dkjson parses it. dkjson
--- would keep the last of two members with the same name; the metatable below
--- raises an error instead.
+-- dkjson silently keeps the last value if a JSON object repeats a name. To
+-- reject duplicates, the metatable below must see every assignment in
+-- __newindex, so it stores the object's fields in a subtable under this key.
 local MEMBERS = {}
 
 local OBJECT = { __jsontype = "object",

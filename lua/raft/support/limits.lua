@@ -14,14 +14,15 @@ local messages = require "raft.support.messages"
 
 local limits = {}
 
--- The memory limit for the whole lua_State. It fits any computer, yet is far
--- more than a scenario needs.
+-- The memory limit for the whole lua_State. It is far more than a scenario
+-- needs, but stops runaway allocation before a typical computer runs out.
 local BYTES = 2 ^ 30
 
 ---@class raft.support.Limit
 ---@field instructions integer
 ---@field bytes integer memory of the whole lua_State
----@field patience integer processor time, as a multiple of limits.SECONDS
+---@field patience integer limit on processor time, as a multiple of
+--- limits.SECONDS
 ---@field has_steps boolean? the limits apply to each step, see limits.step
 
 --- The limits of each kind of user code.
@@ -37,8 +38,8 @@ limits.LIMITS = {
              has_steps = true },
 }
 
---- User code is aborted after this many seconds of processor time, even if it
--- is inside a C function.
+--- The base limit on the processor time of user code, in seconds. Unlike the
+--- instruction limit, it also stops code that hangs inside a C function.
 limits.SECONDS = 30
 
 --- A marker in the message given to limits.last_words. It is replaced with the
@@ -66,8 +67,9 @@ function limits.resume(limit, source, thread, ...)
   return ok, what, has_met and not ok
 end
 
---- Resets the limits at the start of a search step, so that each step has its
--- own budget. Does nothing unless the current limits set has_steps.
+--- Resets the limits before each step of a model in a linearizability search,
+--- so that each step has its own budget. Does nothing unless the current limits
+--- set has_steps.
 function limits.step()
   if current and current.has_steps then
     core.sim_watch_step()
@@ -154,7 +156,8 @@ function limits.call(limit, source, fn)
   return false, user_line.explain(thread, limits.text(what, limit))
 end
 
---- The error for a call of coroutine.yield outside of a coroutine.
+--- The error for user code that calls coroutine.yield outside of a coroutine
+--- that the user created.
 limits.NO_YIELD = "coroutine.yield works only inside a coroutine that you"
   .. " made; to wait, use cluster:sleep"
 

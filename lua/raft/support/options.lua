@@ -71,7 +71,7 @@ local function path(value)
   return value
 end
 
--- Parses an option whose name ends with _us: a plain number means microseconds.
+-- Parses a duration, and also accepts a plain number of microseconds.
 local function microseconds(value)
   if type(value) == "number" and value >= 0 and value % 1 == 0 then
     return math.floor(value)

@@ -154,8 +154,8 @@ function output.create(path, text, number)
   end
 end
 
---- Writes a result to a path that the user gave. An earlier result at this path
--- is kept in a file with the next free number, see output.create.
+--- Writes a result to a path that the user gave. If the file holds a different,
+--- earlier result, that result is saved under a numbered name such as a-2.lua.
 ---@param path string
 ---@param kind string a key of KINDS
 ---@param write fun(): boolean?, string? writes the result to the path

@@ -31,7 +31,7 @@ function random.new(seed)
   return self
 end
 
---- Returns the next random number, from 0 to 2^31 - 86.
+--- Returns the next random number, from 0 to FIRST.modulus - 2.
 ---@return integer
 function Random:draw()
   self.a = self.a * FIRST.factor % FIRST.modulus

@@ -62,7 +62,7 @@ end
 
 -- Returns whether a message begins with a source location inside luaraft. Lua
 -- shortens long file names at the beginning:
--- "...tree/share/lua/5.1/raft/processes.lua:62: ".
+-- "...tree/share/lua/5.1/raft/scenario.lua:62: ".
 local function begins_with_ours(text)
   local folder = text:match("^([^\n]-/)[^/\n]*:%d+: ")
   local cut = folder and folder:match("^%.%.%.(.+)")
@@ -96,8 +96,9 @@ local function without_ours(thread, text)
   return text
 end
 
--- Returns the "file.lua:12: " at the beginning of a text, or nil. An address
--- such as "10.0.0.1:7000: " looks similar, but other words precede it.
+-- Returns the "file.lua:12: " at the beginning of a text, or nil. A match with
+-- an earlier ": " in it is rejected, so that the network address in "connect:
+-- 10.0.0.1:7000: refused" is not taken for a source location.
 local function place_before(text)
   local place = text:match("^[^\n]-:%d+: ")
   return place and not place:find(": .") and place or nil

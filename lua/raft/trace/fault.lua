@@ -9,7 +9,8 @@
 
 local trace_fault = {}
 
--- Each method is named after the kind of record that it processes.
+-- Collects the time spans ("bands") of faults. A method with a name such as
+-- "sim.crash" processes the trace records of that kind.
 local Bands = {}
 Bands.__index = Bands
 

@@ -27,8 +27,9 @@ local player = {}
 ---@field machine raft.core.Machine
 ---@field stored raft.upgrade.Stored? the active version; nil: the code comes
 --- from the machine's file
----@field proposed table? the last entry, if it is a VERSION entry
----@field index integer index of the last entry
+---@field proposed table? the last applied entry, if it proposes a new machine
+--- version (a VERSION entry)
+---@field index integer index of the last applied entry
 local Player = {}
 Player.__index = Player
 
@@ -80,7 +81,7 @@ end
 
 --- Creates a player whose machine starts from a snapshot.
 ---@param directory raft.inspect.Directory
----@param index integer index of the snapshot; 0: at the first entry
+---@param index integer index of the snapshot; 0 starts with an empty machine
 ---@param options table for core.machine_open
 ---@param first raft.upgrade.Stored? version 1, if it is in the log
 ---@return raft.upgrade.Player

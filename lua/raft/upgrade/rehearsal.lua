@@ -2,6 +2,11 @@
 --
 -- rehearsal.lua - tries an upgrade on a member's directory, in this process.
 --
+-- The log is replayed twice. The first replay uses the old code throughout, and
+-- then measures how long the new code takes to convert the final state. The
+-- second replay switches to the new code at an earlier entry, the fork. The
+-- answers of the two replays to the commands after the fork are compared.
+--
 --   log     snapshot ───────────── fork ───────────── last
 --   old     ●──────────────────────────────────────────● converted, timed
 --   new     ●──────────────────────● converted ────────●
@@ -30,9 +35,11 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field last integer the last entry
 ---@field commands integer how many commands were compared
 ---@field differing integer? how many of their answers differ
----@field differences table[]? the first differences: { index, command, old, new
---- }, where an answer is { status = "ok" or "apply_failed", value }
----@field pause_us integer? how long the conversion of the last state took
+---@field differences table[]? the first few commands whose answers differ, each
+--- as { index, command, old, new }. The answers 'old' and 'new' have a status
+--- ("ok" or "apply_failed") and a value.
+---@field pause_us integer? how long the new code took to convert the final
+--- state
 ---@field bytes integer? memory of the converted state
 ---@field matches boolean? for a log without a version: whether the new code
 --- reproduces the stored results
@@ -40,10 +47,12 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@class raft.upgrade.Run
 ---@field directory raft.inspect.Directory
 ---@field given table
----@field starts integer[] where a replay can begin, in order; 0: at entry 1
+---@field starts integer[] ascending indexes of the snapshots from which a
+--- replay can begin; 0 stands for the empty state before entry 1
 ---@field first raft.upgrade.Stored? version 1, if it is in the log
 ---@field fork integer the entry before the first compared command
----@field players raft.upgrade.Player[] to be closed
+---@field players raft.upgrade.Player[] all players created so far, so that
+--- their machines can be closed at the end
 
 ---@param run raft.upgrade.Run
 ---@param after integer

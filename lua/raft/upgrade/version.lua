@@ -7,8 +7,8 @@ local core = require "raft.core"
 
 local version = {}
 
--- The instruction limit for one call of a machine on the operator's computer.
--- It amounts to a few seconds.
+-- The instruction limit for one call into a machine that is loaded only to
+-- prepare or test an upgrade. It stops an endless loop after a few seconds.
 version.INSTRUCTIONS = 2 ^ 30
 
 local ANSWER_US = 10 * 1000 * 1000
@@ -25,7 +25,8 @@ local RETRY_US = 50 * 1000
 ---@field hash string?
 ---@field index integer? index of the entry with this version
 ---@field code string? an encoded raft.machine.Code
----@field semantics integer? the highest semantics number that all members know
+---@field semantics integer? the newest revision of the sandbox rules that all
+--- members support, see machine/semantics.lua
 ---@field code_max integer? maximum size of the code in an entry, in bytes
 ---@field earlier table[]? the versions before the active version
 
@@ -36,14 +37,15 @@ function version.encode(value)
 end
 
 ---@param bytes string?
----@return table value empty if there is none
+---@return table value empty if 'bytes' is nil or does not encode a table
 function version.decode(bytes)
   local ok, value = core.decode(bytes or "")
   return ok and type(value) == "table" and value or {}
 end
 
---- Loads a machine's files, without calling new(). The options and the sandbox
--- setting default to those of the active version.
+--- Loads a machine's source files, without calling its new(), and encodes them
+--- for storage in the log. The options and the sandbox setting default to those
+--- of the active version.
 ---@param given { machine: string, machine_options: any, sandbox: boolean? }
 ---@param in_force { code: string?, semantics: integer? }
 ---@return string? code an encoded raft.machine.Code
@@ -89,7 +91,9 @@ local function largest_files(code)
   return table.concat(words, ", ")
 end
 
--- Refuses machine options that would not be stored with the new version.
+-- Returns an error message if 'given' contains per-member options (the
+-- machine's local_options). A version stores only the options that all members
+-- share, so an upgrade would silently drop the others.
 ---@param given any
 ---@param code string
 ---@return string? message

@@ -23,7 +23,7 @@ local IS_TEMPORARY = { busy = true, not_leader = true, no_leader = true,
 
 ---@class raft.upgrade.Watch
 ---@field given table the options of raft.node
----@field pause_us number time until the next step is useful
+---@field pause_us number how long to wait before calling 'step' again
 ---@field due number
 ---@field seen table? the status at the previous step
 ---@field code string? the encoded code to propose
@@ -38,7 +38,7 @@ function watch.new(given)
     Watch)
 end
 
--- Adds a line to the member's log.
+-- Passes a warning to the member's on_log callback, if warnings are enabled.
 ---@param self raft.upgrade.Watch
 ---@param status table
 ---@param text string?
@@ -54,8 +54,9 @@ local function report(self, status, text)
   self.given.on_log(record)
 end
 
--- Returns the set of hashes that this code has under each semantics number (see
--- machine/semantics.lua).
+-- Returns the set of hashes that this code has under each revision of the
+-- sandbox rules (machine/semantics.lua). The revision is part of the hash, but
+-- a different revision alone must not count as a changed file.
 ---@param code string
 ---@return table<string, boolean>
 local function hashes_of(code)
@@ -113,10 +114,11 @@ local function is_kv_outdated(code, now)
   return old ~= nil and new ~= nil and old ~= new
 end
 
--- Sets self.code if the file is to be proposed.
+-- Compares the member's machine file with the active version. Sets self.code if
+-- the file should be proposed as an upgrade.
 ---@param self raft.upgrade.Watch
 ---@param now raft.upgrade.InForce
----@return string? text for the log
+---@return string? text a warning to log; nil if the file matches
 local function compare(self, now)
   local given = self.given
   local code, message = version.collect(given, now)

@@ -32,9 +32,10 @@ local GENERATION = 100
 -- ---- state of a run --------------------------------------------------------
 
 ---@class WorkloadRun the state of a workload in one cluster
----@field last integer the last unique value
+---@field last integer a counter that gives each write a unique value
 ---@field keys integer[] the keys that were used
----@field writes table<integer, integer> how often each key was written
+---@field writes table<integer, integer> write counts that decide when a key is
+--- replaced by a fresh one, see fresh_key in kinds.lua
 ---@field called string the workload's name in that cluster
 ---@field known table<integer, boolean> 'keys' as a set
 local Run = {}
@@ -44,8 +45,8 @@ Run.__index = Run
 local runs = setmetatable({}, { __mode = "k" })
 
 ---@class WorkloadPart a workload that shares its cluster with others
----@field name string its name in that cluster: "bank", or "bank2" for the
---- second one
+---@field name string its name in that cluster, such as "set"; a repeated kind
+--- gets its position in the list appended, as in "set2"
 ---@field room string its sub-machine in raft.machines.rooms
 
 -- Returns the state of a workload in a cluster and creates it if necessary.
@@ -88,7 +89,8 @@ local function max_age_of(self, process, operation)
     and self.options.max_age or nil
 end
 
--- The last reads are linearizable, so that they see all acknowledged writes.
+-- Returns the options for a query. With max_age, the final reads are made
+-- linearizable, so that they see all acknowledged writes.
 local function read_options(self, process)
   local o = self.options
   if o.max_age and process == judges.FINAL then
@@ -120,7 +122,7 @@ end
 
 --- Performs one operation and records it.
 ---@return boolean? ok false: it was not applied; nil: unknown
----@return any seen what was seen, or the error code
+---@return any seen the value recorded in the history, or the error code
 local function perform(self, cluster, client, process, operation, as)
   local record = cluster:history()
   local number = record:invoke(process,
