@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- client_world.lua - a client of core/client for which the spec acts as the
--- runtime.
+-- client_world.lua - runs a client of core/client, with the spec acting as its
+-- network and clock.
 --
 -- This module wraps the client of raft.probe (spec/probe/client.c). It returns
 -- the client's network operations and completed calls as Lua values.

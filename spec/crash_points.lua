@@ -80,8 +80,8 @@ local function finish(world, where, ok, message)
   end
 end
 
---- Lists the simulator events that change a disk: { { id = 2, event = 118 }, …
--- }.
+--- Lists the simulator events that change a disk. Each item has the id of the
+-- disk's member and the number of the event: { id = 2, event = 118 }.
 function crash_points.list(bug)
   local world = begin(bug)
   local before, points, event = {}, {}, 0

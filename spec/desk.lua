@@ -11,7 +11,7 @@ local probe = require "raft.probe"
 
 local desk = {}
 
-desk.FORMAT_2 = 31 -- all feature bits up to stored format 2
+desk.FORMAT_2 = 31 -- the feature bits of a build with stored format 2
 
 local function encode(value)
   return select(2, assert(core.encode(value)))
@@ -190,7 +190,8 @@ function desk.cut_off(made, id, is_cut)
   end
 end
 
---- Applies "command1", "command2", … in order. 'word' replaces "command".
+--- Has member 'id' apply 'count' commands: "command1", "command2", and so on.
+-- If 'word' is given, it replaces the prefix "command".
 function desk.fill(made, id, count, word)
   local client = desk.client(made, id, 77)
   for i = 1, count do

@@ -126,7 +126,7 @@ function exposition.read(text)
   return families
 end
 
---- The value of the first sample with these labels.
+--- Returns the value of the first sample that has this name and these labels.
 function exposition.value(families, name, labels)
   local family = family_of(families, name)
   for _, one in ipairs(family and family.samples or {}) do

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- helper.lua - seeded random numbers and property tests. Runs with the same
--- SPEC_SEED are equal.
+-- SPEC_SEED generate the same inputs.
 --
 --   helper.random  generates the same numbers on every Lua
 --   helper.check   tests a property on random inputs, and shrinks a failing one
@@ -15,10 +15,10 @@ helper.full = os.getenv "RAFT_FULL" == "1"
 --- One seed for a whole run; scripts/spec prints it first.
 helper.seed = tonumber(os.getenv "SPEC_SEED" or "1")
 
---- Greater than any index; the quorum index of an empty voter set.
+--- The quorum index of an empty voter set, which is above any real log index.
 helper.NO_LIMIT = 2 ^ 53 - 1
 
--- ---- chance --------------------------------------------------------------
+-- ---- random numbers ------------------------------------------------------
 
 -- Two multiplicative generators combined (L'Ecuyer 1988). All products stay
 -- below 2^53, so that doubles and integers give the same numbers.
@@ -67,7 +67,7 @@ function Random:choose(span)
   return value
 end
 
---- A whole number lo … hi, both included; shrinks towards lo.
+--- Returns an integer from lo to hi inclusive. Shrinking moves it towards lo.
 function Random:integer(lo, hi)
   return whole(lo + self:choose(hi - lo + 1))
 end
@@ -81,7 +81,7 @@ function Random:one_in(n)
   return self:choose(n) == n - 1
 end
 
---- Returns a random element; shrinks towards the first element.
+--- Returns a random element. Shrinking prefers earlier elements.
 function Random:pick(list)
   return list[self:integer(1, #list)]
 end

@@ -173,7 +173,7 @@ function naive.check(history, model)
   return "linearizable"
 end
 
---- The same model as a user would write it for history:check.
+--- Returns the model 'name' in the form of a custom model for history:check.
 function naive.as_user_model(name)
   local model = naive.models[name]
   return {

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What the rock needs of the computer it is built on, and where luarocks takes
--- its sources from. These specs compile nothing; scripts/test builds rocks.
+-- Tests the rock's build dependencies, and where luarocks gets its sources.
+-- These specs compile nothing; scripts/test builds rocks.
 
 local Cluster = require "spec.real.cluster"
 local list = require "scripts.rules.list"

@@ -2,8 +2,8 @@
 --
 -- run.lua - the specs under `luarocks test`, with the Lua that it selected.
 --
--- The rock does not hold raft.probe: where it cannot be loaded, only the specs
--- that need nothing but the rock are run. scripts/test runs them all.
+-- The rock does not include raft.probe. If that module cannot be loaded, only
+-- the specs that need nothing but the rock run. scripts/test runs all specs.
 --
 --   eval "$(luarocks-5.4 path --tree TREE)" && luarocks-5.4 test
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_desk.lua - helpers for specs of core/wal: they generate entries by index,
--- create and open logs on a disk, and flip a bit in a file.
+-- wal_desk.lua - helpers for specs of core/wal. They generate entries, and
+-- create, open, write and close logs on a simulated disk.
 
 local probe = require "raft.probe"
 
@@ -16,7 +16,7 @@ function wal_desk.segment(number)
   return ("log-%010d"):format(number)
 end
 
---- The bytes of an entry; its payload follows from index, term and size.
+--- Returns an encoded entry whose payload depends only on index, term and size.
 function wal_desk.entry(index, term, size, kind)
   local word = ("%d.%d "):format(index, term)
   local payload = word:rep(math.ceil((size or 20) / #word))
@@ -41,7 +41,7 @@ function wal_desk.log(disk, options)
   return probe.wal_log(disk, all)
 end
 
---- Makes a directory; returns the disk.
+--- Creates a log that holds only entry 1, and returns its disk.
 function wal_desk.made(options, disk)
   disk = disk or probe.disk {}
   local log = wal_desk.log(disk, options)

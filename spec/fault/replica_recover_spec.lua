@@ -58,7 +58,8 @@ local function check_whole(made, commands)
   check_applied(made, commands)
 end
 
--- Opens the directory with a member and with recovery, which must agree.
+-- Inspects the directory with probe.recover, and then starts a member from it.
+-- Asserts that both give the same status code, and returns that code.
 local function opened(made)
   local seen = probe.recover(made, 1, { look = true })
   made:start(1)
@@ -151,8 +152,9 @@ for _, has_base in ipairs { false, true } do
     end)
 
     -- Recovery marks the directory as unfinished before it creates the log, and
-    -- removes the marker when everything is durable. These power losses keep
-    -- either none of the unsynced changes or all but one.
+    -- removes the marker when everything is durable. Each case below interrupts
+    -- it with a kill or a power loss. After a power loss, the disk keeps either
+    -- none of the unsynced changes or all but one.
     local kept = { { keep = "killed" }, { keep = "power" } }
     for bit = 0, 3 do
       kept[#kept + 1] = { keep = "power", mask = 2 ^ 32 - 1 - 2 ^ bit }

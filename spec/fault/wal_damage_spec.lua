@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_damage_spec - every truncation and every flipped bit of a closed log.
+-- wal_damage_spec - truncates the files of a closed log to every size, and
+-- flips each of their bits.
 --
 -- After each kind of damage, the log must either refuse to open, naming the
 -- file and offset, or open with everything that was acknowledged.

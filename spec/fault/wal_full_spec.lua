@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_full_spec - a disk without room for another segment.
+-- wal_full_spec - tests the log on a disk without room for another segment.
 
 local desk = require "spec.wal_desk"
 

@@ -5,11 +5,9 @@
 ** If an input has only one valid encoding, decoding and re-encoding it must
 ** reproduce its bytes. The data in spec/fixture makes a good initial corpus.
 **
-**   clang -g -O1 -fsanitize=fuzzer,address,undefined -Icore -Ibindings \
-**     -I/usr/include/lua5.4 spec/fuzz/codec.c \
-**     core/base/{buffer,checksum,error,memory,panic,slice}.c core/wire/?*.c \
-**     bindings/{value,value_encode}.c -llua5.4 -o codec \
-**     && ./codec -max_total_time=60 */
+** scripts/test builds this target (see build_fuzz there). To run it for longer:
+**
+**   build/fuzz/fuzz_codec -max_total_time=60 */
 
 #include <stdlib.h>
 #include <string.h>
@@ -180,7 +178,8 @@ static void try_rpc (struct wire_view view) {
   (void)wire_refusal_decode (rpc.params, &refusal);
 }
 
-/* Bytes with a valid envelope are also valid for the general decoder. */
+/* If the decoder for messages between members accepts the bytes, the general
+** RPC decoder must accept them too, and find the same params. */
 static void try_envelope (struct wire_view view) {
   struct wire_envelope envelope;
   struct wire_view params;

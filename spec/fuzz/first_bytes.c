@@ -127,7 +127,8 @@ static void forbid (struct real_stream *stream) {
   raft_assert (tls_session_peer (stream->tls) == NULL);
 }
 
-/* Returns a hash of what the receiver was given. */
+/* Sends the data between two streams in chunks of 'step' bytes. Returns a hash
+** of the bytes that the receiving stream passed to its callbacks. */
 static uint64_t transmit (const uint8_t *data, size_t size, size_t step,
                           bool has_tls) {
   const struct wire_scan_limits limits = { 2048, 256, 8 };
@@ -167,7 +168,9 @@ static uint64_t transmit (const uint8_t *data, size_t size, size_t step,
 static void perform (struct machine *machine, struct machine_request *request) {
   (void)machine;
   if (request->operation == MACHINE_QUERY || request->entry_count > 0) {
-    abort (); /* not an assertion, which the member would catch */
+    /* The member would catch a failed raft_assert and hide it from the
+    ** fuzzer. */
+    abort ();
   }
   request->status = RAFT_OK;
 }
@@ -197,7 +200,8 @@ static void start_member (void) {
   struct real_server_options options
     = { .dir = path, .tls = dir, .format = 2, .machine = &machine };
   struct raft_detail why = { "" };
-  int pid = getpid (); /* several fuzzers may run at a time */
+  /* The pid gives each fuzzer process its own loopback address. */
+  int pid = getpid ();
   (void)snprintf (host, sizeof host, "127.1.%d.%d", pid >> 8 & 255, pid & 255);
   (void)snprintf (alone.members[0].address, WIRE_ADDRESS_MAX, "%s:7101", host);
   (void)snprintf (path, sizeof path, "%s/1", dir);

@@ -8,10 +8,9 @@
 ** opens, it must be fully readable, accept a write, and reopen with the same
 ** last index.
 **
-**   clang -g -O1 -fsanitize=fuzzer,address,undefined -Icore \
-**     spec/fuzz/recovery.c core/base/{buffer,checksum,error,limit,memory}.c \
-**     core/base/{panic,slice,trace}.c core/wal/{*}.c core/wire/entry.c \
-**     core/sim/disk{,_file,_inspect,_names}.c -o recovery */
+** scripts/test builds this target (see build_fuzz there). To run it for longer:
+**
+**   build/fuzz/fuzz_recovery -max_total_time=60 */
 
 #include <stdlib.h>
 #include <string.h>

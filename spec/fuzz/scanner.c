@@ -7,9 +7,9 @@
 ** within the input and the limits. If wire_cursor accepts the object, it must
 ** stop at the same offset as the scanner.
 **
-**   clang -g -O1 -fsanitize=fuzzer,address,undefined -Icore \
-**     spec/fuzz/scanner.c core/base/{error,panic,memory,buffer}.c \
-**     core/wire/{scan,cursor}.c -o scanner && ./scanner -max_total_time=60 */
+** scripts/test builds this target (see build_fuzz there). To run it for longer:
+**
+**   build/fuzz/fuzz_scanner -max_total_time=60 */
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_jepsen_spec.lua - luaraft check on histories as tests of Jepsen record
--- them: which model is chosen, and the verdict.
+-- check_jepsen_spec.lua - runs luaraft check on histories in Jepsen's format,
+-- and tests which model it chooses and which verdict it gives.
 
 local command_line = require "spec.command_line"
 local history = require "raft.history"
@@ -102,8 +102,8 @@ describe("a register of Jepsen", function ()
       { "read", "nil", "0" }, { "write", "3" }, { "read", "nil", "3" } })
     expect(0, "FILE: linearizable (cas-register from 0,", edn_of {
       { "cas", "[0 3]" }, { "read", "nil", "3" } })
-    -- The register cannot return to its initial 0, and no other initial value
-    -- is assumed.
+    -- The checker may assume that a register starts at 0, but at no other
+    -- number. Once the 0 is overwritten, a read must not return it.
     expect(1, "FILE: not linearizable (register from 0,", edn_of {
       { "read", "nil", "0" }, { "write", "3" }, { "read", "nil", "0" } })
     expect(1, "FILE: not linearizable (register,", edn_of {

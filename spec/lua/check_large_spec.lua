@@ -8,9 +8,9 @@ local core = require "raft.core"
 local helper = require "spec.helper"
 local history = require "raft.history"
 
--- Writes a history of registers as JSON lines: five clients, each value is
--- written once. Operation 'stale' returns a value that was overwritten long
--- before.
+-- Writes a history as JSON lines, in which five clients use 'keys' registers
+-- and never write the same value twice. Operation number 'stale' returns a
+-- value that was overwritten long before.
 local function write(path, count, keys, stale)
   local file = assert(io.open(path, "w"))
   local random = helper.random(7)

@@ -49,7 +49,7 @@ describe("the driver of Redis", function ()
   it("pings replicas before they take the primary for dead", function ()
     local words = redis.start { id = 1, leader = 1, host = "h", port = 1,
       dir = "d" }
-    local seconds = { ["--repl-ping-replica-period"] = 10 } -- the default
+    local seconds = { ["--repl-ping-replica-period"] = 10 } -- Redis's default
     for i, word in ipairs(words) do
       seconds[word] = tonumber(words[i + 1]) or seconds[word]
     end

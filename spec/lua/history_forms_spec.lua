@@ -7,7 +7,7 @@ local core = require "raft.core"
 local helper = require "spec.helper"
 local history = require "raft.history"
 
--- history.read of a file with this text.
+-- Writes the text to a temporary file, and parses that file with history.read.
 local function read(text)
   local path = os.tmpname()
   local handle = assert(io.open(path, "wb"))
@@ -45,7 +45,7 @@ local function utf16(text, is_little)
   return (text:gsub(".", is_little and "%0\0" or "\0%0"))
 end
 
--- The same history, saved in many ways.
+-- Returns variants of a history file's text that must all parse alike.
 local function variants_of(text)
   local list = "[" .. text:gsub("}\n{", "},\n{") .. "]"
   return {
@@ -116,7 +116,7 @@ describe("a file with a history", function ()
       assert.equal("not", (verdict_of(text:gsub("SEEN", "4"))), prefix)
       assert.equal("not", (verdict_of(text:gsub("SEEN", "4")
         :gsub("\n", "\r"))), prefix)
-      if prefix ~= "" then -- other parts of the program log as well
+      if prefix ~= "" then -- unrelated log lines must be ignored
         assert.equal("not", (verdict_of("INFO starting\n" .. text
           .. "java.lang.Exception: no\n\tat jepsen.core\n" .. text:gsub("SEEN",
           "4"))))
@@ -275,7 +275,8 @@ describe("times", function ()
   end)
 
   it("that go back a little are no mistake", function ()
-    -- A recorder writes down events a little later than they happen.
+    -- Events are logged a little after they happen, so their times can be
+    -- slightly out of order.
     local verdict, h = verdict_of((CLIENT_2 .. CLIENT_1):gsub("4000", "5001")
       :gsub("6000", "6000000"))
     assert.same({ "not" }, { verdict, h.notes })

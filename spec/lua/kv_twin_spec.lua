@@ -23,7 +23,8 @@ local function saved(machine)
   end
 end
 
--- Encodings that other clients may send, and damaged ones.
+-- Unusual MessagePack encodings that third-party clients may send, mixed with
+-- invalid encodings.
 local ODD = {
   "", "\192", "\193", "\1\1", "\204\1", "\208\1", "\196\1a", "\217\1a", "\163a",
   "\161\255", "\202\63\128\0\0", "\203\63\240\0\0\0\0\0\0", "\129\1\1", "\128",

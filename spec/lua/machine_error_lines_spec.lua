@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Errors that are raised on a line of the toolkit name that line, and a machine
--- can store the text. Members of different builds must store the same text, so
--- these lines and file names must not change.
+-- An error raised in luaraft's own Lua code contains a file name and line
+-- number, and a machine can store that text in its state. Members of different
+-- builds must store the same text, so these names and numbers must not change.
 
 local workshop = require "spec.workshop"
 

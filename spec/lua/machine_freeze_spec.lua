@@ -81,7 +81,8 @@ describe("a snapshot that runs concurrently with commands", function()
       apply(machine, { value })
       local taken = take(machine)
       assert.equal("v" .. encoded(value), taken.bytes)
-      -- Turns empty maps into empty arrays.
+      -- Values with the same hash must have the same bytes, except that an
+      -- empty map (\128) counts as an empty array (\144).
       local plain = taken.bytes:gsub("\128", "\144")
       assert.equal(seen[taken.hash] or plain, plain)
       seen[taken.hash] = plain

@@ -9,7 +9,8 @@ local function opened(source)
   return assert(workshop.open(source))
 end
 
--- A machine that keeps a list; 'more' are further methods.
+-- Returns the source of a machine that appends each command to a list. 'more'
+-- is the source of additional methods.
 local function list_machine(more)
   return ([[
     local List = {}

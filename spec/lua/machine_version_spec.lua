@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Versions of a machine without a member: what they contain, how they run
--- without their files, and how a state gets from one to the next.
+-- Tests machine versions outside a cluster: what a version contains, how it
+-- runs without its source files, and how state migrates to the next version.
 
 local core = require "raft.core"
 local version = require "raft.upgrade.version"
@@ -59,7 +59,7 @@ describe("a version", function()
     return (select(2, assert(machine:query(question))))
   end
 
-  -- A machine whose list is { "a" }.
+  -- Opens a list machine and applies the command "a" to it.
   local function running(more, given)
     given = given or {}
     given.machine = put("old.lua", LIST:format(more or ""))

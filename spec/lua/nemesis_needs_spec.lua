@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A run must fail if its cluster cannot have the faults that it asks for.
+-- A run must fail if its nemesis asks for a fault that is impossible in the
+-- cluster, such as a partition of a single member.
 
 local fake = require("spec.fake_cluster")
 local kinds = require("raft.nemesis.kinds")

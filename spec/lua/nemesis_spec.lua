@@ -11,7 +11,7 @@ local function attack(one, given)
   return fake.attack(one, given or { lasts = "4s" })
 end
 
--- "0.500 kill 2" -> "0.500 kill".
+-- Removes the arguments from log lines: "0.500 kill 2" becomes "0.500 kill".
 local function without_targets(log)
   local list = {}
   for i, line in ipairs(log) do

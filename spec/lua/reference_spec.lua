@@ -40,7 +40,8 @@ local function names_of(t, is_public)
   return names
 end
 
--- The options of a schema, see lua/raft/support/options.lua.
+-- Returns the option names of a schema (lua/raft/support/options.lua), without
+-- aliases and internal options.
 local function options_of(schema)
   return names_of(schema, function (row)
     return not row.alias and not row.inner

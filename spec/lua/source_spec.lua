@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lua files as editors on Windows save them.
+-- Tests loading Lua files that were saved by editors on Windows.
 
 local scenario_file = require "raft.scenario.file"
 local source = require "raft.support.source"

@@ -56,7 +56,9 @@ describe("trace: messages", function()
   end)
 
   it("that were randomly dropped match the loss counter", function()
-    local world = cluster { loss = 200, older = 14 } -- without probes
+    -- older = 14 makes members 1 to 3 run an older build, which sends no
+    -- probes.
+    local world = cluster { loss = 200, older = 14 }
     world:run_for(3000 * 1000)
     local lost = world:result().lost
     assert.is_true(lost > 10)

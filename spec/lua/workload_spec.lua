@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Workloads on a machine that never fails, and on machines that are wrong.
+-- Workloads must pass with a correct state machine, and detect faulty machines.
 
 local fake = require("spec.fake_cluster")
 local helper = require("spec.helper")

@@ -174,7 +174,8 @@ describe("Diss. §3.10 leadership transfer", function()
   it("no transfer happens if all members are stalled", function()
     local t = led_by_1()
     t:step(1, { kind = "stalled", yes = true })
-    t:run(100 * MS) -- the others learned of that commit a heartbeat later
+    -- Followers learn of a commit after the leader, so they also stall later.
+    t:run(100 * MS)
     for id = 2, 3 do t:step(id, { kind = "stalled", yes = true }) end
     t:run(1000 * MS)
     assert.same({ "leader", 2 }, { t:role(1), t:term(1) })

@@ -42,7 +42,8 @@ describe("Diss. §4.1 one voter at a time", function()
     t:configure(1, { voters = { 1, 2, 3, 4 } })
     t:cut(4, 1)
     t:settle()
-    assert.equal(3, t:commit(1)) -- two of three would be a majority
+    -- Two members have entry 4, which was a majority only of the old voters.
+    assert.equal(3, t:commit(1))
     t:heal()
     t:run(100 * MS)
     assert.equal(4, t:commit(1))
@@ -141,7 +142,7 @@ describe("Diss. §4.1 one voter at a time", function()
     t:crash(1)
     t:wait(600 * MS)
     t:timeout(2)
-    t:settle() -- 3 and 4 vote
+    t:settle() -- members 3 and 4 vote for member 2
     assert.equal(2, t:leader())
     assert.same({ 1, 2, 3, 4 }, t:voters(2))
     t:heal()
@@ -184,7 +185,7 @@ describe("Diss. §4.2.1 learners", function()
     t:elect(4)
   end)
 
-  -- etcd: campaign_learner_must_vote
+  -- This case corresponds to etcd's test campaign_learner_must_vote.
   it("vote when they are asked: they may be voters already", function()
     local t = led_by_1()
     t:add(4)

@@ -91,7 +91,8 @@ describe("Diss. §9.6 pre-vote", function()
 
   it("a refusal carries the voter's newer term, and the next try aims higher",
     function()
-      -- 2 has the newer term but the shorter log: only 1 can win
+      -- Member 2 has the newer term but a shorter log, so only member 1 can
+      -- win.
       local t = round_table.new {
         members = 3, logs = { { 1, 2, 2 } }, terms = { 2, 9, 2 },
       }
@@ -115,7 +116,7 @@ describe("Diss. §9.6 pre-vote", function()
   it("a candidate with a higher term than the leader can rejoin", function()
     local t = round_table.new { members = 3 }
     t:elect(1)
-    -- 3 raised its term in a campaign that failed
+    -- Raise the term of member 3, as a failed campaign would.
     t:step(3, { kind = "message", message = {
       kind = "vote_result", from = 2, to = 3, term = 8, granted = false,
     } })

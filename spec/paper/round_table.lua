@@ -185,7 +185,7 @@ end
 
 -- ---- what a spec does ---------------------------------------------------
 
---- The disk of a member finishes its writes (all, or the first 'count').
+--- Completes the first 'count' pending disk writes of a member, by default all.
 function Table:sync(id, count)
   local member = self.members[id]
   local ticket
@@ -206,7 +206,7 @@ function Table:sync(id, count)
   if ticket then self:step(id, { kind = "persisted", ticket = ticket }) end
 end
 
---- A snapshot is taken of what a member has applied (up to 'index').
+--- Takes a snapshot of a member at 'index', by default its last applied index.
 function Table:snapshot(id, index)
   local member = self.members[id]
   index = index or member.engine:status().applied

@@ -220,7 +220,7 @@ describe("§5.2 leader election", function()
     assert.is_true(vote(2))
     t:timeout(1)
     assert.equal("pre_candidate", t:role(1))
-    for from = 2, 3 do -- both other members refuse their vote
+    for from = 2, 3 do -- both other members refuse the pre-vote
       t:step(1, { kind = "message", message = {
         kind = "pre_vote_result", from = from, to = 1, term = 4,
         granted = false,

@@ -316,7 +316,7 @@ describe("§5.3 log replication", function()
         previous_term = 2, commit = 2, round = 1,
         entries = { { term = 3, kind = "command", size = 100 } },
       } })
-      t:sync(2, 1) -- its term is durable, and the entry, too
+      t:sync(2, 1) -- makes the new term and the entry durable
       local answers = t:waiting("append_result")
       assert.equal(1, answers[1].round)
       t:drop()

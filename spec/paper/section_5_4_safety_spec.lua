@@ -81,7 +81,8 @@ describe("§5.4.2 entries of earlier terms", function()
       t:timeout(1)
       while t:role(1) ~= "leader" do assert(t:deliver()) end
       assert.equal(4, t:term(1))
-      -- 3 gets the entry of term 2 but not the no-op of term 4
+      -- Members 2 and 3 acknowledge the entry of term 2, but not the no-op of
+      -- term 4.
       local first = t:waiting("append")
       assert.is_true(#first > 0)
       t:drop()

@@ -255,7 +255,7 @@ describe("§7 InstallSnapshot", function()
     t:settle()
     t:run(60 * MS)
     assert.equal(13, t:commit(3))
-    t:arrive(late) -- once more
+    t:arrive(late) -- the old snapshot arrives again
     assert.is_nil(t.members[3].must_install)
     assert.equal(13, t:commit(3))
     assert.equal(13, t:status(3).last)

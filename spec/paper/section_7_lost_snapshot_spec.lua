@@ -155,7 +155,7 @@ describe("§7 a member whose snapshot is lost", function()
     function()
       local t = without_state()
       t:isolate(2)
-      t:propose(1, 2) -- on 1 and 3 only
+      t:propose(1, 2) -- only members 1 and 3 store these entries
       t:settle()
       t:run(60 * MS)
       t:snapshot(1, 6)

@@ -2,9 +2,9 @@
 **
 ** base.c - core/base for specs.
 **
-** Checksums, error names, limits, assertions under guards, and the userdata
-** raft.probe.store: an arena with a buffer and slices. Numbers of 64 bits are
-** strings of 16 hexadecimal digits. */
+** This file exposes checksums, error names, limits and the catching of failed
+** assertions to Lua. The userdata raft.probe.store holds an arena, a buffer and
+** slices. 64-bit numbers are passed as strings of 16 hexadecimal digits. */
 
 #include <string.h>
 
@@ -165,7 +165,8 @@ static int store_clear (lua_State *L) {
   return 0;
 }
 
-/* fail (n, count): lets 'count' allocations fail, from the nth after now */
+/* fail (n, count): makes 'count' allocations fail, starting with the nth from
+** now. */
 static int store_fail (lua_State *L) {
   struct store *store = check_store (L);
   store->arena.fail_at
@@ -184,8 +185,8 @@ static int store_memory (lua_State *L) {
   return 1;
 }
 
-/* churn (count, size) -> spare bytes after 'count' blocks were allocated, and
-** after all of them were released */
+/* churn (count, size) -> the bytes that the arena keeps for reuse, measured
+** after 'count' blocks were allocated, and after all of them were released */
 static int store_churn (lua_State *L) {
   struct raft_arena *arena = &check_store (L)->arena;
   size_t count = (size_t)luaL_checknumber (L, 2);

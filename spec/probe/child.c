@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** child.c - a copy of the code for snapshot processes, with a clock that can
-** run fast and a fork that can fail. */
+** child.c - compiles bindings/machine/freeze/child.c a second time, so that
+** specs can advance its clock and make its fork () fail. */
 
 #include <pthread.h>
 #include <sys/resource.h>
@@ -11,7 +11,8 @@
 #include "bindings/compat.h"
 #include "bindings/machine/freeze/child.h"
 
-#define READS_MAX 30000 /* at one read per millisecond */
+/* Polls of the child before a spec gives up. They take at least 30 s. */
+#define READS_MAX 30000
 
 static time_t seconds;
 static bool fork_fails;

@@ -326,8 +326,8 @@ static int client_l_call_again (lua_State *L) {
   return 0;
 }
 
-/* client:called_again () -> the status of that call; also for a freed
-** client */
+/* client:called_again () -> the status of the call that call_again arranged.
+** This method also works after the client was freed. */
 static int client_l_called_again (lua_State *L) {
   struct probe_client *owner = luaL_checkudata (L, 1, CLIENT_NAME);
   lua_pushstring (L, raft_error_name (owner->again_status));
@@ -405,8 +405,8 @@ static int client_l_now (lua_State *L) {
   return 1;
 }
 
-/* Pushes the fields of a request that was sent. Its checksum does not fit into
-** a Lua number. */
+/* Pushes a table with the fields of a request that the client sent. The request
+** is decoded in C because its checksum does not fit in a Lua number. */
 static void push_sent (lua_State *L, const struct port_call *done) {
   struct wire_rpc rpc;
   struct wire_propose propose;
@@ -482,8 +482,8 @@ static int client_l_outstanding (lua_State *L) {
   return 1;
 }
 
-/* client:fail_memory (nth, count): lets 'count' allocations fail, from the nth
-** after now. */
+/* client:fail_memory (nth, count): makes 'count' allocations fail, starting
+** with the nth from now. */
 static int client_l_fail_memory (lua_State *L) {
   struct probe_client *owner = client_at (L);
   uint64_t nth = (uint64_t)luaL_checknumber (L, 2);

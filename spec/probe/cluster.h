@@ -20,7 +20,7 @@
 enum cluster_state { CLUSTER_DOWN, CLUSTER_OPENING, CLUSTER_UP, CLUSTER_STOPPED,
                   CLUSTER_CLOSED, CLUSTER_REFUSED };
 
-/* A message on its way, or an answer to a client. */
+/* A queued message to a member, or a queued answer to a client. */
 struct cluster_message {
   struct cluster_message *next;
   raft_id from;
@@ -68,7 +68,8 @@ struct cluster_member {
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* status of the next apply; 0: it succeeds */
   char vm[16];
-  struct raft_client client;   /* sender of the next request, if named */
+  /* The client identity that accompanies the next request, if it has a name. */
+  struct raft_client client;
   /* Protocol 0 selects this build's protocol with stored format 1. */
   struct wire_version version;
   struct machine_request *requests[CLUSTER_REQUESTS_MAX];
@@ -77,7 +78,8 @@ struct cluster_member {
   struct cluster_applied *applied;
   size_t applied_count;
   size_t applied_capacity;
-  /* the replica needs a link to this member */
+  /* Indexed by peer id: whether the replica has asked for a link to the
+  ** peer. */
   bool is_wanted[CLUSTER_MEMBERS_MAX + 1];
   bool is_linked[CLUSTER_MEMBERS_MAX + 1];
 };
@@ -135,10 +137,12 @@ void cluster_free (struct cluster *cluster);
 /* Makes the directory of a member on an empty disk. */
 int cluster_init (struct cluster *cluster, raft_id id);
 void cluster_start (struct cluster *cluster, raft_id id);
-/* Kills the process. cluster_crash is a power loss, in which 'mask' selects the
-** unsynced changes that survive. */
+/* cluster_kill simulates killing a member's process. cluster_crash simulates a
+** power loss, in which the bits of 'mask' select the unsynced disk changes that
+** survive. */
 void cluster_kill (struct cluster *cluster, raft_id id);
-/* Ends the link from 'at' to 'id', or lets its dial fail. */
+/* Reports to member 'at' that its connection to member 'id' has closed or could
+** not be opened. */
 void cluster_link_down (struct cluster *cluster, raft_id at, raft_id id,
                         enum net_down why);
 void cluster_crash (struct cluster *cluster, raft_id id, uint64_t mask);
@@ -157,19 +161,19 @@ int cluster_request (struct cluster *cluster, raft_id id, uint64_t connection,
 int cluster_snapshot (struct cluster *cluster, raft_id id);
 void cluster_hang_up (struct cluster *cluster, raft_id id, uint64_t connection);
 
-/* Performs the pending requests of a disk that is held back. */
+/* Performs the pending requests of a disk that the spec has paused. */
 void cluster_finish_disk (struct cluster *cluster, raft_id id);
-/* Performs a request of a state machine, even if it is held back. Returns
-** false when there is none. */
+/* Performs one pending request of a member's state machine, even if the spec
+** has paused the machine. Returns false if no request is pending. */
 bool cluster_step_machine (struct cluster *cluster, raft_id id);
-/* cluster_settle performs everything that can happen now; cluster_run also
-** lets time pass. */
+/* cluster_settle runs all pending work without advancing the clock. cluster_run
+** also advances the clock by 'length' microseconds. */
 void cluster_settle (struct cluster *cluster);
 void cluster_run (struct cluster *cluster, raft_time length);
 
-/* Removes the oldest message, which the caller frees; NULL: none. */
+/* Removes and returns the oldest message, or NULL. The caller frees it. */
 struct cluster_message *cluster_queue_take (struct cluster_queue *queue);
-/* Returns the oldest answer, which the caller frees; NULL: none. */
+/* Removes and returns the oldest answer, or NULL. The caller frees it. */
 struct cluster_message *cluster_take_answer (struct cluster *cluster);
 
 RAFT_HIDDEN_END

@@ -6,6 +6,7 @@
 ** The result of a command is the number of commands applied so far. Some
 ** strings as commands have special results:
 **   "fail…"   an error with the command as its message
+**   "who…"    the name of the client that sent the command
 **   "big…"    a string of 1,000 bytes for each byte of the command
 ** The answer to a query is the count; "fail…" is an error here too. */
 

@@ -56,8 +56,8 @@ void cluster_hang_up (struct cluster *cluster, raft_id id,
   }
 }
 
-/* Exchanges greetings after 'from' has dialled 'to'. Each may refuse the
-** other's. */
+/* Exchanges greetings after 'from' has dialled 'to'. Either member may refuse
+** the greeting that it receives. */
 static void exchange_greetings (struct cluster *cluster,
                                 struct cluster_member *from,
                                 struct cluster_member *to) {

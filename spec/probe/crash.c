@@ -1,28 +1,30 @@
 /* SPDX-License-Identifier: MIT
 **
-** crash.c - the log scenario on disks that crash, fail and lose data.
+** crash.c - runs the log writes of scenario.c on disks that crash, fail and
+** lose data.
 **
 **   probe.crash_run { way = "power" | "kill" | "sync" | "write" | "recovery" }
 **     -> { moments, images, recoveries, most_unsynced, failure }
 **
-** power: at each moment of the scenario (before and after each request to the
-** disk) power is lost, with every subset of the unsynced changes; and again at
-** each moment of the recovery.
+** power: power is lost at each "moment" of the scenario, that is, before and
+** after each disk request. Every subset of the unsynced changes is tried as the
+** data that survives. Power is then lost again at each moment of the recovery.
 **
 ** kill: at each moment the process is killed. A second process opens the log
 ** and writes twice, and power is lost at each of its moments.
 **
-** sync, write: each sync (or write) of the scenario fails once, with every
-** subset of what it may leave on the disk. Then a second process opens the log
-** and writes, as for kill.
+** sync, write: each sync (or write) of the scenario fails once. Every subset of
+** its changes is tried as the data that reaches the disk. Then a second process
+** opens the log and writes, as for kill.
 **
-** recovery: at each moment the process is killed, or power is lost with every
-** subset. Then each sync of the recovery fails once, with every subset, and
-** then a third process opens the log and writes, as for kill.
+** recovery: at each moment the process is killed or loses power. Then each sync
+** of the recovery fails once. Both faults are tried with every subset of
+** surviving changes. Finally a third process opens the log and writes, as for
+** kill.
 **
-** The check is always the same: the log must open, and have exactly one of the
-** states that the model has had since the last ticket that was reported as
-** durable. 'failure' describes the first case in which it does not. */
+** The check is always the same. The log must open, and must equal the model's
+** state after the last write reported as durable, or after a later write.
+** 'failure' describes the first case that fails this check. */
 
 #include <stdio.h>
 #include <string.h>
@@ -153,7 +155,7 @@ static void check_image (struct crash_run *run, struct sim_disk *image,
   (void)check (run, image, valid);
 }
 
-/* Calls 'then' for every disk that a power loss can leave now. */
+/* Calls 'then' with the disk images that a power loss could leave now. */
 static void lose_power (struct crash_run *run, const struct sim_disk *disk,
                         const struct crash_states *valid,
                         void (*then) (struct crash_run *run,
@@ -170,8 +172,8 @@ static void lose_power (struct crash_run *run, const struct sim_disk *disk,
     sim_keep_mask_init (&keep,
                         unsynced > bits ? raft_mix (mask) : mask);
     sim_disk_crash (image, &keep.policy);
-    /* A disk that was checked once may still need the checks with further
-    ** crashes. */
+    /* Duplicates are tracked separately for the two kinds of check, because an
+    ** image that passed check_image has not been through further crashes. */
     if (!run->has_failed
         && is_new (run, image, valid, then == check_image ? 1 : 2)) {
       run->images++;
@@ -298,8 +300,9 @@ static void check_with_crashes (struct crash_run *run, struct sim_disk *image,
   }
 }
 
-/* Recovers while one sync fails, and then again. Returns false when the
-** recovery ended before that sync. */
+/* Opens the log with a sync that fails after 'after' successful syncs, and then
+** checks the resulting disk. Returns false if no sync failed because opening
+** needs too few. */
 static bool recover_failing (struct crash_run *run, struct sim_disk *image,
                              const struct crash_states *before,
                              struct sim_keep_mask *keep, uint64_t after) {

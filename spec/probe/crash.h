@@ -32,7 +32,7 @@ struct crash_run {
   uint64_t moments;
   uint64_t images;
   uint64_t recoveries;
-  uint32_t most_unsynced; /* unsynced changes at one moment */
+  uint32_t most_unsynced; /* the peak number of unsynced changes */
   bool has_failed;
   struct raft_detail failure;
   /* the state after each ticket; states[0] is that of the new log */
@@ -42,7 +42,7 @@ struct crash_run {
   uint64_t submitted;
 };
 
-/* The states that a disk may have. */
+/* The model states that count as correct for a log recovered from a disk. */
 struct crash_states {
   struct scenario_set set;
   bool may_be_missing; /* the log may not exist yet */
@@ -54,12 +54,12 @@ void crash_options (uint64_t seed, struct test_log_options *options);
 void crash_fail (struct crash_run *run, const char *what,
                  const char *detail);
 
-/* Begins to make the directory. */
+/* Starts creating the log on which the scenario runs. */
 void crash_begin (struct crash_run *run, struct test_log *log);
 /* Performs the scenario until its end, or until the log stops. */
 void crash_perform (struct crash_run *run, struct test_log *log);
 
-/* The states that the disk of a log may have now. */
+/* Fills 'valid' with the states that recovery may find if 'log' crashes now. */
 void crash_valid_states (const struct crash_run *run,
                          const struct test_log *log,
                          struct crash_states *valid);

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: MIT
 **
-** damage.c - damaging every place of a closed log.
+** damage.c - damages a closed log at every offset.
 **
 **   probe.crash_damage { way = "truncate" | "flip", what = "told" | "made",
 **                        stride = 1 }
 **     -> { tried, refused, opened, failure }
 **
 ** Truncates each file to every smaller size, or flips each bit (or every
-** 'stride'th). The log has gone through the whole scenario ("told"), or was
-** only made ("made"). It must either refuse to open, naming the file and
-** offset, or open with all its contents. */
+** 'stride'th). With what = "told", the log contains all writes of scenario.c;
+** with "made", it is newly created. The damaged log must either refuse to open,
+** naming the file and offset, or open with all its contents. */
 
 #include <string.h>
 

@@ -79,8 +79,8 @@ static void on_lost_sync (void *owner, const struct fs_request *sync) {
   fault_fs_on_sync_failed (owner, sync);
 }
 
-/* Adds the fault layers above the disk: fault/fs.h, and above it
-** fault/disk.h. */
+/* Wraps the disk in a fault_fs if 'forgets' is set, and wraps the result in a
+** fault_disk if 'troubled' is set. */
 static void add_fault_layers (struct probe_disk *self, bool forgets,
                               bool troubled) {
   self->fault = NULL;
@@ -284,7 +284,9 @@ static int disk_kill (lua_State *L) {
   return 0;
 }
 
-/* trouble { slow = us, left = bytes, fail = n }; left below 0: unlimited */
+/* trouble { slow = us, left = bytes, fail = n }: delays each sync, limits the
+** free space, or fails the nth write or sync. A negative 'left' removes the
+** limit. */
 static int disk_trouble (lua_State *L) {
   struct fault_disk *trouble = probe_disk_check (L, 1)->trouble;
   lua_getfield (L, 2, "slow");
@@ -329,7 +331,9 @@ static void on_spilled (struct fs_request *request) {
   *(bool *)request->owner = true;
 }
 
-/* spill ([bits]) -> whether the write of held changes has completed */
+/* spill ([bits]): writes the unsynced changes that fault_fs buffers to the
+** disk; 'bits' seeds the choice of a subset. Returns whether the writes have
+** completed. */
 static int disk_spill (lua_State *L) {
   struct probe_disk *self = probe_disk_check (L, 1);
   bool is_done = false;
@@ -374,8 +378,8 @@ static int disk_fail (lua_State *L) {
   return 0;
 }
 
-/* The policy is needed after this call, so it is a userdata in the
-** registry. */
+/* The disk keeps a pointer to the policy after this call, so the policy is
+** anchored in the Lua registry. */
 static int disk_choose (lua_State *L) {
   struct probe_disk *self = probe_disk_check (L, 1);
   uint64_t mask = (uint64_t)luaL_checknumber (L, 2);

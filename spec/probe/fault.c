@@ -5,7 +5,8 @@
 **   local net = probe.fault_net ()
 **   net:cut (peer, yes); net:deafen (peer, yes); net:slow (peer, us)
 **   net:set (name, value) -> whether there is such a setting
-**   net:send (peer, bytes); net:reply (connection, bytes); 1: exempt
+**   net:send (peer, bytes); net:reply (connection, bytes)
+**     (replies on connection 1 are exempt from faults)
 **   net:reaches (peer); net:hears_client ()
 **   net:pass (us) -> the next deadline, or nil
 **   net:take () -> { "2:bytes", … }: what was forwarded since the last call

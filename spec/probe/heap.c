@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** heap.c - a copy of the machines' allocator that gets few chunks. */
+** heap.c - compiles bindings/machine/heap.c a second time, so that specs can
+** limit how many memory chunks the allocator obtains. */
 
 #include <stdlib.h>
 #include <string.h>

@@ -99,7 +99,7 @@ static void take_sample (struct hostile *hostile) {
   hostile->size = sample->size;
 }
 
-/* Makes a change in [from, size). */
+/* Makes one random mutation of the input, at or after offset 'from'. */
 static void change (struct hostile *hostile, size_t from) {
   size_t room = hostile->size - from;
   size_t at;
@@ -140,9 +140,10 @@ static void make_changed (struct hostile *hostile) {
   }
 }
 
-/* Where the body of a message between members begins; 0: not such a message.
-** In [2, "raft", [checksum, group, from, to, body]] the first bytes are fixed:
-** 0x93 0x02 0xa4 "raft" 0x95 0xcf, and 0xc6 begins the body. */
+/* body_of returns the offset of the body if the input is a message between
+** members, and otherwise 0. In [2, "raft", [checksum, group, from, to, body]]
+** the first bytes are fixed: 0x93 0x02 0xa4 "raft" 0x95 0xcf, and 0xc6 begins
+** the body. */
 #define CHECKSUM_AT 9
 static size_t body_of (const struct hostile *hostile) {
   static const uint8_t front[CHECKSUM_AT]
@@ -240,8 +241,8 @@ static void compare (struct hostile *hostile, bool wrong) {
   hostile->disagreements += wrong;
 }
 
-/* Scans the input in random steps, and compares the result with the
-** cursor's. */
+/* Feeds the input to the scanner in chunks of random size, and checks that
+** wire_cursor agrees with the result. */
 static void read_scanner (struct hostile *hostile) {
   static const struct wire_scan_limits limits = { 1 << 20, 4096, 64 };
   struct wire_cursor cursor = { hostile->block, hostile->size, 0 };
@@ -309,7 +310,8 @@ static void read_parts (struct hostile *hostile, struct wire_view view) {
   }
 }
 
-/* Runs in the inner state: [hostile as light userdata] -> nothing. */
+/* Passes the input to the Lua codec. This function runs in the separate Lua
+** state, and takes the struct hostile as a light userdata. */
 static int read_value (lua_State *L) {
   struct hostile *hostile = lua_touserdata (L, 1);
   struct raft_buffer *again = &hostile->again;

@@ -324,8 +324,9 @@ static void begin_read (lua_State *L, struct test_log *log,
   log->load_done = false;
 }
 
-/* log:close_in_read (first, count, steps) -> whether the read has completed,
-** and its status: the log is closed after that many steps of the disk */
+/* log:close_in_read (first, count, steps): starts a read, and closes the log
+** after 'steps' disk requests. Returns whether the read completed, and its
+** status. */
 static int log_close_in_read (lua_State *L) {
   struct test_log *log = check_open (L);
   struct wal_load load;

@@ -187,7 +187,7 @@ static int probe_message_room_calls (lua_State *L) {
   return 2;
 }
 
-/* message_room_free (room) -> bytes in use: 0 */
+/* message_room_free (room) -> the number of leaked bytes */
 static int probe_message_room_free (lua_State *L) {
   struct message_room *room = luaL_checkudata (L, 1, ROOM);
   wire_message_scratch_free (&room->room);
@@ -293,7 +293,7 @@ static int probe_greeting_encode (lua_State *L) {
   return push_encoded (L, wire_greeting_encode (out, &greeting), out, NULL);
 }
 
-/* greeting_decode (params) -> the same table */
+/* greeting_decode (params) -> a table like the argument of greeting_encode */
 static int probe_greeting_decode (lua_State *L) {
   struct raft_detail detail = { "" };
   struct wire_greeting greeting;
@@ -367,8 +367,8 @@ static int probe_configuration_encode (lua_State *L) {
                        NULL);
 }
 
-/* configuration_decode (payload) -> table, with 'sets' as core/raft has
-** them */
+/* configuration_decode (payload) -> table. Its field 'sets' has the member ids
+** by role, as in struct raft_configuration. */
 static int probe_configuration_decode (lua_State *L) {
   struct raft_detail detail = { "" };
   struct wire_configuration value;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** prefill.c - writes to a real file with zeros ahead, on any file system. */
+** prefill.c - lets specs test prefilling, which writes zeros after the latest
+** write to a preallocated file. Here it is on for every file system. */
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -273,7 +273,7 @@ static int progress_new (lua_State *L) {
 }
 
 /* progress:may_send (messages, bytes) -> whether another message may be sent,
-** with these limits for unacknowledged ones */
+** given these limits on the messages and bytes in flight */
 static int progress_may_send (lua_State *L) {
   struct raft_limits limits;
   raft_limits_default (&limits);

@@ -7,9 +7,9 @@
 **       -> { status = "ok", text = , same = whether the old disk is unchanged,
 **            forgotten = bytes, requests = to the new disk, survivor = }
 **
-** Options: reads_fail = n lets the nth request to the old disk fail; memory =
-** n the nth allocation; steps = n kills the process after n requests to the
-** new disk; capacity is the size of the new disk in bytes.
+** The option reads_fail = n fails the nth request to the old disk, and
+** memory = n fails the nth allocation. steps = n kills the process after n
+** requests to the new disk. 'capacity' is the size of the new disk in bytes.
 **
 ** After a complete recovery power is lost, and the member gets the new disk.
 ** After an incomplete one it gets the new disk only with keep = "killed" (the
@@ -134,7 +134,8 @@ static void move_in (struct recovering *self, struct cluster_member *member,
   member->disk = self->into;
 }
 
-/* Ends the process; after a complete recovery power is lost, too. */
+/* Simulates the end of the recovering process. A complete recovery is followed
+** by a power loss, to check that its result is durable. */
 static void end_process (struct recovering *self, struct cluster_member *member,
                          bool only_looks, enum keep keep, uint64_t mask) {
   sim_disk_kill (self->from);

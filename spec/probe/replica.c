@@ -437,8 +437,8 @@ static int cluster_l_cut (lua_State *L) {
   return 0;
 }
 
-/* desk:fail_disk (id, "write" | "sync", after): lets one such request fail,
-** after that many others. */
+/* desk:fail_disk (id, "write" | "sync", after): lets 'after' requests of this
+** kind succeed, and fails the next one. */
 static int cluster_l_fail_disk (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   const char *kind = luaL_checkstring (L, 3);

@@ -150,7 +150,8 @@ static void start_plan (lua_State *L, struct trial *trial, int at) {
 }
 
 static int runner_jobs (lua_State *L) {
-  /* The memory of an abandoned worker is never used again. */
+  /* An abandoned worker's thread may still use its trial, so trials are static
+  ** and such a trial is never reused. */
   static struct trial trials[ABANDONED_MAX];
   static struct trial *trial = trials;
   luaL_argcheck (L, trial < trials + ABANDONED_MAX, 1, "too many abandoned");

@@ -47,7 +47,7 @@ static int sample_string (struct raft_buffer *out) {
   return wire_value_string (out, command, sizeof command); /* bin */
 }
 
-/* Encodes a request with params of another encoder. */
+/* Encodes an RPC request whose params are written by 'encode'. */
 static int wrap_request (struct raft_buffer *out, const char *method,
                          int (*encode) (struct raft_buffer *params)) {
   struct raft_buffer params;
@@ -185,7 +185,7 @@ static int sample_result_hash (struct raft_buffer *out) {
   return wire_result_hash_encode (out, 7, 1, 2, &hash);
 }
 
-/* The first entry, a no-op and a command, with indexes 1 to 3. */
+/* Encodes entries 1 to 3: a configuration, a no-op and a command. */
 static int put_entries (struct raft_buffer *bytes, struct raft_slice *slices) {
   struct wire_entry entry;
   size_t ends[3];
@@ -290,7 +290,7 @@ static int probe_encode (lua_State *L) {
 }
 
 /* sample_fail (name, n) -> the status when the nth allocation fails, whether
-** the buffer is unchanged, other bytes in use */
+** the buffer is unchanged, and the number of leaked bytes */
 static int probe_fail (lua_State *L) {
   const struct probe_sample *sample = sample_at (L, 1);
   lua_Number fail_at = luaL_checknumber (L, 2);

@@ -2,8 +2,8 @@
 **
 ** samples.h - a valid encoding of everything that core/wire writes.
 **
-** Hostile inputs are made from these samples, and each allocation of their
-** encoders is tested to fail. */
+** hostile.c mutates these samples to make its inputs. Specs also run each
+** sample's encoder with each of its allocations failing in turn. */
 
 #ifndef RAFT_SPEC_PROBE_SAMPLES_H
 #define RAFT_SPEC_PROBE_SAMPLES_H

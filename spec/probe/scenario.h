@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** scenario.h - a short scenario for a log, and the states that the log may
-** have.
+** scenario.h - a short sequence of log writes for crash tests, and a model of
+** the log's expected contents.
 **
-** A simple model computes the state after each ticket: an array of entries, a
+** A simple model computes the state after each write: an array of entries, a
 ** term, a vote and a few peers. The bytes of an entry are derived from its
 ** serial number, so that a state consists of few small numbers. */
 
@@ -34,7 +34,7 @@ struct scenario_state {
   uint32_t peer_count;
 };
 
-/* The states that a log may have. */
+/* The model states that count as correct for a recovered log. */
 struct scenario_set {
   const struct scenario_state *states[SCENARIO_STATES];
   uint32_t count;
@@ -47,7 +47,9 @@ enum scenario_kind {
   SCENARIO_WRITE,
   SCENARIO_PEER,
   SCENARIO_FINISH, /* the disk performs all requests */
-  SCENARIO_IDLE, /* the log is idle, and writes a mark */
+  /* The idle log writes a mark: a batch that proves the previous one
+  ** durable. */
+  SCENARIO_IDLE,
   SCENARIO_CLOSE
 };
 
@@ -82,9 +84,9 @@ struct raft_slice scenario_first_entry (struct test_log *log);
 int scenario_submit (struct test_log *log, const struct scenario_step *step,
                      uint64_t ticket, const struct scenario_state *state);
 
-/* Returns the state of the set that equals the open log, comparing what was
-** reported at opening and all entries. Returns NULL when none does; 'why' is
-** then the difference to the last state. Performs requests of the disk. */
+/* Returns the state in 'set' that matches the open log's metadata and entries.
+** If none matches, returns NULL, and 'why' describes how the log differs from
+** the last state. Reading the entries runs pending disk requests. */
 const struct scenario_state *scenario_match (struct test_log *log,
                                              const struct scenario_set *set,
                                              struct raft_detail *why);

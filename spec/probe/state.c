@@ -2,8 +2,8 @@
 **
 ** state.c - access to every field of the engine, for specs.
 **
-** A table lists all fields of struct raft and of what it points to. Each field
-** is either part of raft_hash, or has the kind OTHER with a reason. state_gaps
+** A table lists all fields of struct raft and of what it points to. Changing a
+** field must change raft_hash, unless the field has the kind OTHER. state_gaps
 ** finds a field that is missing in the table. */
 
 #include "bindings/compat.h"
@@ -20,7 +20,7 @@ enum kind {
   NUMBER, /* a number, boolean or enumerator: its lowest bit is flipped */
   COUNT,  /* length of a list: decreased by one */
   SET,    /* a set of ids: each id and their count are changed */
-  OTHER   /* has no effect on later steps */
+  OTHER   /* a field that state_shake does not change */
 };
 
 struct field {
@@ -71,7 +71,7 @@ static const struct field engine_fields[] = {
   RAFT (read_context, NUMBER), RAFT (read_requested, NUMBER),
   RAFT (read_sent, NUMBER), RAFT (fresh, NUMBER), RAFT (fresh_index, NUMBER),
   RAFT (lease_is_over, NUMBER),
-  RAFT (round_began, OTHER), /* for leaders only */
+  RAFT (round_began, OTHER), /* hashed for leaders only */
   RAFT (election_deadline, NUMBER), RAFT (commit, NUMBER),
   RAFT (applied, NUMBER), RAFT (applying, NUMBER),
   RAFT (apply_ticket, NUMBER), RAFT (unapplied_bytes, NUMBER),
@@ -283,8 +283,9 @@ static void change_withheld (struct mutation *mutation,
   }
 }
 
-/* state_shake (engine, tried) -> nil, or the name of a field whose change does
-** not change the hash. The other fields are set in 'tried'. */
+/* state_shake (engine, tried): changes each field in turn. Returns the name of
+** a field whose change leaves raft_hash the same, or nil. The names of the
+** fields that did affect the hash become keys of 'tried'. */
 static int state_shake (lua_State *L) {
   struct raft *raft = binding_engine_check (L);
   struct mutation held = { L, raft, raft_hash (raft), NULL };
@@ -308,8 +309,8 @@ static int state_shake (lua_State *L) {
 
 /* ---- the table --------------------------------------------------------- */
 
-/* state_gaps () -> offset of 8 or more bytes of struct raft that are in no
-** row; or nil */
+/* state_gaps () -> the offset of a range of 8 or more bytes in struct raft that
+** engine_fields does not cover, or nil. Shorter gaps may be padding. */
 static int state_gaps (lua_State *L) {
   unsigned char seen[sizeof (struct raft)];
   size_t gap = 0;
@@ -353,8 +354,8 @@ static const struct field *field_of (const char *name,
   return NULL;
 }
 
-/* state_set (engine, name, number) -> the old value; "progress.match" is that
-** of the first member */
+/* state_set (engine, name, number): sets a field and returns its old value. A
+** name such as "progress.match" refers to raft->progress[0]. */
 static int state_set (lua_State *L) {
   struct raft *raft = binding_engine_check (L);
   const char *name = luaL_checkstring (L, 2);

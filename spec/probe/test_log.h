@@ -19,7 +19,8 @@ struct test_log_options {
   uint64_t batch_bytes;
   uint64_t seed;        /* for the salts of segments */
   raft_index covered;   /* last index in a snapshot */
-  uint64_t start;       /* random number of this start; 0: none is written */
+  /* A random id of this process start, which the log stores unless it is 0. */
+  uint64_t start;
 };
 
 struct test_log {
@@ -39,7 +40,8 @@ struct test_log {
   uint64_t durable_calls;
   bool is_full;
   uint64_t full_calls;
-  uint64_t voted; /* ticket of a vote that was written before entries */
+  /* The ticket of a vote that became durable ahead of pending entries. */
+  uint64_t voted;
   bool has_closed;
   bool init_done;
   int init_status;
@@ -64,7 +66,7 @@ RAFT_HIDDEN_BEGIN
 
 void test_log_begin (struct test_log *log, struct sim_disk *disk,
                      const struct test_log_options *options);
-/* Frees the log. Returns the number of bytes that it has not freed. */
+/* Frees the log. Returns the number of leaked bytes. */
 size_t test_log_end (struct test_log *log);
 
 /* The identity that all specs use. */

@@ -72,7 +72,8 @@ static int after (lua_State *L) {
   return push_record (L, tree_after (&run->tree, key.data ? &key : NULL));
 }
 
-/* freeze (): drops the last copy, and makes another one for read (). */
+/* freeze (): replaces the copy of the tree that read () iterates over with a
+** fresh copy. */
 static int freeze (lua_State *L) {
   struct run *run = lua_touserdata (L, 1);
   struct tree copy = tree_copy (&run->tree);

@@ -22,8 +22,8 @@ static int probe_encode_fail (lua_State *L) {
   arena.fail_at = (uint64_t)fail_at;
   arena.fail_count = 1;
   raft_buffer_init (&out, &arena.memory);
-  /* Lua has enough stack for the following calls: an error here would leak the
-  ** arena. value_lua_fail tests errors of Lua. */
+  /* A Lua error in the next call would leak the arena, but Lua has enough stack
+  ** space here. value_lua_fail tests the case in which Lua raises. */
   status = binding_value_encode (L, 1, &out, &detail);
   as_before = out.size == 0;
   raft_arena_clear (&arena);
@@ -73,7 +73,8 @@ struct round_trip {
   int status;
 };
 
-/* [round_trip] -> nothing: decodes the bytes, and encodes the value again. */
+/* Takes a struct round_trip as a light userdata. Decodes its bytes, and encodes
+** the value again. */
 static int run_round_trip (lua_State *L) {
   struct round_trip *trip = lua_touserdata (L, 1);
   struct raft_detail detail;
@@ -84,7 +85,8 @@ static int run_round_trip (lua_State *L) {
   return 0;
 }
 
-/* Returns how it ended: "ok", an error code, or "raised". */
+/* Runs the round trip in a new Lua state whose allocations start to fail.
+** Returns "ok", the name of an error code, or "raised" for a Lua error. */
 static const char *try_round_trip (struct meter *meter,
                                    struct round_trip *trip,
                                    uint64_t fail_after) {

@@ -119,8 +119,8 @@ static int probe_skip (lua_State *L) {
   return 1;
 }
 
-/* cursor_take (bytes, what, max) -> position of the cursor after reading one
-** 'what' from the second byte on, and whether that succeeded */
+/* cursor_take (bytes, what, max): skips one byte and reads a value of the kind
+** 'what'. Returns the cursor's new offset, and whether the read succeeded. */
 static int probe_take (lua_State *L) {
   static const char *const names[] = { "next", "value", "array", "map",
                                        "unsigned", "boolean", "string", NULL };

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** worker.c - how often the worker thread and the mailbox wake the other side.
+** worker.c - counts the wake-ups that a burst of worker jobs or mailbox records
+** causes in the receiving thread.
 **
 **   worker_burst (count, can wait) -> wake-ups while the loop did not run, jobs
 **       completed by one iteration of it, wake-ups before the last job was done

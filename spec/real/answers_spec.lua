@@ -15,7 +15,7 @@ local function request(id, method, params)
   return (select(2, assert(core.encode { 0, id, method, params })))
 end
 
--- The next 'size' bytes from the socket.
+-- Reads 'size' bytes from the socket. 'rest' holds bytes received earlier.
 local function receive(socket, rest, size)
   local parts, count = { rest }, #rest
   while count < size do

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- await_served.lua - the pause between two commands of a page of the manual.
+-- await_served.lua - waits for the members to catch up between two commands of
+-- a manual page.
 --
 --   lua spec/real/await_served.lua LIST
 --

@@ -9,7 +9,7 @@ local raft = require "raft"
 
 local backup, core = raft.backup, raft.core
 
--- A backup of three such values takes several reads.
+-- Three such values make a backup too large to download in one request.
 local LARGE = ("0123456789"):rep(80000)
 
 local function read(path)

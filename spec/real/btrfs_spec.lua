@@ -53,7 +53,7 @@ describe("a member on a full copy-on-write disk #once", function ()
   end)
 
   it("answers reads until there is space again", function ()
-    -- The blocks of a snapshot cannot be overwritten in place.
+    -- After a btrfs snapshot, even overwriting a block needs free space.
     local out = run("btrfs subvolume snapshot $dir/m $dir/m/copy > /dev/null",
       [[
       propose() {

@@ -61,7 +61,8 @@ describe("a busy machine", function ()
       .. " | sort -n | uniq -c"):format(cluster.pids[1]))
     local _, own = Cluster.sh "nice"
     local _, best = Cluster.sh "nice -n -7 nice 2> /dev/null"
-    -- Two threads get the higher priority: the runner and its standby.
+    -- Two threads get the higher priority: the event loop's thread, and the
+    -- standby thread that can take over the loop (core/uv/runner.h).
     assert.matches((best == own and "" or "^%s*2 ") .. best:gsub("%-", "%%-"),
       nices)
     assert.equal(best == own and 1 or 2, select(2, nices:gsub("\n", "")), nices)

@@ -9,7 +9,8 @@ local raft = require "raft"
 
 local LIMITS = { segment_bytes = 65536 }
 
--- A cluster of two in this process, after some writes.
+-- Creates two data directories by running two members in this process and
+-- writing to them.
 local function directories(writes)
   local host, folder = host_of(), os.tmpname()
   local dirs, nodes, addresses = {}, {}, {}

@@ -5,8 +5,8 @@
 local command_line = require "spec.command_line"
 
 describe("progress on a terminal #once", function()
-  -- Runs a command. Returns its exit code and the lines that a terminal would
-  -- have shown; the last one is false if the line was removed.
+  -- Runs luaraft. Returns its exit code and the successive texts of its
+  -- progress line. The value false in that list means that the line was erased.
   local function run(...)
     local shown = {}
     local code = command_line.run({ ... }, nil, function(text)

@@ -205,10 +205,11 @@ describe("a client whose member ends in the middle of a command", function()
   end)
 end)
 
--- After a FIN and a reset, the first write fails with EPIPE. The client runs
--- its loop until the file exists, and then reads nothing until it is removed.
+-- After a FIN and a reset, the first write fails with EPIPE. The spec pauses
+-- the client by creating a file, resets the connection, and removes the file.
+-- The client therefore writes before it has noticed the reset.
 describe("a client whose connection was reset", function()
-  for count = 1, 2 do -- send(2) and sendmsg(2)
+  for count = 1, 2 do -- one request uses send(2); two use sendmsg(2)
     it("raises no signal with small requests: " .. count, function()
       local server = assert(require "socket".bind("127.0.0.1", 0))
       local file = os.tmpname()

@@ -146,8 +146,8 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
---- Starts the process of a member. @param pipe "| head -n 1": where its log
--- goes instead of its file @param more further options of raft.node
+--- Starts a member's process with the additional raft.node options in 'more'.
+-- If 'pipe' is given, such as "| head -n 1", it receives the member's output.
 function Cluster:start(id, pipe, more)
   if self.signals[id] == "KILL" then
     self:wait_end(id) -- the killed process may still hold the lock
@@ -214,7 +214,9 @@ function Cluster:kill(id, signal)
   if self.pids[id] then
     self.signals[id] = signal or "KILL"
     if id == 1 then
-      self.steady_count = 0 -- another member may get the newest log
+      -- Member 1 may fall behind, so members started later need normal
+      -- timeouts.
+      self.steady_count = 0
     end
     Cluster.sh(("kill -%s %s"):format(self.signals[id], self.pids[id]))
   end
@@ -312,8 +314,9 @@ function Cluster:leader()
   return id, found
 end
 
---- Whether a status shows a leader, a machine version, and a log applied up to
--- its end at 'last'. Machine code too large for an entry needs no version.
+--- Returns whether a member knows a leader, has a machine version, and has
+-- applied its whole log, which must end at index 'last'. No version is required
+-- if the machine's code is too large for a log entry.
 function Cluster.has_caught_up(status, last)
   local has_version = status.machine_version >= 1
     or (status.machine_version_pending or ""):find "limit entry_bytes"
@@ -355,8 +358,8 @@ function Cluster:close_last(client)
   end)
 end
 
---- Waits until all members have applied everything. @return their statuses,
--- with state_hash
+--- Waits until all members have applied everything. Returns their statuses,
+-- which include state_hash.
 function Cluster:settle()
   local rows
   self:wait("all members to apply the same index", function ()

@@ -21,7 +21,7 @@ describe("a process that runs a member", function ()
     cluster:ready()
   end
 
-  -- From now on the machine is in a call that does not return.
+  -- Starts a member, and sends a command that blocks its machine for an hour.
   local function hang(close_us)
     start { machine = "spec/real/machines/busy.lua", sandbox = false,
       limits = { close_us = close_us } }

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A program that forks while a member runs in it.
+-- Tests a program that calls fork() while it runs an embedded member.
 
 local Cluster = require "spec.real.cluster"
 

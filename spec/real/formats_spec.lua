@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- formats_spec - directories of every stored format open for ever, and a
+-- formats_spec - directories of every stored format must stay readable, and a
 -- cluster changes its format only when all members allow it.
 
 local Cluster = require "spec.real.cluster"

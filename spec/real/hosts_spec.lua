@@ -34,7 +34,7 @@ local function words_of(id, dir)
     :gsub("/etc/luaraft/tls", dir .. "/tls" .. id))
 end
 
--- The nth block of commands of the page, for one host.
+-- Returns the nth shell block of docs/deploy.md, adapted to member 'id'.
 local function block(nth, id, dir)
   for text in read "docs/deploy.md":gmatch "\n```sh\n(.-\n)```" do
     nth = nth - 1

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A member that joins a cluster whose first addresses are out of date.
+-- Tests joining a cluster whose initial configuration has outdated addresses.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"

@@ -45,8 +45,8 @@ local function work(cluster, load, more)
   end, load.client)
 end
 
--- A member that is down gets a new key, and its old one is revoked. Another
--- member and the client get new certificates while they run.
+-- Revokes the certificate of the stopped member 'id', and issues a new key and
+-- certificate. Also renews the certificates of another member and the client.
 local function exchange_certificates(tls, id)
   assert(raft.cert.revoke { tls = tls, name = id })
   assert(os.remove(("%s/member-%d.key"):format(tls, id)))

@@ -55,8 +55,8 @@ local ALONE = [[cd %s && env -u LD_PRELOAD runtime="$LD_PRELOAD" DIR=$PWD \
     cd "$OLDPWD"
     LD_PRELOAD="$runtime" exec %s' 2>&1]]
 
--- Members 1 and 2; the name of member 1 has three addresses, of which the last
--- works. Member 2, a client and `join` have to find it.
+-- In this script, the host name of member 1 resolves to three addresses, of
+-- which only the last works. Member 2, a client and `join` must all connect.
 local THREE = [[
   luaraft="%s scripts/luaraft" dir=%s members=1=three:7441,2=127.0.0.1:7442
   printf '::1 three\n127.9.9.9 three\n127.0.0.1 three\n' > $dir/hosts
@@ -72,8 +72,8 @@ local THREE = [[
   $luaraft join --id 3 --dir $dir/3 --to three:7441 > /dev/null; echo $?
   kill $one $two; wait]]
 
--- The name of the member has two addresses. The resolver returns the one of
--- another computer first, as gai.conf demands.
+-- In this script, the member's own host name resolves to two addresses. The
+-- script sets gai.conf so that the address that is not local comes first.
 local OWN = [[
   ip="env -u LD_PRELOAD ip"
   luaraft="%s scripts/luaraft" dir=%s

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Which address a member tries after a connection to another one has failed.
+-- Tests which address of a peer a member tries next after a failed connection.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"

@@ -41,7 +41,8 @@ kill -KILL $(cut -d ' ' -f 1 served) 2> /dev/null
 cat out
 (exit $code)]]
 
---- Returns the blocks of commands of a page, with an address that is free.
+--- Returns the shell blocks of a manual page. Their loopback addresses are
+-- replaced with a random one, to avoid port conflicts.
 function page.blocks(path)
   local file = assert(io.open(path, "rb"))
   local blocks, host = {}, Cluster.host()

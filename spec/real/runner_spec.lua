@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Short jobs run on the loop's thread; a standby thread continues the loop
--- during a long one. spec/probe/runner.c explains the letters.
+-- Short jobs run on the event loop's thread. If such a job takes long, a
+-- standby thread takes over the loop. Each letter in the strings below stands
+-- for one job, as spec/probe/runner.c explains.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"
@@ -54,7 +55,8 @@ describe("the runner #tsan", function ()
 end)
 
 describe("a member", function ()
-  -- Returns whether most of 50 queries ran inline. Stale reads do not write.
+  -- Returns whether at least half of 50 queries ran on the event loop's thread.
+  -- The queries are stale reads, which cause no disk writes.
   local function answers_inline(cluster, client)
     local before = cluster:status(1).inline_runs
     for _ = 1, 50 do

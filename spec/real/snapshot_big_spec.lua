@@ -143,9 +143,9 @@ local function run(cluster)
 end
 
 describe("a snapshot of " .. MIB .. " MiB #once", function ()
-  -- A paused virtual machine counts the pause, often 100 ms, as CPU time. The
-  -- spec therefore repeats a run that had a long iteration. This can hide rare
-  -- stalls, so every measurement is printed.
+  -- If a hypervisor pauses this computer, the pause (often 100 ms) counts as
+  -- CPU time. The spec therefore repeats a run that had a long iteration. This
+  -- can hide rare stalls, so every measurement is printed.
   it("stalls no engine's loop", function ()
     local cluster, long
     finally(function () cluster:close() end)

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The process that encodes a snapshot.
+-- Tests the child process that a member forks to encode a snapshot.
 
 local Cluster = require "spec.real.cluster"
 
@@ -18,7 +18,8 @@ describe("real: the child process of a snapshot", function()
       return select(2, Cluster.sh("cat /proc/" .. pid .. "/stat"))
         :match "%(raft%-snapshot%) ([^ZX])"
     end
-    -- Writes until there is a child, and suspends it.
+    -- Writes until the member forks a snapshot process, and suspends that
+    -- process.
     local count = 0
     local function catch_child()
       return cluster:wait("a child process", function()

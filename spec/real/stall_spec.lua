@@ -8,7 +8,7 @@ local web = require "spec.real.http.web"
 describe("a leader whose machine is stalled", function ()
   local cluster
 
-  -- The machine of each of these members stops at the next "hold".
+  -- Makes the state machines of these members block in the next "hold" command.
   local function hold(ids)
     for _, id in ipairs(ids) do
       assert(io.open(cluster.dir .. "/held" .. id, "w")):close()

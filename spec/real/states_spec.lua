@@ -62,8 +62,10 @@ describe("real: states of members", function()
     end)
   end
 
-  -- Changes the leader's state and saves it in a snapshot that is not compared.
-  -- A member may stop before a compared one is durable: a restart repairs it.
+  -- Corrupts the leader's state, and saves it in a snapshot that the members do
+  -- not compare. Otherwise the leader could detect the difference and stop
+  -- before the corrupt state is durable, and a restart would undo the
+  -- corruption.
   local function spoil_leader()
     local leader, status
     repeat
@@ -73,7 +75,7 @@ describe("real: states of members", function()
       end
       assert(client:propose "x")
       leader, status = cluster:ready()
-    until status.last == last + 1 -- no mark was due
+    until status.last == last + 1 -- no entry requested a state comparison
     assert.equal(1, ask(leader, "drift"))
     snapshot(leader)
     return leader, status
@@ -94,8 +96,9 @@ describe("real: states of members", function()
 
   it("stop the minority, until its state is replaced", function()
     local wrong, status = spoil_leader()
-    -- One command causes one mark. After further ones, the next leader would
-    -- repair this member with a snapshot. A busy member may skip a mark.
+    -- Each large command triggers one state comparison. Repeat it only rarely,
+    -- in case a busy member skipped the comparison: after more commands, the
+    -- next leader would repair the corrupt member with a snapshot.
     local again_at = 0
     cluster:wait("the leader to stop", function()
       if Cluster.now() > again_at then

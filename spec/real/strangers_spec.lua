@@ -87,7 +87,8 @@ describe("a real member that the others refuse", function ()
   it("keeps running if only members of another cluster refuse it", function ()
     start()
     remake "another"
-    -- Now 2 is the only one of its cluster that runs, and 3 refuses it.
+    -- Member 2 is now the only running member of the original cluster. Member 3
+    -- belongs to another cluster, so they refuse each other.
     cluster:start(2)
     cluster:start(3)
     cluster:wait("both refusals", function ()

@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- The leader ends while one follower still replays its log.
+-- Tests who leads next if the leader exits while a follower replays its log.
 
 local Cluster = require "spec.real.cluster"
 
 describe("a member that replays its log #once", function ()
   for signal, tag in pairs { TERM = "", KILL = " #full" } do
     it("leaves leadership to another after SIG" .. signal .. tag, function ()
-      -- The replay never counts as a stall, which would cause a transfer, too.
+      -- The long apply_stall keeps the replay from counting as a stall, which
+      -- would also move leadership away from that follower.
       local cluster = Cluster.new { member = { sandbox = false,
         machine = "spec/real/machines/held.lua",
         limits = { apply_stall = "1h" } } }

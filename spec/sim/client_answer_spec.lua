@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What the answer of a call promises, while members fail and disks are full.
+-- A call's result or error code must be truthful about whether the command was
+-- applied, even while members fail and disks are full.
 
 local raft = require("raft")
 

@@ -15,7 +15,9 @@ local MS = 1000
 local LIMITS = { segment_bytes = 8192, batch_bytes = 1024,
   retained_entries = 2, snapshot_bytes = 2 ^ 30 }
 local FIRST, LAST = 64, 70
-local SNAPSHOT = 3 -- the snapshot's file number, after two segments and a spare
+-- The snapshot's position among the member's files, counted from 0. Two log
+-- segments and a spare segment precede it.
+local SNAPSHOT = 3
 local KEEPS = { "nothing", "everything", "some" }
 
 local function fill(client, from, to)

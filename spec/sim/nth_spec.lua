@@ -10,7 +10,7 @@ local sim = require "raft.sim"
 local MS = 1000
 local STORY = { members = 3, clients = 0, seed = 1, deadline_us = 5000 * MS }
 
--- A leader, and a few writes of one client.
+-- Starts three members, and submits six writes from one client.
 local function begin()
   local world = sim.new(STORY)
   world:start_all()

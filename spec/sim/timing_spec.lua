@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Whole members on slow links and slow disks, and with wrong clocks.
+-- Tests simulated clusters with slow links, slow disks and wrong clocks.
 
 local helper = require "spec.helper"
 local raft = require "raft"

@@ -218,7 +218,8 @@ describe("sim: an upgrade", function ()
     ["a failed allocation"] = function () world:fail_memory(leader, 1) end,
   }
 
-  -- Returns false if the upgrade had ended, with its snapshot, before the step.
+  -- Starts an upgrade, and calls 'fault' after 'step' simulator events. Returns
+  -- false if the upgrade and its snapshot were already complete by then.
   local function interrupt(fault, step, way)
     open()
     world:upgrade(leader, "third", way)

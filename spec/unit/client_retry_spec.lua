@@ -170,7 +170,7 @@ describe("client: retry", function ()
       world.client:connected(other)
       local _, again = world:did_one "send"
       assert.same(request.params, again.params)
-      -- A late success of the first try counts.
+      -- A late success response to the first attempt still completes the call.
       world:answer(endpoint, request.id, "late")
       assert.equal("late", world:completed_one().result)
       world:answer(other, again.id, "late")
@@ -250,7 +250,7 @@ describe("client: retry", function ()
     assert.equal("unknown", world:completed_one().code)
     world.client:advance(10e6)
     assert.same({}, world:did())
-    -- The same applies if the member stays silent.
+    -- The client does not resend the command to a silent member either.
     world.client:propose(encode "y")
     endpoint = world:did_one "connect"
     world.client:connected(endpoint)

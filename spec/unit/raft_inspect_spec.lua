@@ -87,7 +87,8 @@ end)
 
 local FOLLOWER, PRE_CANDIDATE, PROBE = 1, 2, 0
 
--- Entries 1 … 4 are applied by everyone; 2 … 4 are cached.
+-- Creates a cluster whose members have applied entries 1 to 4, and still have
+-- entries 2 to 4 in their caches.
 local function settled()
   local t = round_table.new { members = 3 }
   t:elect(1)

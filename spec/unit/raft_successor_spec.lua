@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests how the engine uses members' measurements to set timeouts and to choose
--- the next leader.
+-- Tests how the engine uses round-trip times and its peers' reports to set
+-- timeouts and to choose the next leader.
 
 local round_table = require "spec.paper.round_table"
 local MS = round_table.MS

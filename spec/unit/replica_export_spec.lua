@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- replica_export_spec - a member hands out log entries for a dry run.
+-- replica_export_spec - a member serves its log entries, so that the dry run of
+-- an upgrade can replay them.
 
 local desk = require "spec.desk"
 

@@ -29,7 +29,9 @@ local function time_to_lead(...)
   error "nobody leads"
 end
 
-local SOON, TIMEOUT = 150, 190 -- ms; heartbeats are less than 60 ms old
+-- In ms. A fast failover takes less than SOON. An election timeout takes more
+-- than TIMEOUT, even if the last heartbeat came 60 ms before the failure.
+local SOON, TIMEOUT = 150, 190
 
 describe("replica: a link to the leader", function ()
   it("that closes and is then refused shows that the leader is gone",

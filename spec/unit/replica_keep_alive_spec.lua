@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- What a member sends while a request takes long.
+-- Tests the keep-alives that a member sends to a client whose request is
+-- pending.
 
 local desk = require "spec.desk"
 

@@ -126,7 +126,8 @@ describe("replica: large results", function ()
     made:settle()
     made:hold_machine(1, false)
     made:settle()
-    assert.equal(before + 2, made:status(1).applied) -- the first is small
+    -- Only the small first result and one large result fit in this iteration.
+    assert.equal(before + 2, made:status(1).applied)
     made:run(1)
     assert.equal(before + 5, made:status(1).applied)
     assert.equal(5, #desk.answers(made))

@@ -15,7 +15,8 @@ local function status(made, id)
   return desk.client(made, id or 1, 99):ask("status", {}).result
 end
 
--- With 'from_snapshot' the entries so far are not applied again.
+-- Restarts member 1. With 'from_snapshot', the member takes a snapshot first,
+-- so that it does not replay its log.
 local function restart(made, from_snapshot)
   if from_snapshot then
     made:snapshot(1)

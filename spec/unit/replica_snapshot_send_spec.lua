@@ -12,8 +12,8 @@ local function contains(made, id, text)
   return made:files(id):find(text, 1, true) ~= nil
 end
 
--- Three members, of which one is cut off while the log is compacted. Large
--- commands make a state of several blocks.
+-- Creates three members, one of which is cut off while the log is compacted.
+-- With large commands, the snapshot spans several blocks.
 local function lagging(count, size, more)
   local limits = {}
   for _, set in ipairs { SMALL, more or {} } do

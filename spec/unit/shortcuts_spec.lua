@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The assertions of spec/shortcuts.lua decide as those of luassert do.
+-- The assertions of spec/shortcuts.lua must pass and fail exactly like
+-- luassert's.
 
 local VALUES = { false, true, 0, "0", 0 / 0, {}, {}, { 1 }, { { 1 } },
   { { 2 } } }

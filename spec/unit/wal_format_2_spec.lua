@@ -11,7 +11,7 @@ local function compact(index, term, payload)
     payload = payload or ("%d.%d "):format(index, term):rep(50) }
 end
 
--- A command of term 1, index 2 and time 3, without a payload.
+-- Builds a compact command entry with term 1, index 2, time 3 and no payload.
 local function head(fields, rest)
   return "\67" .. string.char(fields) .. ("\0"):rep(16) .. "\0\1\2\3" .. rest
 end
@@ -85,7 +85,7 @@ describe("a command of a session, in a batch of 44", function ()
     local made = members.new({}, 2)
     local client = members.client(made, 1, 1, ("a long name "):rep(5))
     local session, sequence = client:open_session(), 100000
-    for size = 32, 44 do -- the padding differs
+    for size = 32, 44 do -- each size leaves different padding in the batch
       local before = client:ask("status", {}).result.synced_bytes
       for i = 1, 44 do
         client:send("propose", { ("x"):rep(size), session, sequence + i,

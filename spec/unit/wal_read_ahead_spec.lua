@@ -7,7 +7,7 @@ local helper = require "spec.helper"
 local probe = require "raft.probe"
 
 describe("wal: reading ahead", function ()
-  -- Entries 2 to 40, each in a batch of its own, all in one segment.
+  -- Writes entries 2 to 40 to one segment, with one batch per entry.
   local function filled(read_ahead)
     local log, disk = desk.fresh {
       read_ahead = read_ahead or 65536, segment_bytes = 131072,
@@ -18,7 +18,8 @@ describe("wal: reading ahead", function ()
     return log, disk
   end
 
-  -- Returns when the read of entries 12 to 16 has been submitted.
+  -- Makes two consecutive reads, so that the log starts to read entries 12 to
+  -- 16 ahead. That disk request is still pending on return.
   local function begin_reading(log, disk)
     log:read(2, 5)
     assert.equal(0, disk:pending())

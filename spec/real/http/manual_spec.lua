@@ -5,9 +5,9 @@
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"
 
--- Every call is repeated until it succeeds: on a busy computer the leader may
--- change, and keys are refused until the last member has started. curl itself
--- would wait a second and more between its attempts.
+-- This prelude repeats each curl call until it succeeds. On a busy computer the
+-- leader may change, and idempotency keys are refused until the last member has
+-- started. curl's own --retry would wait at least a second between attempts.
 local PRELUDE = [[
 set -e
 trap 'kill -KILL $(jobs -p); wait' EXIT

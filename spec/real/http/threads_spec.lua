@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- The threads of HTTP in this process. No shell runs here, because it cannot
--- start under ThreadSanitizer.
+-- Runs a member's HTTP server in this process, so that ThreadSanitizer can
+-- check its threads. No shell is used, because it cannot start under that
+-- sanitizer.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"

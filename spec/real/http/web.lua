@@ -80,8 +80,8 @@ function web.cluster(count, options_of)
   return cluster
 end
 
---- Stops a member with SIGSTOP. Its threads run on until one of them has got a
--- processor and has handled the signal, so this waits for all of them.
+--- Pauses a member with SIGSTOP, and waits until all its threads have stopped.
+-- They keep running until one of them is scheduled and handles the signal.
 function web.pause(cluster, id)
   cluster:kill(id, "STOP")
   cluster:wait("member " .. id .. " to pause", function ()
@@ -98,7 +98,8 @@ function web.wait_for(cluster, url)
   end)
 end
 
---- Waits until the members of a new cluster have agreed on stored format 2.
+--- Waits until a new cluster accepts idempotency keys, which requires its
+-- members to agree on stored format 2.
 function web.wait_for_keys(cluster, address, curl_options)
   cluster:wait("idempotency keys", function ()
     return web.post(address .. "/propose", '["get","n"]', "-L", "-H",

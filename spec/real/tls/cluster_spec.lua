@@ -133,7 +133,7 @@ describe("a cluster", function ()
       assert(site:start(id, { limits = limits }))
     end
     local function run(line, role)
-      return site:wait(line, function () -- a slow computer has more elections
+      return site:wait(line, function () -- retry if an election interferes
         local out = luaraft("%s --to %s:7199,%s --tls %s", line, site.host,
           site.addresses[1], site:crt(role or "admin"))
         local code = out:match "%(([%w_]+)%)\n$"

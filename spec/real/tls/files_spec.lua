@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Folders of certificates: making them, mistakes in them, changes while a
--- member runs.
+-- Tests creating certificate folders, the errors for invalid files in them, and
+-- replacing those files while a member runs.
 
 local Site = require "spec.real.tls.site"
 local command_line = require "spec.command_line"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Limits before authentication. Connections of members come from 127.0.0.1,
--- those of strangers from other loopback addresses.
+-- Tests the limits on connections that are not yet authenticated. Members
+-- connect from 127.0.0.1, and unknown clients from other loopback addresses.
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"

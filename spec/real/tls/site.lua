@@ -45,8 +45,8 @@ local function remove(path)
   os.remove(path)
 end
 
---- Directories and certificates of 'count' members of the cluster "spec", and
--- the client "read".
+--- Creates directories and certificates for 'count' members of a cluster named
+-- "spec", and a certificate for a client named "read".
 function Site.new(count)
   local self = setmetatable({ dir = os.tmpname(), host = Cluster.host(),
     addresses = {}, nodes = {}, logs = {}, clients = {} }, Site)
@@ -104,7 +104,7 @@ function Site:forge(stem, order)
   return base .. ".crt"
 end
 
---- A certificate that the command openssl makes, as an existing PKI would.
+--- Issues a certificate with the openssl command, as an existing PKI would.
 function Site:openssl(stem, extensions, issuer)
   local words = ""
   for _, extension in ipairs(extensions) do
@@ -129,7 +129,8 @@ function Site:foreign()
   return tls
 end
 
---- A folder with ca.crt, and one certificate as tls.crt.
+--- Creates a folder with ca.crt, and with 'crt' and its key as tls.crt and
+-- tls.key. Returns the folder's path.
 function Site:bundle(name, crt)
   local dir = self.dir .. "/" .. name
   assert(core.file_directory(dir))
@@ -145,8 +146,8 @@ function Site:dir_of(id)
   return self.dir .. "/" .. id
 end
 
---- The file of a machine that answers commands with entry.client, and queries
--- with the question.
+--- Writes a machine that answers commands with entry.client and echoes queries.
+-- Returns the file's path.
 function Site:who()
   Site.write(self.dir .. "/who.lua", WHO)
   return self.dir .. "/who.lua"
@@ -236,7 +237,8 @@ function Site:outsider(attempts)
   return (select(2, assert(json.decode(out))))
 end
 
---- Runs attempts whose connections stay open until the result is closed.
+--- Runs outsider.py and returns a pipe to it. Its connections to member 1 stay
+-- open until the caller closes the pipe.
 function Site:occupy(attempts)
   local done = self.dir .. "/occupied"
   Site.write(done, "")

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft upgrade, lint --replay, and the file that a member is started with.
+-- Tests luaraft upgrade, luaraft lint --replay, and how a member treats the
+-- machine file that it is started with.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -236,7 +237,8 @@ describe("a real member", function ()
     start(member)
     propose "CREATE TABLE stock (name)"
     propose "INSERT INTO stock VALUES ('tea')"
-    -- This migration has already changed the file when it is cancelled.
+    -- This migration changes the database file, and then hangs until the
+    -- timeout.
     assert_refused("machine", "version 1 stays", { timeout = "300ms",
       machine = workshop.write(text:gsub("\nend", " while true do"
         .. " pcall(function () while true do end end) end end"), path) })

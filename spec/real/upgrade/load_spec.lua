@@ -21,7 +21,8 @@ local function restart(cluster, id, more)
 end
 
 -- Each round starts an upgrade, and kills one member or all of them while it is
--- in progress or just after it. Members restart with the newest file, or none.
+-- in progress or just after it. Members restart with the newest machine file or
+-- without one.
 local function upgrade_amid_kills(rounds)
   local random = helper.random(helper.seed)
   local cluster = Cluster.new {}
@@ -202,7 +203,7 @@ describe("the change to format 2 under load #full", function ()
       local leader, status = cluster:leader()
       assert.equal(1, status.format)
       local victims = round % 2 == 0 and { 1, 2, 3 } or { leader }
-      -- The greeting of member 3 triggers the change.
+      -- Member 3 is the last to announce format 2, which triggers the change.
       cluster:start(3, nil, member)
       cluster:wait("member 3", function ()
         return cluster:status(3)
@@ -237,7 +238,8 @@ describe("a cluster of the first release #full #once", function ()
     Cluster.sh("rm -rf " .. old)
   end)
 
-  -- Makes the directories again with the old build, and starts it.
+  -- Recreates the members' directories with the old build of luaraft, and
+  -- starts the members with that build.
   local function start_old(cluster, machine)
     local at = cluster.addresses
     cluster.environment = ("cd %s; env -u RAFT_BUILD LUA_PATH='lua/?.lua;"
