@@ -32,7 +32,7 @@ local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 ---@class raft.admin.Change
 ---@field voters string|table? all voters after the change, new members with
 --- their address: "1,2,4=host:port" or { 1, 2, { 4, "host:port" } }; default:
---- the members stay
+--- the membership does not change
 ---@field learners string|table? all members without a vote, in the same form,
 --- or "none"
 ---@field expected integer? index of the configuration that the change is based
@@ -150,7 +150,8 @@ end
 
 -- Refuses a change that would remove several members, because the operator may
 -- have left some out of the list by mistake. The check is skipped if the
--- request will be refused anyway, or if it may repeat a change in progress.
+-- request will be refused anyway. It is also skipped while a change is in
+-- progress, because the request may be a retry of that change.
 ---@return true?
 ---@return string? message
 ---@return string? code
@@ -244,15 +245,17 @@ end
 ---@field machine string a module name, or the path of a Lua file
 ---@field machine_options any? default: the options of the active version
 ---@field sandbox boolean? default: the setting of the active version
----@field limits table? sessions, session_bytes and session_expire
+---@field limits table? new values for the limits sessions, session_bytes and
+--- session_expire
 ---@field replaces integer? the upgrade is refused unless this version is active
 ---@field close_first boolean? members close the old machine before they convert
 --- its state
 ---@field timeout string? how long members may take to convert their state;
 --- default "60s"
 ---@field dry_run boolean? changes nothing, and returns a raft.upgrade.Report
----@field commands integer? how many commands a dry run compares; default 500
----@field memory string|integer? limit for the machine of a dry run
+---@field commands integer? how many of the latest commands a dry run replays to
+--- compare the answers of the old and new code; default 500
+---@field memory string|integer? memory limit for the machine in a dry run
 
 local UPGRADE = {
   close_first = { "boolean" },

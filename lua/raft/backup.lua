@@ -17,7 +17,8 @@ local backup = {}
 -- The timeout for each answer. It is long because the member writes a whole
 -- snapshot before its first answer.
 local TIMEOUT_US = 60e6
--- The pause between retries and their number are chosen to outlast an election.
+-- ROUNDS attempts with a pause of PAUSE_US between them take long enough for an
+-- election to finish.
 local PAUSE_US, ROUNDS = 100e3, 50
 local NAME_BYTES = 63
 -- Error codes of temporary refusals: a later attempt may succeed.
@@ -29,7 +30,8 @@ local PASSING = { busy = true, not_leader = true, overloaded = true }
 ---@field cluster string id of the cluster
 ---@field member integer id of the member that has written the state
 ---@field index integer index of the last entry that the state contains
----@field time_us integer time of the entry at 'index', since 1970
+---@field time_us integer time of the entry at 'index', in microseconds since
+--- 1970
 ---@field machine_version integer? nil: the cluster had no machine version yet
 ---@field machine_hash string?
 ---@field bytes integer
@@ -83,7 +85,7 @@ end
 --- send a backup is used
 ---@field file string an earlier backup of this name is replaced
 ---@field stale boolean? accepts a state that no leader confirms as current
----@field timeout string|number? for each answer; default "60s"
+---@field timeout string|number? how long to wait for each answer; default "60s"
 ---@field tls string? a folder of certificates
 
 local SAVE = {

@@ -26,7 +26,8 @@ local YEAR = { "string", default = "365d" }
 ---@field key string path
 ---@field expires integer seconds since 1970
 
---- Parses an option; a mistake is raised at the line of the user's call.
+--- Parses the option o[name]. An invalid value raises an error that points to
+--- the user's call.
 ---@param where string
 ---@param o table
 ---@param name string

@@ -19,7 +19,7 @@ local chaos = {}
 local FINAL = require("raft.workload.judge").FINAL
 local FIRST_PORT = 7100
 
--- Segments are small so that even a one-minute run fills more than one.
+-- Log segments are small so that even a one-minute run fills more than one.
 local SEGMENT_BYTES = 512 * 1024
 
 ---@class ChaosOptions
@@ -30,12 +30,12 @@ local SEGMENT_BYTES = 512 * 1024
 ---@field bug string? a known bug to switch on, such as "skip_sync"
 ---@field level string? log level of the members: "info" (the default), "debug"
 --- or "wire"
----@field port integer? members listen at the ports after this one; default:
---- 7100
+---@field port integer? member N listens on this port plus N; default: 7100
 ---@field keep_traces integer? how many trace records are kept; default: 200000
 ---@field namespaces boolean? true: each member has a network namespace; needs
 --- root
----@field tls boolean? members and clients use TLS, with changing certificates
+---@field tls boolean? members and clients use TLS, and their certificates are
+--- renewed during the run
 ---@field modules string? the package.cpath for members, to run another build
 ---@field watch function? see RunOptions of lua/raft/scenario.lua
 ---@field progress fun(result: SimResult)? called five times a second with what

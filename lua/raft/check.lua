@@ -151,8 +151,9 @@ local function add(total, part, one)
   end
 end
 
--- Searches all parts. Every part first gets a short search, so that a difficult
--- part does not delay finding an obvious violation in another part.
+-- Searches all parts of the history (normally one part per key). Every part
+-- first gets a short search, so that a difficult part does not delay finding an
+-- obvious violation in another part.
 local function search_all(parts, model, setting)
   local total = { verdict = "linearizable", states = 0, peak_bytes = 0 }
   local limits, hard = setting.limits, {}

@@ -25,11 +25,12 @@ local messages = require "raft.support.messages"
 
 ---@class History
 ---@field model string|table|nil
----@field operations table[] by number
+---@field operations table[] the operations, indexed by their number
 ---@field list table[] the events, in order
 ---@field running table<any, table> the unfinished operation of each process
 ---@field initial any the initial state
----@field known table? see check.known
+---@field known table? the built-in model, if one is used; history:invoke checks
+--- operation names against it
 ---@field no_model string? if read from a file: why no model fits its operations
 ---@field notes string[]? if read from a file: warnings for the user
 local History = {}
@@ -186,8 +187,8 @@ function History:fail(number, time_us, reason)
   finish(self, number, time_us, { type = "fail", reason = reason })
 end
 
---- Ends an operation whose outcome is unknown. The process may continue, but
---- as in Jepsen it is clearer to continue under another process number.
+--- Ends an operation whose outcome is unknown. The same process id may be used
+--- for further operations, but Jepsen's convention is to switch to a new id.
 ---@param number integer number of the operation
 ---@param time_us integer?
 ---@param reason string?

@@ -17,7 +17,7 @@ local inspect = {}
 --- What a member's directory contains.
 ---@class raft.inspect.Directory
 ---@field dir string
----@field holder integer? process that uses the directory
+---@field holder integer? id of the process that has locked the directory
 ---@field log table { member = 1, cluster_id = "…", incarnation_id = "…",
 --- term = 7, vote = 1, base = 0, last = 12, members = { { id = 1,
 --- address = "…", voter = true, … }, … }, … }: the state stored in the readable
@@ -29,11 +29,13 @@ local inspect = {}
 ---@field leftovers string[] unfinished files: "log-new", "snapshot-new"
 ---@field problems { message: string, code: string }[]
 ---@field survey raft.core.Survey?
----@field readable integer? position of the first damaged segment
+---@field readable integer? position in 'segments' of the first damaged segment,
+--- where reading of entries stops
 local Directory = {}
 Directory.__index = Directory
 
--- How often a directory in use is read before damage is reported.
+-- A running member can change its files during a read, which looks like damage.
+-- Its directory is therefore read up to this many times.
 local READS_MAX = 5
 local ALL_ENTRIES = 2 ^ 53 - 1 -- an index above that of any entry
 
@@ -71,7 +73,8 @@ local function add_problem(self, checked)
   end
 end
 
--- Adds cluster_id and incarnation_id, the names that a member's status uses.
+-- Adds the aliases cluster_id and incarnation_id, so that these fields have the
+-- same names as in a member's status.
 local function add_ids(found)
   found.cluster_id, found.incarnation_id = found.cluster, found.incarnation
 end

@@ -2,13 +2,13 @@
 --
 -- machine.lua - loads and checks the Lua code of a replicated machine.
 --
--- This runs in the machine's own lua_State (bindings/machine/machine.c), but
--- outside of the sandbox that it makes for the machine. All files are loaded
--- before the first command, so that a version can contain them (code.lua).
+-- This module runs in the machine's own lua_State (bindings/machine/machine.c),
+-- outside the sandbox. A sandboxed machine must load all its files before the
+-- first command, so that they can be stored in the log as a version (code.lua).
 --
--- Errors begin with the name of a source file, and a machine may store their
--- text. So this name must be the same on every member: it never contains the
--- directory in which the file is.
+-- Lua error messages begin with a file name, and a machine may store such a
+-- message in its state. The name must therefore be the same on every member, so
+-- it never includes the directory in which the machine is installed.
 
 -- luacheck: read globals package.searchers package.loaders jit.off jit.flush
 -- luacheck: read globals loadstring
@@ -27,24 +27,24 @@ local table_concat, table_sort = table.concat, table.sort
 ---@class raft.machine.Loader
 ---@field host table functions from bindings/machine/host.c
 ---@field origin raft.machine.Origin
----@field templates string package.path, as the member has it
----@field sources table<string, string> the texts that were loaded, by module
+---@field templates string the member's original package.path
+---@field sources table<string, string> loaded source code, by module name
 ---@field loaded table<string, any>? results of require in the sandbox
----@field frozen boolean? the machine's file has returned
+---@field frozen boolean? loading is over; the sandbox refuses new modules
 ---@field compile (fun(source: string, name: string): function?, string)?
 ---@field tostring (fun(value: any): string)?
 
 local METHODS = { "apply", "query", "snapshot", "restore", "digest", "opened" }
 
--- Raises an error without a line number: the text names the file.
+-- Raises an error without a position, since the message already names the file.
 local function refuse(...)
   error(table_concat { ... }, 0)
 end
 
 machine.find = files.find
 
--- All loaded sources as one string, sorted by module name: members compare its
--- hash.
+-- Concatenates all loaded sources, sorted by module name. Members compare the
+-- hash of this string to detect that they run different code.
 local function all_sources(sources)
   local names = {}
   for name in next, sources do
@@ -60,9 +60,9 @@ local function all_sources(sources)
 end
 
 -- Some errors name a line of luaraft itself, such as "raft/ordered.lua:218: …".
--- A machine can store that text, so it must be the same in members of every
--- build: modules that were renamed keep their old names here, and their code
--- stays at the same lines (spec/lua/machine_error_lines_spec.lua).
+-- A machine can store that text, so it must be equal in all luaraft releases.
+-- Renamed modules therefore keep their old names in errors, and their code
+-- keeps its line numbers (spec/lua/machine_error_lines_spec.lua).
 local CHUNK_NAMES = {
   ["raft.machine.error_text"] = "raft/machine_error.lua",
   ["raft.machine.guard"] = "raft/sandbox_guard.lua",
@@ -72,8 +72,8 @@ local CHUNK_NAMES = {
   ["raft.machine.text"] = "raft/sandbox_text.lua",
 }
 
--- The name of a module in error messages. It does not contain the directory,
--- which may differ between members.
+-- Returns the file name that error messages show for a module. The name omits
+-- the installation directory, which may differ between members.
 ---@param module_name string
 ---@return string
 local function chunk_name(module_name)
@@ -81,7 +81,7 @@ local function chunk_name(module_name)
     or string_gsub(module_name, "%.", "/") .. ".lua"
 end
 
--- Compiles a source of the machine.
+-- Compiles one source file of the machine and records it in loader.sources.
 ---@param loader raft.machine.Loader
 ---@param module_name string "" for the machine's own file
 ---@param source string
@@ -108,7 +108,7 @@ local function load_source(loader, module_name, source, path)
   return chunk --[[@as function]]
 end
 
--- Makes the function require of the sandbox.
+-- Returns the sandbox's replacement for require.
 local function new_require(loader)
   local loaded, LOADING = loader.loaded, {}
   return function(name)
@@ -142,7 +142,7 @@ local function new_require(loader)
   end
 end
 
--- Makes Lua's own require try a function before it searches files.
+-- Makes Lua's own require call 'searcher' before it searches package.path.
 ---@param searcher fun(name: string): function?, string?
 local function add_searcher(searcher)
   table.insert(package.searchers or rawget(package, "loaders"), 2, searcher)
@@ -164,7 +164,7 @@ local function prepare_plain(loader, options)
     source = loader.sources[name] or source
     if source then
       return load_source(loader, name, source, path), path
-    -- Version 1 may be older than this rule.
+    -- Only version 1 may load a neighbouring file that it does not list.
     elseif (options.number or 1) > 1 and files.search(name, origin.beside) then
       refuse("require: ", path, "; require it at the top of the file")
     end
@@ -180,8 +180,8 @@ local function prepare_plain(loader, options)
   loader.tostring = tostring
 end
 
--- Changes require in this lua_State so that modules get names without a
--- directory, which error messages then contain.
+-- Changes require in this lua_State so that error messages identify modules by
+-- chunk_name instead of by their full path.
 local function name_modules()
   local load = rawget(_G, "loadstring") or load
   add_searcher(function(name)
@@ -235,8 +235,8 @@ local function check_instance(path, instance, tostring)
   end
 end
 
--- A machine that does not apply commands but generates them, for luaraft lint:
--- its results are what the function commands(random) of 'class' returns.
+-- Returns a stand-in machine with which luaraft lint generates test commands.
+-- Its apply returns the command that class.commands(random) produces.
 ---@return table class
 local function generator_of(class)
   local function apply(_, _, entry)
@@ -252,31 +252,31 @@ end
 
 ---@class raft.machine.Options
 ---@field machine string? a module name or the path of a Lua file
----@field code raft.machine.Code? a version, which runs in place of that file
----@field number integer? of that version
----@field is_repair boolean? the file replaces the sources of that version
+---@field code raft.machine.Code? a stored version to run instead of 'machine'
+---@field number integer? the version number of 'code'
+---@field is_repair boolean? the file 'machine' replaces the sources in 'code'
 ---@field options any? passed to the machine's new()
 ---@field sandbox boolean false: this member may run code without the sandbox
----@field semantics integer? for the file
----@field unversioned boolean? the file gets the first raft.kv and semantics
+---@field semantics integer? sandbox revision for 'machine' (semantics.lua)
+---@field unversioned boolean? 'machine' runs with kv_1.lua and semantics 1
 ---@field counted boolean? instructions are counted
 ---@field unsteady integer? seed for machine/nondeterminism.lua, in simulations
----@field commands boolean? makes a generator of commands instead
----@field describes boolean? only the result 'code' is needed
+---@field commands boolean? opens the machine's command generator, for lint
+---@field describes boolean? only Opened.code is needed, so new() is not called
 
 ---@class raft.machine.Opened
 ---@field instance table
 ---@field new fun(): table makes another instance
 ---@field error_text fun(value: any): string converts a raised value to text
 ---@field sources string the sources as one string
----@field code string? the file as an encoded version
----@field renewed string? the same for a new cluster
+---@field code string? the loaded files as an encoded raft.machine.Code
+---@field renewed string? like 'code', with the newest raft.kv and semantics
 ---@field sandbox boolean
 ---@field label string the field 'version' of the machine's table, encoded
 ---@field has_files boolean the machine stores its state itself
 ---@field has_migrate boolean
 
--- Runs the machine's own file.
+-- Runs the machine's main file and returns the table that the file returns.
 ---@param host table
 ---@param options raft.machine.Options
 ---@return table class

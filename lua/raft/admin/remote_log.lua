@@ -4,8 +4,9 @@
 -- computer: its newest snapshot and the entries after it. If these contain too
 -- few commands, the copy begins at the previous snapshot.
 --
--- The copy imitates a raft.inspect.Directory, but has only the fields that are
--- needed to replay the log. Errors are raised as a raft.upgrade.Failure.
+-- The copy can be used in place of a raft.inspect.Directory, but has only the
+-- fields that are needed to replay the log. Errors are raised as a
+-- raft.upgrade.Failure.
 
 local core = require "raft.core"
 local output = require "raft.support.output"
@@ -19,7 +20,8 @@ local need = player.need
 
 local ANSWER_US = 60 * 1000 * 1000
 local PAUSE_US = 20 * 1000
--- Reading a snapshot at this offset makes the member close it.
+-- An offset beyond the end of any snapshot. A read at this offset tells the
+-- member to close the snapshot file.
 local PAST_THE_END = math.floor(2 ^ 50)
 
 ---@class raft.admin.RemoteLog: raft.inspect.Directory
@@ -85,7 +87,8 @@ local function copy_snapshot(self, highest)
   return opened.index
 end
 
--- Extends the copy backwards, so that it begins after the entry 'base'.
+-- Copies the entries between the index 'base' (exclusive) and the oldest entry
+-- that has already been copied.
 ---@param self raft.admin.RemoteLog
 ---@param base integer
 ---@return integer commands how many commands were added

@@ -61,8 +61,9 @@ function folder.make(dir)
   check(core.file_directory(dir))
 end
 
---- Replaces a file atomically, so that a member never reads a partial file. The
--- lock file keeps two commands from losing each other's change.
+--- Replaces a file atomically, so that a member never reads a partial file. A
+--- lock file prevents two concurrent `luaraft cert` commands from overwriting
+--- each other's changes.
 ---@param path string
 ---@param make fun(): string returns the new text
 function folder.replace(path, make)

@@ -11,7 +11,7 @@ local core = require "raft.core"
 ---@class Calls
 ---@field addresses string[]
 ---@field now fun(): integer
----@field keep integer how many operations are kept
+---@field keep integer only the first 'keep' operations are kept for reports
 ---@field tls string?
 ---@field kept table[]
 ---@field clients table[]
@@ -76,8 +76,8 @@ end
 
 -- ---- calls ----------------------------------------------------------------
 
--- Kinds of reads, as raft.client names them. "bounded" is a stale read with a
--- maximum age.
+-- Maps the simulator's kinds of reads to the names that raft.client uses.
+-- "bounded" is a stale read with a maximum age.
 local READS = { read = "linear", stale = "stale", bounded = "stale",
                 lease = "lease", follower = "follower" }
 
@@ -209,8 +209,8 @@ function Calls:run_once(wait_us)
   return any
 end
 
---- Returns the operations of all clients, oldest first, as world:operations
---- does.
+--- Returns the operations that were kept for reports, oldest first, in the same
+--- format as the simulator.
 ---@return table[]
 function Calls:operations()
   local list = {}

@@ -229,9 +229,11 @@ local COUNTS = { "crashes", "kills", "pauses", "resets", "wipes", "rots",
 ---@class RealClusterOptions
 ---@field dir string
 ---@field nodes integer
----@field founders integer? members with higher ids are spares
+---@field founders integer? size of the first configuration; members with higher
+--- ids are spares that can be added later
 ---@field settings table? leases and priorities, as parameters of set_members
----@field tries_wrong_index boolean? like the simulator's wrong_expected
+---@field tries_wrong_index boolean? each membership change is first requested
+--- with a wrong configuration index, which the leader must refuse
 ---@field seed integer
 ---@field addresses string[]
 ---@field member table options of raft.node

@@ -246,7 +246,7 @@ function directory.new(name)
   return free
 end
 
--- Returns the steps that write the files, in order.
+-- Returns a list of functions, each of which writes one output file.
 local function steps_of(run, result, head, dir)
   local recorded = result.history
   local function history(form)

@@ -81,7 +81,8 @@ local function proven_entries(bytes)
   return list
 end
 
--- Chooses a random entry. It reads only as many segments as necessary.
+-- Chooses a random entry to damage, and returns the path of its segment and its
+-- location there. Segments are read only until one has a suitable entry.
 local function draw_entry(dir, draw)
   local ok, found = inspect.open(dir)
   local segments = ok and found.segments or {}
@@ -121,7 +122,8 @@ end
 --- Damages one byte of an entry.
 ---@param dir string
 ---@param draw fun(bound: integer): integer returns a random number
----@return boolean is_done false: there was no entry that is old enough
+---@return boolean is_done false: no entry was found outside the last batch of a
+--- segment
 ---@return boolean? must_refuse true: no snapshot can replace the entry, so the
 ---  member must refuse to start
 function chaos_disk.rot(dir, draw)

@@ -150,8 +150,8 @@ local BITS = 2 ^ 30
 
 --- Simulates a power failure of a member.
 ---@param id integer
----@param keeps string? "contents": the disk keeps the bytes of all files, but
---- loses new files and names
+---@param keeps string? "contents": all written data survives, but unsynced
+--- changes to the directory, such as new files and renames, are lost
 function RealCluster:crash(id, keeps)
   local bits = keeps == "contents" and -1 or self.generator:number(BITS)
   if self.members[id]:crash(bits) then
@@ -335,9 +335,10 @@ function RealCluster:undo_set_back(id)
   return true
 end
 
---- Damages an old entry in the log of a member.
+--- Corrupts one byte of a log entry on a stopped member's disk.
 ---@param id integer
----@return boolean is_done false: no entry is old enough
+---@return boolean is_done false: the log has no suitable entry (see
+--- chaos/disk.lua)
 function RealCluster:rot(id)
   local member = self.members[id]
   local is_done, must_refuse = chaos_disk.rot(member.dir, function(bound)

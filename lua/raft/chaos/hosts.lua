@@ -23,8 +23,8 @@ local shell = require "raft.support.shell"
 ---@field log string the file with the output of the shells
 ---@field file file*? the file 'log', open for reading
 ---@field shells table[] one shell in each member's namespace
----@field asked integer commands sent to the shells
----@field heard integer commands that the shells have completed
+---@field asked integer number of commands sent to the shells
+---@field heard integer number of commands that the shells have completed
 local Hosts = {}
 Hosts.__index = Hosts
 

@@ -19,7 +19,8 @@ local output = require "raft.support.output"
 --- the spare is added to the cluster
 ---@field state "down"|"opening"|"up"|"stopped"
 ---@field starts integer how often it was started
----@field set_faults table<string, string|false> commands sent at each start
+---@field set_faults table<string, string|false> the commands for ongoing
+--- faults, which are sent again at each start
 ---@field names string[] the keys of set_faults, in order
 ---@field options table options of raft.node
 ---@field options_path string the file that passes the options to the process
@@ -29,7 +30,8 @@ local output = require "raft.support.output"
 ---@field is_lost boolean? a fault has destroyed data on its disk
 ---@field must_refuse boolean? the member must refuse to start with its damaged
 --- disk
----@field upgrader any? see chaos/upgrade.lua
+---@field upgrader any? the helper process that sends an upgrade request
+--- (chaos/upgrade.lua)
 local Process = {}
 Process.__index = Process
 

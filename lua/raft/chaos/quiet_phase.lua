@@ -91,8 +91,9 @@ local function end_faults(self)
   end
 end
 
--- Restarts stopped members, unless they have lost data or were removed. A fault
--- can still stop a member after the fault has ended.
+-- Restarts stopped members, unless they have lost data or were removed. This is
+-- done repeatedly, because a member may exit some time after the fault that
+-- caused the exit has ended.
 local function start_sound(self)
   for id, member in ipairs(self.members) do
     if not member.is_lost and member.code ~= "removed" then

@@ -23,9 +23,10 @@ local LARGE, BEFORE, AFTER = 4000, 100, 1000
 
 -- ---- cutting large parts ---------------------------------------------------
 
--- Finds the start of 'order' that covers all operations which returned before
--- the event 'first'. Returns the number and the set of the operations in that
--- prefix, and a list of the other operations that are pending at the event.
+-- Finds the shortest prefix of 'order' that contains every operation that
+-- returned before the event 'first'. Returns the length of that prefix, the set
+-- of its operations, and a list of the operations outside it that are still
+-- pending at 'first'.
 local function before(part, first, order)
   local returned, taken, waiting, count = {}, {}, {}, 0
   local events = part:list(1, first - 1)
@@ -47,10 +48,10 @@ local function before(part, first, order)
 end
 
 -- Copies the part into a Slice. For a large part, only the events around the
--- event 'stuck' are copied. No order of the earlier operations gets past that
--- event, so the slice may start from the state that they produce in the longest
--- valid order. Returns the slice, its initial state, and the number of earlier
--- operations that were left out.
+-- event 'stuck' are copied. 'stuck' is the return event that the search could
+-- not get past. The operations before the slice are replaced by the state that
+-- they produce in the longest valid order. Returns the slice, its initial
+-- state, and the number of earlier operations that were left out.
 local function slice_of(part, setting, furthest, count, stuck)
   local first, last, initial = 1, count, setting.initial
   local earlier, taken, waiting = 0, {}, {}
@@ -148,9 +149,10 @@ local function fails(self, last, freed)
 end
 
 -- Finds the shortest non-linearizable prefix with at least 'low' events. The
--- prefix may extend past the event where the search got stuck, because an
--- operation that the search has already ordered may return later. Returns the
--- length of the prefix, and whether a search proved that it fails.
+-- prefix may have to extend past the event where the search got stuck, because
+-- the contradiction may depend on the result of an operation that returns
+-- later. Returns the length of the prefix, and whether a search proved that it
+-- fails.
 local function shortest(self, low)
   local high, step = #self.part.events, 8
   if fails(self, low, {}) then
@@ -288,7 +290,7 @@ end
 ---@field first_state any the state after the earlier operations; if there are
 --- none, the initial state
 ---@field order table[] { operation = {…}, state = 3 }, …: the longest order
----@field skipped integer how many steps 'order' lacks at its beginning
+---@field skipped integer how many steps were omitted from the start of 'order'
 ---@field state any the state after the longest order
 
 --- Makes the counterexample of a part that is not linearizable.

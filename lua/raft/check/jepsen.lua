@@ -118,9 +118,10 @@ local function check_bank(operation)
   return true
 end
 
--- Scans the whole history. Returns the time at which the first read of each
--- bank ended, and whether lists of balances start at account 0 or 1. They start
--- at 1 if some account number equals the length of the list.
+-- Scans the whole history. Returns the event position at which the first read
+-- of each bank (one per key) ended, and whether lists of balances start at
+-- account 0 or 1. They start at 1 if a transfer names account N and the longest
+-- list has N balances.
 local function survey(iterator, list, start)
   local ends, longest, accounts = {}, 0, {}
   for _, operation in iterator, list, start do

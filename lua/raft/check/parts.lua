@@ -18,7 +18,8 @@ local STEP = 50000 -- operations between two calls of 'watch'
 ---@class Parts
 ---@field count integer how many parts there are
 ---@field ids table see models.new_ids
----@field is_united boolean there is one part, in which each key is a component
+---@field is_united boolean all keys are searched together as one part, with a
+--- separate state (a "component") for each key
 ---@field set raft.core.Parts
 ---@field history History
 ---@field model table
@@ -155,7 +156,7 @@ end
 ---@param watch fun(count: integer, bytes: integer): boolean is called
 --- periodically with the number of operations added and their memory use; it
 --- returns false to abort
----@return Parts? parts nil without a message: 'watch' ended the division
+---@return Parts? parts nil without a message: 'watch' returned false
 ---@return string? message
 ---@return table? operation that does not fit the model
 function check_parts.divide(history, model, unite, watch)

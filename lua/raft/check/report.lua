@@ -29,7 +29,7 @@ local function shown(value)
 end
 
 -- Formats an operation, for example "read -> 3", "write 3", "cas [1,2] ->
--- false", "write 3 -> unknown".
+-- false", or "write 3 -> ?" if the outcome is unknown.
 local function describe(operation)
   local text = operation.f
   if operation.input ~= nil then

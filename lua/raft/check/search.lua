@@ -61,9 +61,9 @@ end
 ---@param part Part|Slice see check/parts.lua
 ---@param model table see check/models.lua
 ---@param setting { initial: any, limits: table } 'limits' has the fields
---- states, bytes, clock (the os.clock() value at which to stop), exact (whether
---- the longest order must be exact) and progress (a function that is called
---- periodically with the number of states)
+--- states, bytes, clock (the os.clock() value at which to stop), exact
+--- (disables pruning, so that the longest order is not missed) and progress (a
+--- function that is called periodically with the number of states)
 ---@param wants_order boolean? whether to return 'furthest' for the verdict
 ---  "not"
 ---@return { verdict: string, reason: string?, states: integer,

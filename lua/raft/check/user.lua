@@ -38,8 +38,8 @@ local SCHEMA = {
   name = { "string", default = "user-defined" },
 }
 
--- Encodes a value of the user's model. An error names the function 'fn' that
--- returned it.
+-- Encodes a value of the user's model. If that fails, the error points to the
+-- definition of 'fn', the function that returned the value.
 local function encode(what, value, fn)
   local ok, bytes = core.encode(value)
   if not ok then

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- admin.lua - the subcommands members, transfer, step-down, snapshot and join
--- of luaraft: their options and output. raft/admin.lua does the work.
+-- admin.lua - the subcommands members, transfer, step-down, snapshot, upgrade
+-- and join of luaraft: their options and output. raft/admin.lua does the work.
 
 local address = require "raft.support.address"
 local change = require "raft.support.change"
@@ -147,7 +147,7 @@ end
 
 -- ---- subcommands -----------------------------------------------------------
 
--- All functions below take the table that require "raft" returns, a
+-- The public functions below take the table that require "raft" returns, a
 -- raft.cli.Console, the options, and a function (console, what, message, code)
 -- that prints a failure. They return the exit code.
 

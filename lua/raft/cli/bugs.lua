@@ -3,8 +3,8 @@
 -- bugs.lua - the subcommand luaraft bugs: lists known bugs of other Raft
 -- implementations.
 --
--- Each bug is a patch for luaraft in spec/bugs; the rock installs that
--- directory beside the directory of the command.
+-- Each bug is a patch in spec/bugs that introduces the bug into luaraft. The
+-- rock installs spec/bugs next to its bin directory.
 
 local messages = require "raft.support.messages"
 local shell = require "raft.support.shell"

@@ -2,9 +2,9 @@
 --
 -- chaos.lua - the command luaraft chaos: runs scenarios on real processes.
 --
--- The files run one after the other. After a failure the first line says what
--- failed. The directory of the members is removed at the end of each run,
--- whatever the outcome. Any files that are to be kept are copied first.
+-- The scenario files run one after the other. After a failure the first line
+-- says what failed. The directory of the members is removed at the end of each
+-- run, whatever the outcome. Any files that are to be kept are copied first.
 --
 -- Exit codes: 0: all hold; 1: one does not hold or could not run; 2: wrong
 --             usage, or a file cannot be read; 3: unknown, not applicable or

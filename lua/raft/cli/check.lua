@@ -31,8 +31,8 @@ local function name_of(model)
   return type(model) == "table" and model.name or model
 end
 
--- Returns the model, and its initial state if that is not the default:
--- "register from 0".
+-- Returns the model's name for display, followed by the initial state if one is
+-- set: "register from 0".
 local function shown_model(checked)
   local initial = checked.initial
   return name_of(checked.model)
@@ -120,7 +120,8 @@ local function check_history(h, path, given, progress)
 end
 
 -- Reads the histories of a file. If several workloads have written it, each has
--- its own history. Returns nil, a message and a code if the file cannot be read
+-- its own history. Returns nil, a message and a code if the file cannot be
+-- read.
 local function histories_of(io, path, given)
   local show = progress_of(io, path)
   local h, message, code = history.read(path, {

@@ -27,7 +27,9 @@ local function finding_line(report, given)
       given.commands, given.no_sandbox and " --no-sandbox" or "")
 end
 
--- A command that fails runs only a part of the machine's code.
+-- Returns the verdict for the summary line. A failing command exercises little
+-- of the machine's code, so the machine is not called "fine" if half or more of
+-- the commands failed.
 ---@param report table see raft/lint.lua
 ---@return string
 local function verdict(report)

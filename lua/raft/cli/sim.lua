@@ -165,8 +165,8 @@ local function sweep(io, subject, seeds, total, given)
 end
 
 -- Returns whether the seed must be run again to produce a trace or other
--- output. A failure caused by an endless loop is no reason to do so, because
--- the loop would hang again and does not depend on the faults.
+-- output. A failed seed is normally rerun to shrink it. The exception is an
+-- endless loop, which would only hang again.
 local function needs_output(given, failure)
   return given.trace or given.view or given.record or given.history
     or failure and failure.code == FAILED and not failure.is_endless

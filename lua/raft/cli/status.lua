@@ -79,7 +79,8 @@ end
 ---@param counts integer[] how many samples are in each bucket; the upper bounds
 --- are powers of two, in microseconds
 ---@param part number 0.99 for the 99th percentile
----@param longest number the longest time, for the last bucket
+---@param longest number the largest sample, which serves as the upper bound of
+--- the last bucket
 local function percentile(counts, part, longest)
   local all, sum = 0, 0
   for _, count in ipairs(counts) do
@@ -126,7 +127,8 @@ local function machine_text(row)
     row.upgrade and "; " .. row.upgrade or "")
 end
 
--- The lines below the table. They name members only if these differ.
+-- Returns the lines below the status table that show the machine's version.
+-- Member ids are listed only if the members do not all report the same.
 ---@param rows table[] the status of each member that answered
 ---@return string
 local function machine_lines(rows)

@@ -10,8 +10,8 @@ local target = {}
 local COMMANDS = { members = true, transfer = true, ["step-down"] = true,
   snapshot = true, upgrade = true }
 
---- Also accepts a member id, because `transfer --to 2` is the old spelling of
--- `transfer --member 2`.
+--- Parses the value of --to as a list of addresses. Also accepts a member id,
+--- because `transfer --to 2` is the old spelling of `transfer --member 2`.
 ---@param text string
 ---@return string[]|integer?
 ---@return string? message

@@ -22,7 +22,8 @@ function cli_upgrade.add_shared(command)
     :args(1):argname("SIZE"):convert(named("--memory", quantity.size))
 end
 
---- Adds the subcommand, without the options that name a member.
+--- Adds the subcommand upgrade. The caller adds --dir, --to and --tls
+--- (cli/target.lua).
 ---@param parser table from argparse
 ---@param read table argument parsers, see raft/cli/arguments.lua
 ---@return table command

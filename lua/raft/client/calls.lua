@@ -182,7 +182,8 @@ local function finish_batch(client)
 end
 
 ---@param client raft.Client
----@return boolean false when no call has ended, or the next one has failed
+---@return boolean false if no call has ended, or if the next finished call has
+--- failed and must be fetched by finish_next
 local function take_batch(client)
   client.batch_size = client.handle:take_batch(client.numbers, client.results)
   client.finished = 0

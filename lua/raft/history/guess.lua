@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- guess.lua - chooses the model of a history that was read from a file, by the
--- names of its operations and their first values.
+-- guess.lua - chooses the model of a history that was read from a file, from
+-- the names of its operations and from sample values for each name.
 
 local kinds = require "raft.workload.kinds"
 local NIL = require("raft.core").null

@@ -18,7 +18,8 @@ local random = require "raft.support.random"
 ---@field given integer how many commands were generated
 ---@field source raft.core.Machine? an instance that runs the machine's
 --- commands(random), if there is such a function
----@field refusal string|false|nil see Commands:note_answer
+---@field refusal string|false|nil the error of the first query; false once any
+--- query has succeeded
 local Commands = {}
 Commands.__index = Commands
 

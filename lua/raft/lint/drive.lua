@@ -33,10 +33,12 @@ local Drive = {}
 Drive.__index = Drive
 
 local MEMBERS = 3
--- Limit for one command; exceeding it counts as an endless loop.
+-- A command that runs more Lua instructions than this counts as an endless
+-- loop.
 local INSTRUCTIONS_MAX = 10000000
 local SLOW = 1000000 -- a command with more instructions is reported as slow
--- If a larger share of commands fails, too little was tested.
+-- If more than this fraction of the commands fail, the lint fails, because too
+-- little of the machine was tested.
 local FAILING = 0.9
 local NO_METHOD = "has no method"
 

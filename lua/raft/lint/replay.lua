@@ -172,10 +172,10 @@ local function answer_to(handle, question)
   return status == "ok" and select(2, core.encode(value))
 end
 
--- Without a sandbox, an answer may legitimately vary between members, for
--- example with the iteration order of pairs. So a different answer after a
--- restore counts as a problem only if instances that were not restored all
--- agree.
+-- Returns whether new instances that replay the log all give 'answer'. Without
+-- a sandbox, an answer may legitimately vary between members, for example with
+-- the iteration order of pairs. So a different answer after a restore counts as
+-- a problem only if instances that were not restored all agree.
 local function is_steady(drive, index, question, answer)
   for _ = 1, drive.options.sandbox and 0 or 12 do
     local other = original_at(drive, index)

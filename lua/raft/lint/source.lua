@@ -18,7 +18,8 @@ local UNSTEADY = {
   { "next", "its order differs between members; use raft.ordered" },
 }
 
--- Method names of a machine, which are not used to build random commands.
+-- The standard methods of a machine. Their names are excluded from the words
+-- that random commands are built from.
 local METHODS = {
   apply = true, close = true, commands = true, digest = true, new = true,
   opened = true, query = true, restore = true, snapshot = true,

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- code.lua - where the sources of a machine come from: its files, or a version
--- in the log; and the version that describes a machine's files.
+-- code.lua - reads a machine's source code from local files or from a version
+-- stored in the log, and encodes local files as such a version.
 
 local files = require "raft.machine.files"
 local semantics = require "raft.machine.semantics"
@@ -13,10 +13,10 @@ local string_match = string.match
 
 --- A version's code, as the log stores it (core/wire/machine_version.h).
 ---@class raft.machine.Code
----@field name string of the machine's file, without its directory
+---@field name string the name of the machine's main file, without a directory
 ---@field module string? the module name, if the machine was given as one
----@field sources table<string, string> module name -> text; without a sandbox
---- its hash. The machine's own file has the name ""
+---@field sources table<string, string> source code by module name ("" for the
+--- main file). For a machine without a sandbox, the values are hashes instead
 ---@field options any the options that all members share
 ---@field sandbox boolean
 ---@field semantics integer see semantics.lua
@@ -27,16 +27,16 @@ local string_match = string.match
 ---@field module string?
 ---@field sandbox boolean
 ---@field semantics integer
----@field path string of the machine's file, for error messages
----@field beside string? templates for the files that it may require
----@field read fun(module_name: string): string?, string the text and its path;
---- or nil and why there is none
+---@field path string the path of the machine's main file, for error messages
+---@field beside string? search path for the modules that the machine requires
+---@field read fun(module_name: string): string?, string returns a module's
+--- source and path, or nil and an error message
 
 -- Finds the file of a module that the machine requires.
 ---@param name string
 ---@param beside string
 ---@return string? path
----@return string message why there is none
+---@return string message the error message, if 'path' is nil
 local function find_required(name, beside)
   if string_match(name, "^raft%.") then
     return nil, "of the toolkit only raft, raft.kv and raft.ordered are for"
@@ -50,7 +50,7 @@ local function find_required(name, beside)
     .. " loads nothing else; looked for " .. (tried or "")
 end
 
---- The sources in the file that a member was given, and beside it.
+--- Returns an Origin that reads options.machine and the modules next to it.
 ---@param options raft.machine.Options
 ---@param templates string as package.path
 ---@return raft.machine.Origin
@@ -106,7 +106,7 @@ local function is_code(stored)
     and type(stored.sandbox) == "boolean" and type(stored.semantics) == "number"
 end
 
--- The member's file with all else from the version that it repairs.
+-- For --repair: reads local files, but keeps the version's name and semantics.
 ---@param host table
 ---@param options raft.machine.Options
 ---@param templates string
@@ -123,7 +123,7 @@ local function repaired(host, options, templates)
   return origin
 end
 
---- The sources of a version.
+--- Returns an Origin that reads the sources of the stored version options.code.
 ---@param host table functions from bindings/machine/host.c
 ---@param options raft.machine.Options
 ---@param templates string as package.path
@@ -156,16 +156,16 @@ function code.from_version(host, options, templates)
   }
 end
 
---- Describes a machine that was loaded from its files.
+--- Encodes a machine that was loaded from local files as a version for the log.
 ---@param loader raft.machine.Loader
 ---@param options any the options that all members share
----@param is_renewed boolean? with the newest raft.kv and semantics in place of
---- the first
+---@param is_renewed boolean? true: the version gets the newest raft.kv and
+--- semantics, even though the machine was loaded with the oldest
 ---@return string bytes an encoded raft.machine.Code
 function code.describe(loader, options, is_renewed)
   local origin, sources = loader.origin, {}
   for name, text in next, loader.sources do
-    -- A machine that was named raft.machine.kv_1 keeps that text.
+    -- Replace kv_1.lua with the newest raft.kv, unless it was chosen by name.
     if is_renewed
        and (name == "raft.kv" or name == "" and origin.name == "kv.lua")
        and text == files.installed(files.KV_MODULES[1], loader.templates) then

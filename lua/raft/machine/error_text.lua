@@ -16,7 +16,7 @@ local table_concat, table_sort = table.concat, table.sort
 local machine_error = {}
 
 local DEPTH = 4 -- levels of nested tables; deeper ones are shown as {...}
-local VALUES = 64 -- most values that one text shows
+local VALUES = 64 -- maximum number of table entries in one message
 
 local write
 
@@ -27,7 +27,7 @@ local function before(a, b)
   return a < b
 end
 
--- The number and string keys, sorted; and whether the table has no others.
+-- Returns the sorted number and string keys, and whether those are all keys.
 local function keys_of(value)
   local keys, whole = {}, true
   for key in next, value do
@@ -89,10 +89,10 @@ function write(value, depth, budget)
   return kind
 end
 
---- { code = "sold_out", left = 0 } -> '{code="sold_out", left=0}'; a string is
--- returned unchanged. Metamethods __tostring are used.
+--- Formats an error value, for example as '{code="sold_out", left=0}'. A string
+--- is returned unchanged, and a table's __tostring is used if it has one.
 ---@param value any the argument of error()
----@param tostring fun(value: any): string the machine's own tostring
+---@param tostring fun(value: any): string the tostring that the machine sees
 function machine_error.text(value, tostring)
   if type(value) == "string" then
     return value

@@ -11,9 +11,9 @@ local string_sub = string.sub
 local table_concat = table.concat
 local math_min = math.min
 
--- Every released text of raft.kv, the oldest first. These files never change:
--- logs without a version need the first, and versions without a sandbox name
--- one by its hash.
+-- Every released revision of raft.kv, oldest first. These files must never
+-- change. A log that has no machine version is replayed with the oldest, and a
+-- version without a sandbox identifies its revision by the file's hash.
 files.KV_MODULES = { "raft.machine.kv_1", "raft.kv" }
 
 ---@param path string
@@ -29,11 +29,11 @@ function files.read(path)
   return source, why and path .. ": " .. why
 end
 
---- Searches a module's file in templates such as "./?.lua;./?/init.lua".
+--- Looks for a module's file in a search path such as "./?.lua;./?/init.lua".
 ---@param name string
 ---@param templates string
 ---@return string? path
----@return string? tried the first two paths without such a file
+---@return string? tried on failure: the first two paths that were tried
 function files.search(name, templates)
   local tried = {}
   local file_name = string_gsub(name, "%.", "/")
@@ -51,7 +51,7 @@ function files.search(name, templates)
   return nil, table_concat(tried, ", ", 1, math_min(2, #tried)) .. more
 end
 
---- The text of a module of luaraft. Raises an error if it is not installed.
+--- Returns the source of a luaraft module, or raises an error if it is missing.
 ---@param name string
 ---@param templates string
 ---@return string
@@ -61,14 +61,14 @@ function files.installed(name, templates)
     .. "' is not installed; looked for " .. (tried or path), 0)
 end
 
---- Whether a machine is named by a path, and not as a module.
+--- Returns whether 'name' is a file path rather than a module name.
 ---@param name string
 ---@return boolean
 function files.is_path(name)
   return (string_find(name, "/", 1, true) or string_find(name, "%.lua$")) ~= nil
 end
 
---- Whether a module's file lies below the directory in which it is searched.
+--- Returns whether 'name' is a module name that cannot escape the search path.
 ---@param name string
 ---@return boolean
 function files.is_module(name)
@@ -103,9 +103,9 @@ function files.folder(path)
   return string_match(path, "^(.*/)[^/]*$") or "./"
 end
 
---- Templates for the files that a machine may require: in the directory that
--- contains its package, then in its own directory. For "shop.orders" in
--- "lib/shop/orders.lua" these are "lib/" and "lib/shop/".
+--- Returns the search path for modules that a machine requires. It covers the
+--- directory that contains the machine's package, then the machine's own
+--- directory: "lib/" and "lib/shop/" for "shop.orders" in lib/shop/orders.lua.
 ---@param name string
 ---@param path string
 ---@return string

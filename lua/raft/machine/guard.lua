@@ -2,14 +2,14 @@
 --
 -- guard.lua - pcall, coroutines, setmetatable and load for the sandbox.
 --
--- A machine may catch errors that its own code raises: these are the same on
--- every member. Exhausted memory, stack or instructions are not, so the machine
--- must not continue after them: pcall and the others raise such an error again,
--- and the member halts. To distinguish the two, host.handler sees each error
--- when it is raised. Errors that it did not see come from the VM: host.caught
--- and host.died raise them again.
--- Errors name lines of this file, so the code must stay at the same lines; see
--- machine.lua, CHUNK_NAMES.
+-- A machine may catch errors that its own code raises, because they occur on
+-- every member. Running out of memory, stack or instructions may happen on one
+-- member only, so the functions here re-raise such errors and the member halts.
+-- The message handler host.handler inspects each error as it is raised. After
+-- an error is caught, host.caught (for pcall) or host.died (for coroutines)
+-- re-raises it if it is fatal. See bindings/machine/host.c.
+-- Do not move code in this file. Its line numbers appear in error messages,
+-- which machines may store (see CHUNK_NAMES in machine.lua).
 
 -- luacheck: read globals loadstring setfenv
 -- luacheck: read globals coroutine.isyieldable
@@ -25,8 +25,8 @@ local create, resume = coroutine.create, coroutine.resume
 local load, loadstring, setfenv = load, loadstring, setfenv
 local string_byte, table_concat = string.byte, table.concat
 
--- An xpcall that passes arguments. The VM's own is preferred, because a
--- coroutine can yield across it. Lua 5.1 has no such xpcall.
+-- Returns an xpcall that passes arguments to the function. The built-in one
+-- lets coroutines yield, but on Lua 5.1 it passes none, so host.xpcall is used.
 local function with_arguments(host)
   local ok, value = real_xpcall(function(value)
     return value
@@ -53,8 +53,8 @@ local function add_calls(made, host)
     return finish(call(fn, handler, select(2, ...)))
   end
 
-  -- Calls the machine's own handler, after the stack was unwound. The machine
-  -- cannot notice that, since the sandbox has no debug library.
+  -- Calls the machine's message handler. Unlike in standard Lua, the stack is
+  -- already unwound, but only the debug library could reveal that.
   local function handled(own, ok, ...)
     if ok then
       return ok, ...
@@ -72,8 +72,8 @@ local function add_calls(made, host)
   end
 end
 
-local NESTED_MAX = 150 -- coroutines that resume each other; LuaJIT has no such
-                       -- limit, and the process would crash
+local NESTED_MAX = 150 -- maximum depth of nested resumes; LuaJIT has no limit
+                       -- of its own and would overflow the C stack
 
 local function add_coroutines(made, host)
   local died = host.died
@@ -141,10 +141,10 @@ local function refusal(meta)
   end
 end
 
--- A machine can add a refused field to a metatable later. So after a command
--- bindings/machine/metatables.c searches the keys of host.metatables for such
--- fields, and calls host.late if it finds one. That file has its own list of
--- the names in REFUSED.
+-- A machine could add a REFUSED field to a metatable after setmetatable has
+-- checked it. So after each command, bindings/machine/metatables.c scans the
+-- set host.metatables and calls host.late if it finds such a field. That file
+-- has its own copy of the names in REFUSED.
 local function add_metatables(made, host)
   local in_use = real_setmetatable({}, { __mode = "k" })
   host.metatables = in_use
@@ -168,11 +168,11 @@ local function add_metatables(made, host)
     return real_setmetatable(table, meta)
   end
 
-  -- Removes the refused fields from all metatables, so that only one command
-  -- fails.
+  -- Removes the REFUSED fields from all metatables, so that only the command
+  -- that added them fails, and not every later command.
   --
-  -- The result is nil if the collector has freed the metatable since the host
-  -- found it.
+  -- Returns nil if the offending metatable was garbage-collected after
+  -- metatables.c found it.
   ---@return string? message why a field is refused
   function host.late()
     local found
@@ -205,8 +205,8 @@ local function whole_text(chunk)
   end
 end
 
---- Compiles source text; 'env' has the globals. Returns the function, or nil
--- and a message.
+--- Compiles source text with 'env' as its global environment. Returns the
+--- function, or nil and a message.
 function guard.compile(source, name, env)
   if string_byte(source, 1) == 27 then
     return nil, "expected Lua source text, got bytecode"
@@ -218,7 +218,7 @@ function guard.compile(source, name, env)
 end
 
 local function add_load(made, host)
-  -- load() also catches errors of the VM; syntax errors never have these texts.
+  -- load() also reports exhausted memory or stack, which must halt the member.
   local function compiled(fn, message)
     if not fn and (message == "not enough memory"
                    or message == "C stack overflow") then
@@ -241,8 +241,8 @@ local function add_load(made, host)
   end
 end
 
---- Makes the functions for one lua_State: { pcall = …, xpcall = …, load = …,
--- setmetatable = …, coroutine = { … } }. The sandbox adds 'env', its globals.
+--- Returns the sandbox's pcall, xpcall, load, setmetatable and coroutine in a
+--- table. The caller must set its field 'env' to the default globals for load.
 ---@param host table functions from bindings/machine/host.c
 ---@return table
 function guard.new(host)

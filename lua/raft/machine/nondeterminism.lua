@@ -5,10 +5,10 @@
 --
 -- A machine without a sandbox may depend on the order of pairs, on addresses in
 -- tostring, on the clock, on random numbers or on garbage collection. In real
--- clusters these differ between members, and their states diverge. Here each
--- member gets different ones from its seed, so that a simulation finds such a
--- machine. The same seed gives the same behaviour on every VM, so that a failed
--- run can be repeated.
+-- clusters these differ between members, so the states diverge. This module
+-- derives all of them from a seed that differs per member, so that the states
+-- diverge in a simulation too. The same seed gives the same behaviour on every
+-- VM, so that a failed run can be repeated.
 --
 -- As in Lua, a member always visits an unchanged table in the same order. After
 -- a restart, or on another member, the order is different.
@@ -38,12 +38,12 @@ end })) == true
 
 local PRIME = 2147483647 -- 2^31 - 1: products with 2^21 stay below 2^53
 local NOW = 1700000000 -- seconds since 1970; the simulated clocks are near it
-local HASHED_BYTES = 64 -- of a key; the rest does not change its order
+local HASHED_BYTES = 64 -- only this prefix of a key decides its order in pairs
 
 -- ---- addresses --------------------------------------------------------------
 
--- Makes a function that gives each table, function or coroutine a number, like
--- an address.
+-- Returns a function that assigns a random number to each table, function or
+-- coroutine. The number stands in for the object's memory address.
 local function new_numbers(generator)
   local numbers = setmetatable({}, { __mode = "k" })
   return function(object)
@@ -263,7 +263,7 @@ function nondeterminism.collect(seed)
   collectgarbage("setpause", 101 + seed % 150)
 end
 
---- Replaces the libraries by those of a seed.
+--- Replaces the nondeterministic library functions with ones driven by 'seed'.
 ---@param globals table _G of a lua_State that belongs to one machine
 ---@param seed integer from 1, below 2^53
 function nondeterminism.install(globals, seed)

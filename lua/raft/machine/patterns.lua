@@ -2,12 +2,12 @@
 --
 -- patterns.lua - string.find, gmatch, gsub and match with limits on recursion.
 --
--- On two VMs a machine could overflow the C stack, which crashes the process:
--- Lua 5.1 recurses for each item of a pattern, LuaJIT for each nested gsub with
--- a function. The other VMs have limits, and keep their own functions. The time
--- of a match has no limit here: the member reports commands that take too long.
--- Errors name lines of this file, so the code must stay at the same lines; see
--- machine.lua, CHUNK_NAMES.
+-- A machine could crash the process by overflowing the C stack. Lua 5.1
+-- recurses without limit on pattern items, and LuaJIT on gsub callbacks that
+-- call gsub. Other Lua versions have their own limits and need no wrappers.
+-- Matching time is not limited here; the member reports slow commands.
+-- Do not move code in this file. Its line numbers appear in error messages,
+-- which machines may store (see CHUNK_NAMES in machine.lua).
 
 -- luacheck: read globals jit
 
@@ -17,8 +17,8 @@ local error, select, type, xpcall = error, select, type, xpcall
 local real_gsub = string.gsub
 local is_jit = type(jit) == "table"
 
-local ITEMS_MAX = 200 -- in a pattern; the same limit as in later Lua versions
-local NESTED_MAX = 150 -- gsub calls inside each other, about 10 KiB each
+local ITEMS_MAX = 200 -- special characters per pattern; each one may recurse
+local NESTED_MAX = 150 -- nested gsub calls; each uses about 10 KiB of C stack
 
 local function check_items(value)
   if type(value) == "string" and #value > ITEMS_MAX

@@ -2,9 +2,9 @@
 --
 -- plain.lua - versions of machines without a sandbox.
 --
--- Their code has the rights of the process, so the log holds only hashes, and
--- each member runs files of its own. A file is found by its hash, whatever it
--- is called: the files of two versions can lie side by side.
+-- Such code can do anything the process can, so it is never taken from the log.
+-- The log stores only hashes, and each member runs its local files. Files are
+-- found by hash, not by name, so two versions can share one directory.
 
 local files = require "raft.machine.files"
 
@@ -12,7 +12,7 @@ local plain = {}
 
 -- ---- sources ---------------------------------------------------------------
 
--- Searches a text at 'path', then in the other Lua files of that directory.
+-- Finds the file with this hash. Tries 'path', then the Lua files next to it.
 ---@param host table
 ---@param path string
 ---@param hash string
@@ -47,7 +47,7 @@ local function find_kv(host, hash, templates)
 end
 
 ---@param host table
----@param name string of a module
+---@param name string the module name
 ---@param hash string
 ---@param beside string
 ---@return string? text
@@ -68,7 +68,7 @@ end
 ---@param templates string as package.path
 ---@return table<string, string> texts by module name
 ---@return string path of the machine's own file
----@return string beside templates for files beside it
+---@return string beside search path for the modules that the machine requires
 function plain.find_sources(host, options, templates)
   local stored, given = assert(options.code), options.machine
   if options.sandbox or not given then
@@ -95,8 +95,8 @@ function plain.find_sources(host, options, templates)
   return texts, path, beside
 end
 
---- Adds the files that the machine may require later, inside its functions, to
--- its sources. Only names that are written out are found.
+--- Adds to loader.sources the modules that the machine may require later, from
+--- inside its functions. Only require calls with a string literal are found.
 ---@param loader raft.machine.Loader
 function plain.add_late_sources(loader)
   local unread = {}
@@ -132,7 +132,7 @@ local function local_names(class)
   return names
 end
 
---- The part of a member's options that belongs to the version.
+--- Returns the options that all members share, which are stored in the log.
 ---@param class table what the machine's file returned
 ---@param given any
 ---@return any
@@ -152,9 +152,9 @@ function plain.shared_options(class, given)
   return next(shared) ~= nil and shared or nil
 end
 
---- The options for new(): those of the version, and the member's local ones.
+--- Merges the version's shared options with this member's local ones for new().
 ---@param class table what the machine's file returned
----@param shared any is changed
+---@param shared any the version's options; this table is modified in place
 ---@param given any
 ---@return any
 function plain.merged_options(class, shared, given)

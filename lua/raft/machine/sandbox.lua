@@ -5,12 +5,12 @@
 -- Every member must compute the same results. So the sandbox replaces or
 -- removes everything that differs between members: time, random numbers,
 -- addresses, the order of pairs, garbage collection, rounding in libm, files.
--- The error for a removed function names its replacement.
--- Two operators cannot be replaced, and must not be used so: # of a table with
--- holes, and .. with a float (machine/text.lua).
+-- Using a removed function raises an error that gives a reason or alternative.
+-- Operators cannot be replaced, so a machine itself must avoid applying # to a
+-- table with holes and .. to a float (see machine/text.lua).
 -- The sandbox needs its own lua_State: it changes the metatable of strings.
--- Errors name lines of this file, so the code must stay at the same lines; see
--- machine.lua, CHUNK_NAMES.
+-- Do not move code in this file. Its line numbers appear in error messages,
+-- which machines may store (see CHUNK_NAMES in machine.lua).
 
 -- luacheck: read globals bit bit32 utf8 rawlen unpack
 -- luacheck: read globals table.unpack table.pack table.move
@@ -88,7 +88,7 @@ local function read_only(name)
   end
 end
 
--- A read-only view of 'content'. Reading a removed function raises an error.
+-- Returns a read-only view of 'content'. Reading a removed function raises.
 local function protected(made, name, content)
   local absent = ABSENT_FIELDS[name]
   if absent then
@@ -201,11 +201,11 @@ local function add_libraries(made, content, host, guards, texts)
   strings.__index, strings.__metatable = content.string, false
 end
 
---- Makes the sandbox of this lua_State. 'host' has functions from
--- bindings/machine/host.c, and gets two more: 'late' and 'begin'.
+--- Creates the sandbox of this lua_State. 'host' holds the functions from
+--- bindings/machine/host.c. This call adds the callbacks 'late' and 'begin'.
 ---@param host table { random, handler, caught, died, exhausted, null, map }
----@return table { env = the globals, read-only; globals = the same, writable;
---- tostring, ordered = as a machine sees them; compile = fun(source, name) }
+---@return table sandbox 'env' is a read-only view of the table 'globals'. The
+--- other fields include 'tostring', 'ordered' and compile(source, name)
 function sandbox.new(host)
   local made = { content = {} }
   local texts = text.new(host)

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- semantics.lua - the numbered rules of the sandbox.
+-- semantics.lua - numbered revisions of the sandbox's behaviour.
 --
--- A version of a machine names the rules under which it runs, so a newer
--- luaraft changes no result. sandbox.lua makes the rules of number 1 and never
--- changes. Each later number is a function that adds or replaces something,
--- once, before the machine is loaded.
+-- Each machine version records the revision that it runs under, so upgrading
+-- luaraft does not change the machine's results. sandbox.lua implements
+-- revision 1, whose behaviour is frozen. Each later revision is a function in
+-- CHANGES that modifies the sandbox before the machine is loaded.
 --
--- A new number needs a function here, WIRE_SEMANTICS in
+-- A new revision needs a function in CHANGES, a higher WIRE_SEMANTICS in
 -- core/wire/machine_version.h, and a recording in spec/fixture/semantics.
 
 local semantics = {}
@@ -21,7 +21,7 @@ local CHANGES = {
 
 semantics.NEWEST = 2
 
---- Changes a new sandbox so that it follows the rules of a number.
+--- Brings a newly created sandbox from revision 1 up to revision 'number'.
 ---@param made table the result of sandbox.new
 ---@param number integer
 function semantics.apply(made, number)

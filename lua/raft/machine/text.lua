@@ -6,8 +6,8 @@
 -- number has the same text on every VM. string.rep has a limit on memory.
 -- The operator .. cannot be replaced: 5.0 .. "" is "5.0" on Lua 5.3 and 5.4,
 -- "5" elsewhere. That is one reason why members on different VMs are refused.
--- Errors name lines of this file, so the code must stay at the same lines; see
--- machine.lua, CHUNK_NAMES.
+-- Do not move code in this file. Its line numbers appear in error messages,
+-- which machines may store (see CHUNK_NAMES in machine.lua).
 
 -- luacheck: read globals unpack table.unpack math.type
 
@@ -46,9 +46,9 @@ local function number_text(value)
   return string_format("%.14g", value)
 end
 
--- Calls a function of the string library so that its errors name the line of
--- the machine. No code of the machine runs inside, so an error is either about
--- the arguments, or memory is exhausted.
+-- Calls a library function so that its errors point to the calling line in the
+-- machine. The function is not expected to call back into the machine, so an
+-- error means either bad arguments or exhausted memory.
 local function blamed(host, name, fn, ...)
   local ok, result = pcall(fn, ...)
   if ok then
@@ -88,7 +88,7 @@ local function new_tostring(host)
   end
 end
 
--- string.format with the tostring of this module for %s, and without %p.
+-- Returns a string.format that formats %s with 'tostring' and refuses %p.
 local function new_format(host, tostring)
   return function(format, ...)
     if type(format) ~= "string" then
@@ -132,7 +132,7 @@ local function new_rep(host)
   end
 end
 
--- A copy of the list whose numbers are texts; the list itself if it has none.
+-- Returns 'list', or if it has numbers, a copy with those converted to strings.
 local function with_texts(list, first, last)
   local copy
   for i = first, last do

@@ -30,8 +30,9 @@ local SCHEMA = {
   start = { "string", required = true },
 }
 
--- Quotes a value. Braces in it are quoted too, so that "{dir}" in a value is
--- not replaced.
+-- Quotes a value for the shell. Empty quotes are inserted after each "{", so
+-- that a later call of fill does not expand text such as "{dir}" inside the
+-- value.
 local function quoted(value)
   return (shell.quoted(tostring(value)):gsub("{", "{''"))
 end

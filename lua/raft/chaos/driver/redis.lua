@@ -24,8 +24,8 @@ end
 -- for TIMEOUT_S closes its connection, so pings must be more frequent.
 local TIMEOUT_S, PING_S = 5, 1
 
---- Returns the command line of one member. Members that are not the primary
--- follow it.
+--- Returns the command line of one member. Every member except the primary
+--- starts as a replica of the primary.
 function redis.start(place)
   local words = { "redis-server", "--bind", place.host, "--port",
     tostring(place.port), "--dir", place.dir, "--appendonly", "yes",
@@ -75,7 +75,7 @@ function redis.encode(command)
   return resp(words(command))
 end
 
--- Errors after which it is certain that nothing was done.
+-- Redis errors which guarantee that the command had no effect.
 local REFUSED = { READONLY = true, LOADING = true, MASTERDOWN = true,
                   NOREPLICAS = true }
 

@@ -17,7 +17,8 @@ local wire = require "raft.chaos.service.wire"
 ---@field nodes integer
 ---@field now fun(): integer
 ---@field place fun(id: integer): table what driver.connect receives
----@field target fun(id: integer): integer? the member that gets the request
+---@field target fun(id: integer): integer? returns the member to contact when a
+--- client would try 'id': the primary if there is one, otherwise 'id' itself
 ---@field is_cut fun(id: integer): boolean whether clients cannot reach the
 --- member
 

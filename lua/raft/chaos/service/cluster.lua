@@ -78,8 +78,9 @@ function ServiceCluster:place_of(id)
 end
 
 -- A service may start child processes. A watchdog shell in the service's
--- process group kills the whole group when this process exits. The shell is not
--- a child of the service, because the service may count its children.
+-- process group kills the whole group when this process exits. The shell is
+-- detached, so that the service does not see a child process that it did not
+-- start.
 local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL 0) &);'
   .. ' exec 3<&-; exec "$0" "$@"'
 
@@ -206,7 +207,8 @@ end
 -- Exit codes of a shell if a program does not exist or cannot be executed.
 local NO_PROGRAM = { [126] = true, [127] = true }
 
---- Notices processes that have ended, and sends queued promotions.
+--- Detects processes that have exited, and sends the queued requests that tell
+--- members who the primary is.
 function ServiceCluster:check_members()
   self:send_pending()
   for id, member in ipairs(self.members) do

@@ -56,7 +56,7 @@ function ServiceCluster:cut(from, to)
   self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
 end
 
---- Removes one cut of a link.
+--- Undoes one call of cut. The link heals when all its cuts are undone.
 function ServiceCluster:mend(from, to)
   change(self, from, to, -1)
   self.records:note(self.iteration_time, "sim.mend", 0,
@@ -73,7 +73,8 @@ function ServiceCluster:heal()
   self.records:note(self.iteration_time, "sim.heal")
 end
 
---- Closes the connections between two members, or of all clients (0) to one.
+--- Closes the connections between two members. If one id is 0, closes all
+--- client connections to the other member.
 function ServiceCluster:reset(from, to)
   if from == CLIENTS or to == CLIENTS then
     self.calls:reset(from == CLIENTS and to or from)

@@ -48,8 +48,8 @@ local function is_reachable(self, member)
     and not self:is_cut(member.id, CLIENTS)
 end
 
--- Returns the connection on which promotions are sent to a member, and opens
--- it if necessary.
+-- Returns the connection that is used to tell a member who the primary is.
+-- Opens the connection if necessary.
 local function line_to(self, id)
   local member = self.members[id]
   if member.line and not member.line:receive() then
@@ -59,7 +59,7 @@ local function line_to(self, id)
   return member.line
 end
 
---- Closes the connection for promotions.
+--- Closes the connection that line_to opened to this member.
 function ServiceCluster:close_line(member) -- luacheck: no self
   if member.line then
     member.line:close()

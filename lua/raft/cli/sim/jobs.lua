@@ -30,9 +30,10 @@ local function command()
   return words
 end
 
---- Returns the number of processes to use. The default is one per core. A
---- single process is used if there are few seeds, if --time is given, if this
---- process is itself a worker, or if luaraft is embedded in another program.
+--- Returns the number of processes to use. The default is one per core. Without
+--- --jobs, a single process is used if there are few seeds, if --time is given,
+--- if this process is itself a worker, or if luaraft is embedded in another
+--- program.
 ---@param given table the parsed command line
 ---@param seeds { first: integer, last: integer }
 ---@return number
@@ -97,8 +98,9 @@ local function stop(running)
   end
 end
 
---- Divides the seeds into ranges of at most 'most' seeds. The ranges have
---- nearly equal sizes, so that all processes stay busy until the end.
+--- Returns the next range of seeds for each process, with at most 'most' seeds
+--- per range. Any remaining seeds are left for a later call. If few seeds
+--- remain, the ranges shrink so that the processes share them.
 ---@param seeds { first: integer, last: integer }
 ---@param count integer how many processes there are
 ---@param most integer

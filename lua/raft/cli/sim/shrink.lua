@@ -3,8 +3,9 @@
 -- shrink.lua - shrinks a failing run of luaraft sim to a small scenario file.
 --
 -- The small scenario fails the same check as the original. If the scenario's
--- own code raised the error, the line must match too. The three methods below
--- try to reproduce the failure, and the first that succeeds is used.
+-- own code raised the error, the error must also come from the same source
+-- line. The three methods below try to reproduce the failure, and the first
+-- that succeeds is used.
 
 local output = require "raft.support.output"
 local processes = require "raft.scenario.processes"
@@ -73,7 +74,8 @@ local function identity_of(violation)
     .. (violation.name == "scenario" and violation.text:match(PLACE) or "")
 end
 
--- Makes the function 'run' for shrink.run.
+-- Returns the callback with which shrink.run replays a candidate schedule to
+-- learn whether it still produces the same failure.
 local function runner(subject, method, identity, watch)
   return function(candidate)
     processes.check_interrupt()

@@ -11,7 +11,7 @@
 --
 -- The subject of a scenario also has the fields title, is_scenario, is_plain,
 -- options and workload. watch(handle, result, cluster) is called before the
--- cluster is closed. If 'watch' is nil, no events are kept.
+-- cluster is closed. If 'watch' is nil, no trace records are kept.
 
 local bugs = require "raft.support.bug"
 local scenario = require "raft.scenario"

@@ -126,11 +126,12 @@ end
 
 --- The totals over all scenarios and profiles of one command.
 ---@class raft.cli.sim.All
----@field totals table[] one for each subject that has begun
+---@field totals table[] one total for each scenario or profile started so far
 ---@field asked integer how many seeds the command line names
 ---@field is_late boolean --time expired before the last seed
----@field failures table<string, integer> by the name of the check
----@field undecided table<string, integer> "unknown" or "not applicable"
+---@field failures table<string, integer> failure counts, by name of the check
+---@field undecided table<string, integer> counts of the results "unknown" and
+--- "not applicable"
 
 ---@return raft.cli.sim.All
 function totals.new_all()

@@ -30,9 +30,9 @@ function views.of(result)
   end
 end
 
--- Returns how much longer the history's operation lasted than the client's
--- call. Returns nil if the call began earlier or ended later than the
--- operation, because it cannot belong to the operation then.
+-- Measures how well a client call in the trace matches an operation in the
+-- history. Returns how much longer the operation lasted than the call, or nil
+-- if the call does not lie within the operation's time span.
 local function difference(operation, call)
   local before = call.from - (operation.call_time or math.huge)
   local after = operation.end_time
