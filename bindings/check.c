@@ -4,8 +4,8 @@
 **
 ** Each call into core/check runs under a guard that catches failed assertions
 ** (base/panic.h). Lua must not be called inside the guard, so a model written
-** in Lua runs between the guarded calls. 'check' is NULL until the history was
-** read, after close(), and after a failed assertion.
+** in Lua runs between the guarded calls. The handle's field 'check' is NULL
+** after close() or a failed assertion.
 **
 **   core.check {
 **     actions = { "write", "read" },      what each operation does
@@ -53,7 +53,10 @@ struct call {
   bool exact;
   uint64_t budget;
   enum check_verdict verdict;
-  uint32_t *order; /* the order of the operations, followed by the states */
+  /* Receives the result of check_furthest. The first half of the array holds
+  ** the operations in order, and the second half the state after each of
+  ** them. */
+  uint32_t *order;
   uint32_t reported, blocked;
   const uint8_t *state;
   binding_check_fill *fill;
@@ -154,8 +157,9 @@ static int fail (lua_State *L, struct handle *handle, int status) {
 
 /* ---- reading a history ------------------------------------------------- */
 
-/* Reads the value on top of the stack as the number of a state, and pops it. A
-** string is interned to obtain its number. */
+/* Pops an operand or a state from the stack and stores its numeric id in
+** *number. A string is interned to get an id, a number is its own id, and nil
+** or false gives 0. */
 static int read_number (lua_State *L, struct handle *handle,
                         const char *where, uint32_t *number) {
   struct call call = { .bytes = NULL };
@@ -283,7 +287,8 @@ static struct handle *new_handle (lua_State *L,
 }
 
 /* Begins the search with the initial state on top of the stack, which is
-** popped. 'status' is the result of the steps that built the search. */
+** popped. If 'status' holds an error from an earlier step, just returns that
+** error. */
 static int begin_search (lua_State *L, struct handle *handle,
                          struct call *call, int status) {
   if (status == RAFT_OK) {
@@ -368,7 +373,9 @@ static int method_run (lua_State *L) {
   return 3;
 }
 
-/* answer (state or nil) -> true; or nil, message, code */
+/* answer (state or nil) -> true; or nil, message, code
+** After run() has returned "asking", this supplies the model's next state, or
+** nil if the operation is impossible. */
 static int method_answer (lua_State *L) {
   struct handle *handle = check_handle (L);
   struct call call = { .number = CHECK_NONE };

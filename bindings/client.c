@@ -10,7 +10,7 @@
 **   handle:take () -> number, true, result
 **                  -> number, nil, message, code, leader, retry_ms
 **                  -> nothing when no call has completed
-**   handle:take_batch (numbers, results) -> count: takes calls up to the first
+**   handle:take_batch (numbers, results) -> count: takes calls before the first
 **                  that failed, and stores their numbers and results
 **   handle:fd ()
 **   handle:wait () -> microseconds until the next deadline, or nil: none
@@ -18,7 +18,7 @@
 **
 ** The methods propose, query and ask return nil, message, code when a call is
 ** refused. Error messages for arguments are short, because lua/raft/client.lua
-** checks them first. */
+** has already validated the arguments. */
 
 #include "bindings/client.h"
 
@@ -30,7 +30,7 @@
 #include "uv/clock.h"
 
 #define CLIENT "raft.client"
-/* A batch ends after this many bytes of results, which limits the memory of
+/* take_batch stops after this many bytes of results, which limits the memory of
 ** decoded results that wait for their callbacks. */
 #define BATCH_BYTES (64 * RAFT_KIB)
 

@@ -14,8 +14,8 @@
 RAFT_HIDDEN_BEGIN
 
 /* Adds to the table on top of the stack:
-**   client (addresses, deadline_us, retry_us, has_session, starts_at_first)
-**     -> handle; or nil, message, code
+**   client (addresses, deadline_us, retry_us, has_session, starts_at_first,
+**     tls) -> handle; or nil, message, code
 **   now () -> microseconds of the monotonic clock
 **   wall () -> microseconds since 1970 */
 void binding_client_open (lua_State *L);

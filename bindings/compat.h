@@ -29,12 +29,13 @@
                                                : lua_gettop (L) + (index) + 1)
 #endif
 
-/* LuaJIT versions that provide these three functions also define this macro. */
+/* Newer versions of LuaJIT already have luaL_setfuncs, luaL_newlibtable and
+** luaL_newlib. Testing for the last of them covers all three. */
 #ifndef luaL_newlib
 
 static inline void luaL_setfuncs (lua_State *L, const luaL_Reg *list,
                                   int upvalues) {
-  (void)upvalues; /* always 0 here */
+  (void)upvalues; /* no caller in bindings/ passes upvalues */
   luaL_register (L, NULL, list);
 }
 

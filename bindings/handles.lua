@@ -6,7 +6,7 @@
 
 ---@meta _
 
---- See client.h.
+--- See client.c.
 ---@class raft.core.Client
 ---@field propose fun(self, value: any, ...): integer?, string?, string?
 ---@field query fun(self, value: any, ...): integer?, string?, string?
@@ -71,7 +71,7 @@
 ---@field memory function
 ---@field close fun(self)
 
---- Reads the directory of a member; see inspect.h.
+--- Reads the directory of a member; see inspect.c.
 ---@class raft.core.Survey
 ---@field names fun(self): string[]?, string?, string?
 ---@field holder fun(self): integer?

@@ -106,7 +106,8 @@ static int method_feed (lua_State *L) {
 
 /* ---- operations and events --------------------------------------------- */
 
-/* Decodes string 'number' of the pool and pushes the resulting Lua value. */
+/* Decodes the pool's entry with the index 'number' and pushes it as a Lua
+** value. Pushes nil for HISTORY_NONE. */
 static void push_value (lua_State *L, const struct raft_pool *pool,
                         uint32_t number) {
   struct raft_detail detail = { "" };

@@ -18,7 +18,8 @@ RAFT_HIDDEN_BEGIN
 /* Adds history (bytes) -> record to the table on top of the stack. */
 void binding_history_open (lua_State *L);
 
-/* The history of the userdata at 'index'; raises an error for another value. */
+/* Returns the history in the userdata at stack index 'index'. Raises an error
+** if that value is not an open history. */
 const struct history *binding_history_get (lua_State *L, int index);
 
 RAFT_HIDDEN_END

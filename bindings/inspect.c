@@ -19,7 +19,7 @@
 **
 ** A survey takes no lock and changes nothing, so a member may be running in the
 ** directory. The log can then change while it is being read, which may look
-** like damage. raft.inspect therefore reads it again before reporting
+** like damage. raft.inspect therefore reads the log again before reporting
 ** damage. */
 
 #include "bindings/inspect.h"
@@ -249,8 +249,9 @@ static int inspect_segment (lua_State *L) {
   return 1;
 }
 
-/* Reads a segment again so that its batches can be listed. The first pass has
-** already determined which entries are valid. */
+/* Reads a segment again so that its batches can be listed. Which entries are
+** still part of the log is already known from the earlier calls of
+** survey:segment. */
 static int inspect_reread (lua_State *L) {
   struct inspection *box = check (L);
   struct wal_segment_head head;
@@ -370,7 +371,8 @@ static void set_entry (lua_State *L, const uint8_t *body, uint32_t size) {
   set_text (L, "encoded", (struct wire_view){ body, size });
 }
 
-/* survey_entry (bytes) -> an entry's fields; none if the bytes are malformed */
+/* survey_entry (bytes) -> a table with the fields of the encoded log entry. The
+** table is empty if the bytes are malformed. */
 static int inspect_entry (lua_State *L) {
   size_t size;
   const char *bytes = luaL_checklstring (L, 1, &size);

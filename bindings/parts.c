@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
 ** parts.c - the userdata raft.parts, which partitions the operations of a
-** history by key. Each operation carries the action that the model assigned to
-** it.
+** history by key. Each operation is stored with its action (enum check_action),
+** such as "read" or "write".
 **
 ** Operations, parts and positions count from 1 here. Each call into core/check
 ** runs under a guard that catches failed assertions (base/panic.h). Lua must
@@ -33,7 +33,9 @@ struct handle {
 
 struct call {
   struct parts_operation operation;
-  const char *values[2]; /* bytes of 'first' and 'second'; NULL: a number */
+  /* The operation's operands 'first' and 'second' as strings, or NULL for an
+  ** operand that is not a string. */
+  const char *values[2];
   size_t sizes[2];
   const struct history *history;
   uint32_t number;
@@ -64,7 +66,8 @@ static struct handle *parts_handle (lua_State *L) {
   return handle;
 }
 
-/* Returns true, or nil, message and code. */
+/* Pushes the Lua results for 'status', which are true or nil, message, code.
+** Raises an error after a failed assertion. */
 static int answer (lua_State *L, const struct handle *handle, int status) {
   if (status == PANICKED) {
     return luaL_error (L, "assert: %s", handle->why);
@@ -166,7 +169,8 @@ static int body_finish (struct handle *handle, struct call *call) {
   return parts_finish (&handle->parts, call->flag);
 }
 
-/* finish (unite) -> number of parts; or nil, message, code */
+/* finish (unite) -> number of parts; or nil, message, code
+** If 'unite' is true, all keys go into a single part. */
 static int method_finish (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .flag = lua_toboolean (L, 2) != 0 };

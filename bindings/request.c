@@ -5,9 +5,10 @@
 **   core.ask ("data/1" | "host:port", method, params, microseconds, tls)
 **     -> value; or nil, message, code, detail
 **
-** A name with a slash or without a colon is a directory; its member is reached
-** through admin.sock. There are no retries, and no search for the leader. The
-** answer is checked against limits before it is decoded. */
+** If the first argument contains a slash or has no colon, it is taken as a
+** member's directory, and the request goes to the admin.sock there. There are
+** no retries, and no search for the leader. The answer is checked against size
+** and nesting limits before it is decoded. */
 
 #include "bindings/request.h"
 
@@ -33,7 +34,8 @@
 
 struct exchange {
   struct port_clock clock;
-  /* time limit, counted from connecting; resolving a name has its own limit */
+  /* The request's time limit. It starts with the connection attempt, so it does
+  ** not cover resolving the host name. */
   raft_time patience;
   raft_time deadline;
   int socket;
@@ -63,8 +65,9 @@ static int await (struct exchange *exchange, short events) {
 
 /* ---- connecting -------------------------------------------------------- */
 
-/* "Unreachable" means that no process listens. Missing permission and a full
-** listen backlog have errors of their own. */
+/* Maps the errno of a failed connect to an error code. A missing permission or
+** a full listen backlog is not reported as RAFT_EUNREACHABLE, because callers
+** take that to mean that no member is running. */
 static int connect_error (int number) {
   switch (number) {
     case EACCES:
@@ -237,7 +240,8 @@ static bool is_denied (const struct exchange *exchange) {
          && tls_session_state (exchange->tls) == TLS_STATE_DENIED;
 }
 
-/* The last message of the handshake is sent together with the request. */
+/* Performs the TLS handshake. Our last handshake message stays queued, and is
+** sent together with the request. */
 static int secure (struct exchange *exchange, const char *name) {
   int status = RAFT_OK;
   exchange->tls = tls_session_connect (exchange->folder, RAFT_ID_NONE);
@@ -283,8 +287,9 @@ static int get_object (struct exchange *exchange, struct raft_buffer *in) {
   return RAFT_OK;
 }
 
-/* The whole request was sent, so without a readable answer its outcome is
-** unknown, unless the member has refused our certificate. */
+/* Reads the response. The member may already have executed the request, so a
+** missing or unreadable response leaves the outcome unknown. The exception is a
+** refusal of our certificate, after which the member reads no request. */
 static int get_answer (struct exchange *exchange, struct raft_buffer *in) {
   int status = get_object (exchange, in);
   if (is_denied (exchange)) {

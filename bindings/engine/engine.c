@@ -4,8 +4,8 @@
 **
 ** Each engine has its own memory arena. Each call into core/raft runs under a
 ** guard that catches failed assertions (base/panic.h). Lua must not be called
-** inside the guard. 'raft' is NULL until the engine was made, after close(),
-** and after a failed assertion. */
+** inside the guard. The handle's field 'raft' is NULL before the engine is
+** created, after close(), and after a failed assertion. */
 
 #include "bindings/engine/engine.h"
 

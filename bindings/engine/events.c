@@ -11,8 +11,8 @@
 /* The largest term, index, time or id. */
 #define NUMBER_MAX RAFT_INDEX_MAX
 
-/* Pushes a userdata with an array. It has at least one element, so that the
-** pointer is never NULL. */
+/* Allocates a zeroed C array as a userdata, which stays on the Lua stack. The
+** array has at least one element, so that the pointer is never NULL. */
 static void *new_array (lua_State *L, uint32_t count, size_t element_size) {
   size_t size = (count == 0 ? 1 : (size_t)count) * element_size;
   void *array = lua_newuserdata (L, size);
@@ -20,7 +20,8 @@ static void *new_array (lua_State *L, uint32_t count, size_t element_size) {
   return array;
 }
 
-/* Leaves the array of entries on the Lua stack. */
+/* Reads the list 'entries' into a C array. The userdata that owns the array is
+** left on the Lua stack. */
 static const struct raft_entry *read_entries (const struct field_table *table,
                                               uint32_t *count) {
   lua_State *L = table->L;
@@ -241,8 +242,8 @@ static const char *const event_keys[] = {
   "member yes configuration size checksum expected from term snapshot "  \
   "failed gone read max_age_us round_trip_us report "
 
-/* Leaves the value on the stack, so that it stays valid as long as the
-** event. */
+/* Reads a "configure" event. The event points to a configuration in a userdata,
+** which is left on the Lua stack to keep it alive. */
 static void read_configure (const struct field_table *table,
                             struct raft_event *event) {
   struct raft_configuration *value
@@ -261,8 +262,8 @@ static void read_configure (const struct field_table *table,
     = field_number (table, "expected", 0, NUMBER_MAX);
 }
 
-/* Leaves the value on the stack, so that it stays valid as long as the
-** event. */
+/* Reads an "install" event. The event points to a snapshot description in a
+** userdata, which is left on the Lua stack to keep it alive. */
 static void read_install (const struct field_table *table,
                           struct raft_event *event) {
   lua_State *L = table->L;

@@ -2,9 +2,10 @@
 **
 ** events.h - reading events, options and recovered states from Lua tables.
 **
-** The tables have the field names of core/raft/raft.h. Arrays of an event are
-** userdata that stay on the Lua stack. So they are valid until the C function
-** returns, and nothing leaks when an error is raised. */
+** The tables have the field names of core/raft/raft.h. The C arrays that an
+** event points to are allocated as userdata that stay on the Lua stack. So they
+** are valid until the C function returns, and nothing leaks when an error is
+** raised. */
 
 #ifndef RAFT_BINDINGS_ENGINE_EVENTS_H
 #define RAFT_BINDINGS_ENGINE_EVENTS_H

@@ -2,9 +2,8 @@
 **
 ** body.c - the functions that run in protected calls of a Lua state machine.
 **
-** There is one function for each request. They may raise Lua errors, and own
-** no memory while Lua runs: results are appended to the buffer of the
-** request. */
+** These functions may raise Lua errors. So that an error leaks nothing, they
+** own no C memory and append their results to the request's buffer. */
 
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
@@ -105,8 +104,9 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
   set_number (L, "time", entry->time);
   lua_pushvalue (L, MACHINE_SLOT_RANDOM);
   lua_setfield (L, -2, "random");
-  /* Omit entry.version for version 1, which may apply entries that were written
-  ** before versions existed. */
+  /* entry.version is set only for a machine that stores its own state. It is
+  ** omitted for version 1, so that entries written before versions existed look
+  ** the same when they are applied again. */
   if (self->has_files && self->number > 1) {
     set_number (L, "version", self->number);
   }
@@ -134,8 +134,8 @@ void machine_body_close (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Closes the old instance first, because it may have a file open that the new
-** one uses. */
+/* Replaces the machine's instance with a new one. The old instance is closed
+** first, because it may hold a file open that the new instance needs. */
 void machine_body_new (lua_State *L, struct machine_job *job) {
   machine_body_close (L, job);
   lua_pushvalue (L, MACHINE_SLOT_NEW);

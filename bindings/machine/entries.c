@@ -10,9 +10,11 @@
 #include "bindings/value/value.h"
 #include "wire/value.h"
 
-/* The stack of the protected call, above the slots. */
+/* Stack indexes of the values that run_entries keeps above those of enum
+** machine_slot. */
 enum entries_stack {
-  STACK_REFUSED = MACHINE_SLOT_COUNT + 1, /* see machine_push_refused */
+  /* The first of the names of forbidden metatable fields. */
+  STACK_REFUSED = MACHINE_SLOT_COUNT + 1,
   STACK_NAME = STACK_REFUSED + MACHINE_REFUSED_COUNT, /* "apply" or "query" */
   STACK_APPLY, /* the apply() for which 'takes_entry' was computed */
   STACK_TOP = STACK_APPLY
@@ -127,7 +129,8 @@ static void run_entry (lua_State *L, struct entries_job *entries,
   struct machine_job *job = &entries->job;
   machine_begin_call (job->self);
   if (entries->is_guarded) {
-    /* Discard the state of any next() traversals left by an earlier entry. */
+    /* The sandbox's next() keeps state between calls. That state is discarded
+    ** here, so that an earlier entry cannot affect this one. */
     lua_pushvalue (L, MACHINE_SLOT_BEGIN);
     lua_call (L, 0, 0);
   }

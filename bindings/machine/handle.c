@@ -5,16 +5,17 @@
 **
 **   local machine, message, code = core.machine_open { machine = "raft.kv" }
 **   machine:apply { { index = 1, time = 5, random = 7, command = … }, … }
-**     -> { { status = "ok", value = … }, … }; or nil, message, code, results
+**     -> { { status = "ok", value = … }, … }; or nil, message, code
 **   machine:query (question) -> status, value; or nil, message, code
 **   machine:digest () -> hex; or nil, message, code
-**   machine:view ("state" or "fields") -> encoded value, place in the code
+**   machine:view ("state" or "fields") -> encoded value, "file:line"
 **   core.machine_difference (view, view) -> where they differ, or nil
 **   machine:snapshot (as_member) -> true; machine:pull () -> piece, "" at the
 **     end. With as_member, both behave as in a real member. snapshot then also
 **     returns whether it forked, and pull also returns progress, hash and
 **     evidence (port/state.h)
-**   machine:restore (pieces) -> true; all three: or nil, message, code
+**   machine:restore (pieces) -> true
+**     snapshot, pull and restore return nil, message, code on failure
 **   machine:status () -> { hash, vm, held_index, bytes, peak, instructions }
 **   machine:close (); machine:reopen (), as machine_open
 **   core.machine_open (options, code, number): runs 'code', not the file
@@ -39,7 +40,8 @@
 struct machine_handle {
   struct machine *machine; /* NULL: closed */
   bool is_lua;
-  /* used for all requests; has the results of the last OPEN */
+  /* Reused for every request. status() reads the fields that the last
+  ** MACHINE_OPEN left in it. */
   struct machine_request request;
   uint64_t hash;
 };
@@ -167,7 +169,7 @@ static void read_entry (lua_State *L, const struct field_table *table,
   entry->random = field_bits (table, "random");
   lua_getfield (L, table->index, "client");
   entry->client_size = 0;
-  if (lua_type (L, -1) == LUA_TSTRING) { /* the table keeps it alive */
+  if (lua_type (L, -1) == LUA_TSTRING) { /* the table keeps the string alive */
     entry->client = (const uint8_t *)lua_tolstring (L, -1, &entry->client_size);
   }
   lua_pop (L, 1);

@@ -29,7 +29,7 @@ struct heap_page {
   /* This field and 'chunk_bytes' are valid in the first page of a chunk. */
   struct heap_page *next_chunk;
   size_t chunk_bytes;
-  void *freed;     /* a list of blocks, linked through their first bytes */
+  void *freed;     /* free blocks, linked through their first bytes */
   uint32_t fresh;  /* offset of the first block that was never used */
   uint32_t size;   /* size of each block */
   uint32_t used;   /* number of allocated blocks */
@@ -55,8 +55,8 @@ static void remove_page (struct heap_page **list, struct heap_page *page) {
 /* Asks the kernel to back a large block with huge pages. This shortens the
 ** pauses for resizing a table, garbage collection and fork, by saving page
 ** faults, TLB misses and page table entries. The range is widened to whole
-** pages, because realloc cannot move a mapping that was split. Returns
-** 'block'. */
+** pages, because advising only part of a mapping would split it, and realloc
+** could then no longer move it with mremap. Returns 'block'. */
 static void *prefer_huge_pages (void *block, size_t size) {
 #ifdef MADV_HUGEPAGE
   if (block != NULL && size >= 2 * HUGE_PAGE_BYTES) {

@@ -2,9 +2,10 @@
 **
 ** heap.h - the memory of one machine's Lua state.
 **
-** A command creates several small, short-lived objects. Lua passes the size of
-** a block when it frees it, and one thread uses a state at a time. So small
-** blocks need no header and no lock, unlike those of malloc:
+** This allocator speeds up the small, short-lived objects that each command
+** creates. Lua passes the size of a block when it frees it, and one thread uses
+** a state at a time. So small blocks need no header and no lock, unlike those
+** of malloc:
 **
 **   chunk, from malloc   | page | page | page | …
 **   page                 | struct heap_page | block | block | …   of one size
@@ -28,7 +29,9 @@ struct machine_heap {
   struct heap_page *chunks; /* the first page of each chunk, newest first */
   size_t bytes;             /* total size of all chunks */
   size_t unused; /* never-used pages at the end of the newest chunk */
-  size_t strays; /* blocks from malloc that were shrunk to a small size */
+  /* Number of blocks that shrank to a small size but still belong to malloc,
+  ** because there was no memory to move them into a page. */
+  size_t strays;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -42,8 +45,9 @@ void *machine_heap_resize (struct machine_heap *heap, void *block,
 /* Returns all chunks to the system, after all blocks were freed. */
 void machine_heap_clear (struct machine_heap *heap);
 
-/* In a forked child: stops sharing the large chunks with the parent. Neither
-** the heap nor its blocks may be used afterwards. */
+/* Lets a forked child release its mapping of the large chunks, so that the
+** parent's writes to them no longer copy pages. Neither the heap nor its blocks
+** may be used afterwards. */
 void machine_heap_abandon (struct machine_heap *heap);
 
 RAFT_HIDDEN_END

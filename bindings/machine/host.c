@@ -19,8 +19,8 @@
 ** causes. An error counts as a stack overflow if its text says so and it was
 ** not raised by the functions error or assert.
 **
-** Limit: Lua 5.4 does not distinguish error ("not enough memory", 0) from a
-** real lack of memory. */
+** One limitation is that Lua 5.4 does not distinguish error ("not enough
+** memory", 0) from a real lack of memory. */
 
 #include <stdio.h>
 #include <string.h>
@@ -127,12 +127,13 @@ static bool ends_with (lua_State *L, int index, const char *words) {
 
 /* Matches only a plain "stack overflow". A message such as "stack overflow
 ** (string slice too long)" is caused by a function's arguments, so it occurs on
-** all members alike. */
+** all members alike and need not halt the machine. */
 static bool is_overflow (lua_State *L, int index) {
   return ends_with (L, index, "stack overflow");
 }
 
-/* Lua 5.3 reports a failed buffer allocation as an ordinary error. */
+/* Recognises an out-of-memory error by its message, because Lua 5.3 reports a
+** failed buffer allocation as an ordinary error. */
 static bool is_lack_of_memory (lua_State *L, int index) {
   return ends_with (L, index, "not enough memory")
          || ends_with (L, index, "not enough memory for buffer allocation");

@@ -25,7 +25,7 @@
 
 static const char self_key = 0; /* its address is the key in the registry */
 
-/* prefix of files that belong to luaraft */
+/* The chunk names of luaraft's own Lua files begin with this prefix. */
 static const char ours[] = "@raft/";
 
 static void on_count (lua_State *L, lua_Debug *debug) {
@@ -79,8 +79,8 @@ void machine_begin_call (struct lua_machine *self) {
   }
 }
 
-/* The entry point of every protected call. Its arguments are the slots; upvalue
-** 1 is the machine. */
+/* The entry point of every protected call. Its arguments are the values of enum
+** machine_slot, and upvalue 1 is the machine. */
 static int run (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   struct machine_job *job = self->job;
@@ -173,11 +173,12 @@ static int call_prepare (struct lua_machine *self) {
 #endif
 }
 
-/* Puts the slots on the stack, where protected calls expect them. */
+/* Copies the values of enum machine_slot from the registry to the stack, where
+** machine_protected_call expects them. */
 static void fetch_slots (struct lua_machine *self) {
   lua_State *L = self->L;
   int slot;
-  /* Lift the limit, because a memory error could not be caught here. */
+  /* Lift the memory limit, because a memory error could not be caught here. */
   self->limit = UINT64_MAX;
   lua_settop (L, 0);
   machine_push_slots (L);
@@ -248,7 +249,7 @@ static void perform_open (struct lua_machine *self,
   self->checks_to_skip = 0;
   /* The memory limit does not apply while the standard libraries are opened.
   ** LuaJIT crashes when lua_newstate runs out of memory, and Lua 5.1 closes the
-  ** stdout of this process when that happens while it creates io.stdout. */
+  ** stdout of this process if memory runs out while it creates io.stdout. */
   self->limit = UINT64_MAX;
   self->L = lua_newstate (allocate, self);
   ready = self->L != NULL && call_prepare (self) == LUA_OK

@@ -21,7 +21,8 @@
 #include "bindings/compat.h"
 #include "port/machine.h"
 
-/* 1 GiB: enough for a large state, but limits a runaway command */
+/* The default memory limit of a machine. 1 GiB is enough for a large state, but
+** still stops a runaway command. */
 #define BINDING_MACHINE_MEMORY ((size_t)1024 * 1024 * 1024)
 
 struct binding_machine_options {
@@ -34,20 +35,21 @@ struct binding_machine_options {
   size_t options_size;        /* 0: nil */
   bool sandbox;
   uint64_t memory_bytes;      /* 0: BINDING_MACHINE_MEMORY */
-  uint64_t instructions;      /* limit per request; 0: no limit */
-  /* the code is not a machine, but generates commands for one: apply() returns
-  ** the next command (lua/raft/lint.lua) */
+  uint64_t instructions;      /* limit per command or other call; 0: no limit */
+  /* Set if the code is a generator of test commands for 'luaraft lint' instead
+  ** of a machine. Its apply() then returns the next command. */
   bool commands;
-  /* For machines without the sandbox: a seed below 2^53 for simulating
-  ** everything that may differ between members (machine/nondeterminism.lua). 0
-  ** disables the simulation. */
+  /* The seed, below 2^53, from which the simulator fakes whatever may differ
+  ** between members in a machine without the sandbox
+  ** (machine/nondeterminism.lua). With 0, nothing is faked. */
   uint64_t unsteady;
   /* Set if the machine may have to apply a log that records no machine version.
   ** The machine then runs with the original raft.kv and the original sandbox
   ** semantics. Otherwise it uses the newest raft.kv. */
   bool unversioned;
   uint64_t semantics; /* version of the sandbox semantics; 0: the newest */
-  /* number of the version whose code the local file replaces; 0: none */
+  /* The number of a broken machine version. For that version, the member runs
+  ** its local file instead of the code in the log. 0: none. */
   uint64_t repairs;
   bool describes;     /* OPEN loads the file, but does not call new() */
 };
@@ -66,8 +68,9 @@ int binding_machine_new (struct machine **machine,
 int binding_machine_from_lua (lua_State *L, int index,
                               struct machine **machine);
 
-/* Makes another machine with the same options, except 'unsteady'. Returns
-** RAFT_OK or RAFT_ENOMEM. */
+/* Creates another machine with the same options, except that the option
+** 'unsteady' gets the given value. The state is not copied. Returns RAFT_OK or
+** RAFT_ENOMEM. */
 int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
                           struct machine **again);
 
@@ -80,12 +83,13 @@ void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
 ** limit. */
 uint64_t binding_machine_instructions (struct machine *machine);
 
-/* Returns the address of the machine's lua_State pointer. That pointer is NULL
-** while the machine is closed. */
+/* Returns the address of a pointer to the lua_State that the machine called
+** last, which changes during an upgrade. The pointer is NULL while the machine
+** is closed. */
 lua_State *const *binding_machine_state (const struct machine *machine);
 
-/* Adds machine_open and machine_null to the table on top of the stack
-** (handle.c). */
+/* Adds machine_open and the other machine_* functions to the table on top of
+** the stack (handle.c). */
 void binding_machine_handle_open (lua_State *L);
 
 /* Makes a machine in C that answers nil to everything, for benchmarks. Its

@@ -2,14 +2,17 @@
 **
 ** metatables.c - finds metatable fields that the sandbox forbids.
 **
-** A machine can add such a field after it has called setmetatable. So its
-** metatables are searched after every command. The search is in C because in
-** Lua it costs more than most commands. If it finds a field, host.late in
-** lua/raft/machine/guard.lua removes the field and builds the error message. */
+** A machine can add such a field (__gc, __mode or __close) after it has called
+** setmetatable. So its metatables are searched after every command. The search
+** is in C because in Lua it costs more than most commands. If it finds a field,
+** host.late in lua/raft/machine/guard.lua removes the field and builds the
+** error message. */
 
 #include "bindings/machine/state.h"
 
-/* limit on the average number of metatables that are searched per command */
+/* A machine with at least this many metatables is not checked after every
+** command. Checks are spaced out so that, on average, no more than this many
+** metatables are searched per command. */
 #define METATABLES_PER_COMMAND 1024
 
 void machine_push_refused (lua_State *L) {
@@ -54,7 +57,7 @@ void machine_check_metatables (lua_State *L, struct lua_machine *self,
     if (!lua_isnil (L, -1)) {
       (void)lua_error (L);
     }
-    lua_pop (L, 1); /* the metatable was garbage and has been collected */
+    lua_pop (L, 1); /* no error: the offending metatable was unreachable */
   }
 }
 

@@ -17,7 +17,8 @@ static struct machine_upgrade *upgrade_of (struct machine_job *job) {
   return ((struct upgrade_job *)job)->upgrade;
 }
 
-/* Runs 'body' in a state. An error is stored in the request. */
+/* Runs 'body' as a protected call in 'state'. On failure, stores the error in
+** the request and returns false. */
 static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
                   void (*body) (lua_State *, struct machine_job *)) {
   struct machine_request *request = upgrade->request;
@@ -35,8 +36,9 @@ static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
 
 /* ---- the old state ----------------------------------------------------- */
 
-/* snapshot() and digest() do not change the state, so the old version can keep
-** running even if they ran out of memory or were cancelled. */
+/* Runs 'body' in the old version's Lua state. It only reads the machine's
+** state, so the old version can keep running even if the call ran out of memory
+** or was cancelled. */
 static bool read_old (struct machine_upgrade *upgrade,
                       void (*body) (lua_State *, struct machine_job *)) {
   bool ok = call (upgrade, upgrade->from, body);
@@ -123,8 +125,9 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
   bool is_value = image->size > 0 && image->data[0] == MACHINE_IMAGE_VALUE;
   upgrade->request->hash
     = is_value ? raft_checksum (image->data, image->size, 0) : 0;
-  /* An error in digest(), perhaps because the state is large, must not block
-  ** upgrades for ever. */
+  /* An error raised by digest() is ignored. Otherwise a digest() that always
+  ** fails, for example on a large state, would make every upgrade
+  ** impossible. */
   return (is_value && upgrade->from->options.sandbox)
          || read_old (upgrade, body_digest)
          || upgrade->request->status == RAFT_EAPPLY_FAILED;
@@ -132,7 +135,8 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
 
 /* ---- the new state ----------------------------------------------------- */
 
-/* Pushes { number, hash, version }. */
+/* Pushes the argument of migrate() that describes the old version: { number,
+** hash, version }. */
 static void push_from (lua_State *L, const struct lua_machine *from) {
   struct machine_version version = machine_state_version (from);
   struct raft_detail detail = { "" };
@@ -174,7 +178,7 @@ static void import_files (lua_State *L, struct machine_job *job) {
     (void)luaL_error (L, "expected an index and a version from opened(): "
                          "store entry.version with entry.index");
   } else if (held.version == self->number && held.index >= index) {
-    return; /* converted before the member restarted */
+    return; /* the files were already migrated before a restart */
   } else if (held.index < upgrade_of (job)->held_index) {
     (void)luaL_error (L, "expected the new code to open the files of the old "
                          "one, but opened() returns an earlier index");

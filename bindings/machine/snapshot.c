@@ -37,7 +37,7 @@ void machine_snapshot_status (struct lua_machine *self,
 
 void machine_fetch_slot (struct lua_machine *self, int slot) {
   lua_State *L = self->L;
-  /* Lift the limit, because a memory error could not be caught here. */
+  /* Lift the memory limit, because a memory error could not be caught here. */
   self->limit = UINT64_MAX;
   machine_push_slots (L);
   lua_rawgeti (L, -1, slot);

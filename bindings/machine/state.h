@@ -19,7 +19,7 @@ enum machine_slot {
   MACHINE_SLOT_RANDOM,      /* the function entry.random */
   MACHINE_SLOT_INSTANCE,    /* the result of new() */
   MACHINE_SLOT_TEXT,        /* the tostring function that the machine sees */
-  MACHINE_SLOT_BEGIN,       /* called before each command, or nil */
+  MACHINE_SLOT_BEGIN,       /* resets the sandbox before each command, or nil */
   /* function that removes forbidden metatable fields, or nil */
   MACHINE_SLOT_CHECK,
   MACHINE_SLOT_METATABLES,  /* the set of the machine's metatables, or nil */
@@ -45,12 +45,15 @@ enum machine_image {
 
 struct lua_machine {
   const struct binding_machine_options *given; /* the member's options */
-  /* a copy of 'given', with 'sandbox' as the version specifies it */
+  /* A copy of 'given', except that 'sandbox' is the setting of the machine
+  ** version that is running. */
   struct binding_machine_options options;
   struct raft_buffer code; /* the version's code (wire/machine_version.h) */
   struct raft_buffer label; /* the machine's field 'version', encoded */
   uint64_t number;        /* version number */
-  uint64_t source_hash;   /* hash of the source, which older builds compare */
+  /* The hash of the source text. Older releases of luaraft compare it to check
+  ** that members run the same code. */
+  uint64_t source_hash;
   bool has_files;         /* the machine stores its own state: see opened() */
   bool has_migrate;
   bool has_raised;        /* OPEN failed because the Lua code raised an error */
@@ -70,23 +73,24 @@ struct lua_machine {
   char why[256];
   struct machine_job *job; /* the current protected call */
   bool handled;           /* the handler has seen the current error */
-  uint64_t instructions;  /* approximate count for the current request */
-  /* most instructions in one request since this field was last read */
+  uint64_t instructions;  /* approximate count for the current call */
+  /* The highest instruction count of a single call since
+  ** binding_machine_instructions last reset this field. */
   uint64_t spent;
-  struct raft_buffer image; /* a snapshot that is read or written in pieces */
-  size_t image_at;        /* bytes read so far */
+  struct raft_buffer image; /* the snapshot that is being restored */
+  size_t image_at;        /* bytes of 'image' read so far */
   struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
   bool has_pieces;        /* snapshot() has returned a function */
   /* a snapshot child failed, so the next snapshot does not fork */
   bool has_lost_child;
-  size_t checks_to_skip;  /* commands until the next search of all metatables */
+  size_t checks_to_skip;  /* commands until the next check of the metatables */
   bool in_apply;          /* random numbers may be drawn */
   uint64_t random;        /* random seed of the current entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */
 };
 
-/* Value of 'position' after the protected call of snapshot(), if the machine
-** has no method with that name. */
+/* freeze.c stores this value in machine_job.position to report that the machine
+** lacks snapshot() or restore(). */
 #define MACHINE_NO_METHOD SIZE_MAX
 
 /* A protected call. */
@@ -98,7 +102,8 @@ struct machine_job {
   size_t offset;    /* where the result begins in request->bytes */
 };
 
-/* The results of opened(); a missing result is 0. */
+/* The last applied index and the code version that a machine has stored in its
+** own files, as reported by its opened() method. A missing value is 0. */
 struct machine_held {
   raft_index index;
   uint64_t version;
@@ -110,9 +115,12 @@ struct machine_upgrade {
   struct lua_machine *from;
   struct lua_machine *to;
   struct raft_buffer image; /* the old state, as in a snapshot; may be empty */
-  bool has_snapshot;        /* false: 'image' has the instance's fields */
+  /* False if the old code has no snapshot(). 'image' then holds the fields of
+  ** the instance itself. */
+  bool has_snapshot;
   bool is_check;            /* the new state is only tested, and then closed */
-  raft_index held_index;    /* index of the old state, if it is kept in files */
+  /* last index that the old version stored in its files */
+  raft_index held_index;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -128,7 +136,7 @@ void machine_state_perform (struct lua_machine *self,
 /* Makes later calls abort as soon as *cancelled is true. Passing NULL switches
 ** this off. */
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
-/* The version that was opened last. */
+/* Returns the version of the code that was last loaded into this state. */
 struct machine_version machine_state_version (const struct lua_machine *self);
 /* Returns the state that applies commands. 'machine' was made by
 ** binding_machine_new. */
@@ -148,7 +156,8 @@ bool machine_upgrade_save (struct machine_upgrade *upgrade);
 /* Calls restore() of the new state, and frees 'image'. */
 bool machine_upgrade_restore (struct machine_upgrade *upgrade);
 
-/* Calls opened(), in a protected call. */
+/* Calls the machine's opened() method, if it has one. This may raise a Lua
+** error, so the caller must be inside a protected call. */
 struct machine_held machine_read_held (lua_State *L);
 /* Seeds the machine's random number generator from this entry. */
 void machine_seed_random (struct lua_machine *self,
@@ -156,20 +165,22 @@ void machine_seed_random (struct lua_machine *self,
 /* Pushes the argument 'entry' of apply(), and seeds its random numbers. */
 void machine_push_entry (lua_State *L, struct lua_machine *self,
                          const struct machine_entry *entry);
-/* Pushes the argument of restore(), from 'image'. */
+/* Pushes the snapshot in self->image in the form that restore() takes, which is
+** either a decoded value or a function that returns pieces. */
 void machine_push_image (lua_State *L, struct lua_machine *self);
 
-/* Pushes the table 'host' for sandbox.lua: { random, handler, caught, died,
-** exhausted, xpcall, null, map }. */
+/* Pushes the table 'host', which gives the sandbox's Lua code access to the C
+** functions of host.c. */
 void machine_host_push (lua_State *L, struct lua_machine *self);
 
-/* The Lua function hash (text) -> XXH3-64 as 16 digits. */
+/* The Lua function hash (text) -> XXH3-64 as 16 hexadecimal digits. */
 int machine_hash_text (lua_State *L);
 
 /* Halts the machine: later requests fail. The first reason is kept. */
 void machine_halt (struct lua_machine *self, int status, const char *why);
 
-/* Lets the machine continue after a halt in a call that only reads the state
+/* Clears the halted state, so that the machine can continue. This is safe only
+** if the call that halted it did not change the machine's state
 ** (freeze/view.c). */
 void machine_resume (struct lua_machine *self);
 
@@ -185,7 +196,7 @@ void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
 ** open.c). */
 void machine_body_open (lua_State *L, struct machine_job *job);
 void machine_body_close (lua_State *L, struct machine_job *job);
-/* Stores a new instance in the table of slots. */
+/* Calls new() and stores the result with machine_set_slot. */
 void machine_body_new (lua_State *L, struct machine_job *job);
 /* Restores the state from 'image'. */
 void machine_body_restore (lua_State *L, struct machine_job *job);
@@ -235,9 +246,12 @@ void machine_report_error (struct lua_machine *self,
                            struct machine_request *request);
 void machine_report_halt (struct lua_machine *self,
                           struct machine_request *request);
-/* Stores the value on top of the stack in the table of slots, and pops it. */
+/* Pops a value and stores it in a registry table under 'slot' (enum
+** machine_slot). A protected call uses this to hand a value to its caller,
+** because it cannot change the caller's stack. */
 void machine_set_slot (lua_State *L, int slot);
-/* Pushes the table of slots. Allocates no memory. */
+/* Pushes the registry table that machine_set_slot writes to, or nil if 'L' does
+** not belong to a machine. */
 void machine_push_slots (lua_State *L);
 
 RAFT_HIDDEN_END

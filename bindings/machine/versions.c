@@ -6,9 +6,10 @@
 **   running ── snapshot() ── encode ── decode ── migrate() ──► next
 **
 ** The two states share no Lua value. So a refused upgrade leaves the running
-** state as it was, and a member that converts has the same state as one that
-** restarts. A machine that stores its data in its own files has only one copy
-** of that data, because the next version opens the same files. */
+** state as it was, and a member that upgrades while running gets the same state
+** as a member that replays the upgrade after a restart. A machine that stores
+** its data in its own files has only one copy of that data, because the next
+** version opens the same files. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,8 +17,8 @@
 
 #include "bindings/machine/state.h"
 
-/* An encoded state up to this size is saved and restored within
-** milliseconds. */
+/* An upgrade can afford a test save and restore of an encoded state up to this
+** size, because that takes only milliseconds. */
 #define SMALL_IMAGE_BYTES ((size_t)256 * 1024)
 
 struct versioned_machine {
@@ -25,7 +26,9 @@ struct versioned_machine {
   /* owns copies of the option strings, which the states borrow */
   struct binding_machine_options options;
   struct lua_machine *running;
-  struct lua_machine *next; /* from PREPARE until SWITCH or DISCARD, or NULL */
+  /* The new version's state, from MACHINE_PREPARE until MACHINE_SWITCH or
+  ** MACHINE_DISCARD. NULL at other times. */
+  struct lua_machine *next;
   lua_State *active;        /* the Lua state that was called last, or NULL */
 };
 
@@ -65,7 +68,8 @@ static bool open_state (struct lua_machine *state,
 }
 
 /* Exports the state when the old version has files of its own and the new
-** version has none. This is known only after the new version is opened. */
+** version has none. That is known only after the new version is opened, so the
+** old version may already be closed and is then reopened for the export. */
 static bool export_files (struct machine_upgrade *upgrade) {
   struct machine_request *request = upgrade->request;
   bool ok;
@@ -81,8 +85,8 @@ static bool export_files (struct machine_upgrade *upgrade) {
 
 /* Returns whether to run check_restart. It is skipped for a large state without
 ** migrate(), because the conversion already exercises restore() and the check
-** would lengthen the pause. It is also skipped for a machine with its own
-** files, which a restore would overwrite. */
+** would block commands for longer. It is also skipped for a machine with its
+** own files, which a restore would overwrite. */
 static bool needs_check (const struct machine_upgrade *upgrade) {
   return upgrade->request->is_trial && !upgrade->to->has_files
          && (upgrade->to->has_migrate
@@ -108,10 +112,10 @@ static bool restores_itself (struct machine_upgrade *check) {
   return false;
 }
 
-/* Checks that a member could restart with the new version: converts a copy of
-** the image, takes a snapshot, and restores it in a new Lua state. The restored
-** state is discarded, so that this member ends up with the same state as
-** members that replay the upgrade without the check. */
+/* Checks that a member could restart with the new version: migrates a copy of
+** the old state, takes a snapshot, and restores it in a new Lua state. The
+** restored state is discarded, so that this member ends up with the same state
+** as members that replay the upgrade without the check. */
 static bool check_restart (const struct machine_upgrade *upgrade) {
   struct machine_upgrade check = *upgrade;
   bool ok;

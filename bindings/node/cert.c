@@ -44,7 +44,8 @@ static struct tls_order check_order (lua_State *L) {
   return order;
 }
 
-/* 'receipt' may be NULL. */
+/* Pushes the PEM text in 'out', followed by the serial number and expiry time
+** if 'receipt' is not NULL. On failure, pushes nil, message, code. */
 static int push_made (lua_State *L, int status, const struct raft_buffer *out,
                       const struct tls_receipt *receipt,
                       const struct raft_detail *why) {

@@ -73,8 +73,9 @@ static int node_close (lua_State *L) {
   return 0;
 }
 
-/* node_start { dir = …, machine = { machine = "kv", … }, … } -> node, when its
-** log is open; or nil, message, code */
+/* node_start { dir = …, machine = { machine = "kv", … }, … } -> node; or nil,
+** message, code. Blocks until the member has recovered its log and is
+** listening. */
 static int node_start (lua_State *L) {
   struct real_server_options options;
   struct raft_detail detail = { "" };
@@ -184,8 +185,8 @@ static int node_take (lua_State *L) {
   return 1;
 }
 
-/* phase () -> "open", or "ended" [, message, code] when the member has stopped
-** by itself */
+/* phase () -> "open" or "ended". If an error has stopped the member, its
+** message and code are returned too. */
 static int node_phase (lua_State *L) {
   struct raft_detail detail;
   int status;
@@ -244,8 +245,8 @@ static int node_status (lua_State *L) {
                            : binding_push_failure (L, status, NULL);
 }
 
-/* order (method, params, microseconds): an admin request -> value; or nil,
-** message, code */
+/* order (method, params, microseconds) -> value; or nil, message, code
+** Sends an admin request to the member and waits for the response. */
 static int node_admin_request (lua_State *L) {
   struct real_server *server = check_node (L);
   const char *method = luaL_checkstring (L, 2);

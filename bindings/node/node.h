@@ -45,9 +45,9 @@ void binding_node_read_limits (lua_State *L, int index,
 
 /* ---- signal.c: SIGINT, SIGTERM and SIGHUP stop a node ------------------ */
 
-/* From now on the first of these signals makes the returned descriptor
-** readable instead of ending the process. Returns -1 when no descriptor is
-** available, or when another node handles signals. */
+/* Installs handlers so that the first SIGINT, SIGTERM or SIGHUP makes the
+** returned descriptor readable instead of ending the process. Returns -1 when
+** no descriptor is available, or when another node handles signals. */
 int binding_signals_take (void);
 void binding_signals_restore (void);
 /* Returns the signal that was received, or 0. */

@@ -25,7 +25,8 @@ struct replay {
   struct replica_meta meta; /* owns the session table */
   struct replica_digest digest;
   raft_index index;              /* index of the last entry */
-  struct session_record *record; /* record awaiting a result, or NULL */
+  /* The session record in which 'keep' stores the next result, or NULL. */
+  struct session_record *record;
 };
 
 static struct replay *check (lua_State *L) {
@@ -146,8 +147,8 @@ static int admit (struct replay *self, const struct wire_entry *entry,
   } else if (entry->kind == RAFT_ENTRY_COMMAND) {
     status = replica_admit_command (table, entry, &record, is_fresh);
   }
-  /* The result of a command with an idempotency key does not affect later
-  ** entries. */
+  /* The result of a command with an idempotency key is not stored, because it
+  ** has no effect on which later entries are applied. */
   self->record = *is_fresh && entry->key.size == 0 ? record : NULL;
   return status;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** action.c - actions in Lua: as methods of raft.world, and in rows of a
-** schedule.
+** action.c - converts simulator actions, such as a crash or a partition, from
+** and to Lua. An action is either a method call on a simulation (raft.world) or
+** a row of a schedule.
 **
 ** A method has the same arguments as the row of its action, so both are read
 ** by the same code. lua/raft/schedule.lua describes the rows. */
@@ -27,8 +28,9 @@
 **   i     a command, whose encoding is in the row's field "bytes"
 ** Capital letters are named fields of the row. F (file) and A (max_age) are
 ** stored in 'value'; P (place) and D (deadline) are stored in 'more'.
-** The first 'least' arguments are required. The others default to the first
-** of 'words', to the first request, or to 0. */
+** The first 'least' arguments are required. A missing 'h' defaults to the first
+** of 'words'. A missing number defaults to 1 for "fail" and "fail_memory", and
+** to 0 otherwise. */
 struct signature {
   const char *word;
   const char *letters;
@@ -134,8 +136,8 @@ static void read_signed (lua_State *L, int index,
   lua_pop (L, 1);
 }
 
-/* A field of the row at 'row'. Returns 0 when the field or the row is
-** absent. */
+/* Returns the numeric field 'name' of the schedule row at stack index 'row'.
+** Returns 0 if the field is absent or 'row' is 0. */
 uint64_t action_read_field (lua_State *L, int row, const char *name) {
   uint64_t value = 0;
   if (row == 0) {
@@ -238,7 +240,7 @@ void action_read (lua_State *L, enum sim_action_kind kind, int index,
 
 struct act_call {
   struct sim_action action;
-  bool is_drawn; /* damage a random position */
+  bool is_drawn; /* "rot" without arguments: choose the damage at random */
 };
 
 static void call_act (struct simulation *sim, void *argument) {
@@ -273,9 +275,9 @@ static void check_action (lua_State *L, const struct simulation *sim,
   }
 }
 
-/* Implements all action methods. Upvalue 1 is the kind of action. The file and
-** place for "rot" are given as in a row: world:rot(2, "flip", { file = 1, place
-** = 77 }). */
+/* Implements all action methods. Upvalue 1 is the kind of action. The action
+** "rot", which corrupts a file, takes the location of the damage in a table:
+** world:rot(2, "flip", { file = 1, place = 77 }) */
 static int method_act (lua_State *L) {
   struct simulation *sim = binding_simulation (L);
   enum sim_action_kind kind

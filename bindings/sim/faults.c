@@ -13,15 +13,16 @@ static struct sim_member *check_member (lua_State *L) {
   return binding_simulation (L)->members[binding_sim_id (L, 2)];
 }
 
-/* may_lose (id) -> whether the disk of a member may be wiped: a majority keeps
-** its data, and every other member can detect the wiped one */
+/* may_lose (id) -> whether the member's disk may be wiped. That is allowed if a
+** majority keeps its data and every other member could detect the wipe. */
 static int method_may_lose (lua_State *L) {
   struct sim_member *member = check_member (L);
   lua_pushboolean (L, sim_loss_may_wipe (member->sim, member->id));
   return 1;
 }
 
-/* lose (id): counts the disk of member 'id' as lost. */
+/* lose (id) counts one more lost disk towards the limit that may_lose checks.
+** It does not change the disk. */
 static int method_lose (lua_State *L) {
   sim_loss_count (check_member (L)->sim);
   return 0;

@@ -2,10 +2,10 @@
 **
 ** interrupt.c - handles Ctrl-C while the luaraft command runs a simulation.
 **
-** The lua interpreter handles SIGINT with a hook on one thread, which the
-** coroutines of scenarios replace. So here a signal sets a flag, and the
-** command reads it between events. The flag is a static variable, because a
-** signal handler has no context argument.
+** The standalone Lua interpreter handles SIGINT by setting a debug hook. That
+** does not work for scenarios, which run in coroutines with hooks of their own.
+** So here a signal sets a flag, and the command reads it between events. The
+** flag is a static variable, because a signal handler has no context argument.
 **
 ** Programs that end a process group often send two signals, so only the third
 ** one ends the process at once. The former signal handlers are restored

@@ -2,9 +2,10 @@
 **
 ** machine.c - state machines in Lua for simulated members.
 **
-** Each process of a member gets a state machine with its own lua_State, which
-** is freed when the process ends. A state machine that fails ends the run with
-** the violation "machine", since no simulated fault explains it.
+** Each time a simulated member starts, it gets a state machine with a new
+** lua_State, which is freed when the member stops or crashes. A state machine
+** that fails ends the run with the violation "machine", since no simulated
+** fault explains it.
 **
 ** Members exchange the name of their Lua VM in greetings. Simulated members
 ** report a fixed name, so that trace hashes do not depend on the Lua version.

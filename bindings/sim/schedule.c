@@ -70,8 +70,8 @@ static uint32_t read_scope (lua_State *L, int row, unsigned subject) {
   }
 }
 
-/* Reads a row with several changes: { "keep", …, nth = 3, changes = { 1, 2 }
-** }. */
+/* Reads a "keep" row, which lists the unsynced disk changes that survive a
+** crash: { "keep", …, nth = 3, changes = { 1, 2 } }. */
 static void read_changes (lua_State *L, int row,
                           struct sim_schedule *schedule, uint32_t scope,
                           uint32_t number) {
@@ -187,8 +187,9 @@ static void push_scope (lua_State *L, unsigned subject, uint32_t scope) {
   }
 }
 
-/* Pushes the row of the decision at 'at'. Returns the position of the next
-** one. */
+/* Pushes the schedule row for the recorded decision at index 'at'. Returns the
+** index at which the next row starts, since a "keep" row covers several
+** decisions. */
 static size_t push_decision (lua_State *L, const struct sim_schedule *schedule,
                              size_t at) {
   const struct sim_recorded_decision *decision = &schedule->decisions[at];

@@ -20,7 +20,8 @@
 
 struct simulation_box {
   struct simulation *sim;   /* NULL: closed */
-  /* makes state machines in Lua; NULL: the register machine */
+  /* Creates the members' Lua state machines. If NULL, the members run the
+  ** built-in register machine. */
   struct sim_provider *provider;
 };
 
@@ -159,7 +160,8 @@ static int method_status (lua_State *L) {
   return 1;
 }
 
-/* logs (most) -> the latest 'most' entries of each member's log */
+/* logs (most) -> the terms in each member's log, for the cluster's latest
+** 'most' indexes */
 static int method_logs (lua_State *L) {
   binding_sim_push_logs (L, check_simulation (L),
                          (raft_index)check_number (L, 2, 1, UINT32_MAX));
@@ -197,7 +199,7 @@ static void call_client_new (struct simulation *sim, void *argument) {
                                    box->is_pinned);
 }
 
-/* client ([has_session [, home [, is_pinned]]]) -> its number */
+/* client ([has_session [, home [, is_pinned]]]) -> the new client's number */
 static int method_client (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   struct client_call_box box = { 0 };
@@ -262,14 +264,15 @@ static int method_take (lua_State *L) {
     lua_pushnil (L);
     return 1;
   }
-  /* The operation is released before its fields are pushed, because pushing may
-  ** raise an error. The bytes stay valid until the next operation begins. */
+  /* The operation is released before its fields are pushed, so that it does not
+  ** leak if pushing raises an error. The bytes stay valid until the next
+  ** operation begins. */
   sim_client_give_back (client, operation);
   binding_sim_push_operation (L, operation);
   return 1;
 }
 
-/* recorded () -> the rows of the schedule so far, and whether the run has
+/* recorded () -> the schedule rows recorded so far, and whether the run has
 ** begun */
 static int method_recorded (lua_State *L) {
   struct simulation *sim = check_simulation (L);
@@ -295,8 +298,9 @@ static int method_result (lua_State *L) {
   return 1;
 }
 
-/* trace_span () -> numbers of the oldest and the newest record that is kept;
-** the second is smaller than the first when there is none */
+/* trace_span () -> the numbers of the oldest and the newest trace record still
+** in memory. If there are no records, the second number is less than the
+** first. */
 static int method_trace_span (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   size_t count = sim->trace_count;
@@ -330,8 +334,8 @@ static int method_trace (lua_State *L) {
   return 4;
 }
 
-/* records (first, last) -> a list of these records; they are numbered from
-** 1 */
+/* records (first, last) -> a list of the trace records in that range. Records
+** are numbered from 1. */
 static int method_records (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   size_t first = (size_t)check_number (L, 2, 1, UINT32_MAX);

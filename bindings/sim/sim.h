@@ -40,7 +40,7 @@ void binding_sim_push_operation (lua_State *L,
 /* ---- trace.c ----------------------------------------------------------- */
 
 /* Pushes { { number, time, member, term, kind, level, fields }, … } for the
-** records from 'first' to 'last', which are numbered from 1. */
+** trace records from 'first' to 'last', which are numbered from 1. */
 void binding_sim_push_records (lua_State *L, const struct simulation *sim,
                                size_t first, size_t last);
 /* Pushes { { number, client, kind, from, to, code, bytes, result_bytes }, … }.
@@ -51,7 +51,8 @@ void binding_sim_push_operations (lua_State *L,
 /* Pushes { { member, first, last, terms, commit, down }, … }. 'terms' covers a
 ** window of the latest 'most' log indexes, which is the same for all members. A
 ** member's log may start inside the window because of a snapshot, or end before
-** it because the member lags. The list is empty if checks are disabled. */
+** it because the member lags. The data comes from the invariant checker's copy
+** of each log. */
 void binding_sim_push_logs (lua_State *L, const struct simulation *sim,
                             raft_index most);
 /* Returns the simulation of the first argument. Raises an error when it is
@@ -61,8 +62,9 @@ raft_id binding_sim_id (lua_State *L, int index);
 
 /* ---- machine.c: state machines in Lua ---------------------------------- */
 
-/* Reads the options of binding_machine_from_lua. Raises an error for an
-** invalid one. */
+/* Creates a factory for the state machines of simulated members. The table at
+** 'index' has the same options as for binding_machine_from_lua. Raises an error
+** for an invalid option. */
 struct sim_provider *binding_sim_provider_new (lua_State *L, int index);
 /* Sets the simulation to which failures of state machines are reported. */
 void binding_sim_provider_join (struct sim_provider *provider,
@@ -71,14 +73,14 @@ void binding_sim_provider_free (struct sim_provider *provider);
 
 /* ---- faults.c: limits on lost data ------------------------------------- */
 
-/* Adds methods of raft.world to the table on top of the stack. */
+/* Adds the methods lose and may_lose to the table on top of the stack. */
 void binding_sim_fault_open (lua_State *L);
 
 /* ---- interrupt.c: Ctrl-C while the command simulates ------------------- */
 
-/* sim_interrupt (true [, others]): SIGINT sets a flag from now on; with
-** 'others' also SIGTERM and SIGHUP. sim_interrupt (false) restores the
-** handlers. */
+/* After sim_interrupt (true [, others]), SIGINT only sets a flag. If 'others'
+** is true, so do SIGTERM and SIGHUP. sim_interrupt (false) restores the
+** previous handlers. */
 int binding_sim_interrupt (lua_State *L);
 /* sim_interrupted () -> whether a signal was received */
 int binding_sim_interrupted (lua_State *L);
@@ -94,18 +96,21 @@ bool binding_sim_is_interrupted (void);
 ** the innermost line in a file whose name does not begin with 'prefix'. If
 ** 'source' is given, the current line in that file is tracked. */
 int binding_sim_begin_turn (lua_State *L);
-/* sim_unwatch (): ends the turn -> whether it has exceeded a limit */
+/* sim_unwatch () ends the turn that sim_watch began, and returns whether the
+** coroutine exceeded its instruction or memory limit. */
 int binding_sim_end_turn (lua_State *L);
 /* sim_watch_step () resets the instruction count and timer of the turn. */
 int binding_sim_restart_turn (lua_State *L);
-/* sim_followed () -> the recorded line as "file:line: ", or nil */
+/* sim_followed () -> the line that ran last in the file that sim_watch tracks,
+** as "file:line: ", or nil */
 int binding_sim_current_line (lua_State *L);
 
 /* ---- action.c: actions as methods and in rows --------------------------- */
 
 /* Adds the methods crash, cut, … to the table on top of the stack. */
 void binding_sim_open_actions (lua_State *L);
-/* The kind of action with that name; 0: none. */
+/* Returns the enum sim_action_kind with the name 'word', or 0 if there is
+** none. */
 unsigned action_find (const char *word);
 /* Reads an action's arguments, starting at stack index 'index'. Named fields
 ** come from the schedule row at stack index 'row', unless 'row' is 0. Raises an
@@ -118,8 +123,8 @@ void action_push (lua_State *L, const struct sim_action *action);
 ** names the value in the error message. */
 uint64_t action_read_number (lua_State *L, int index, const char *what,
                              uint64_t most);
-/* A field of the row at 'row'. Returns 0 when the field or the row is
-** absent. */
+/* Returns the numeric field 'name' of the schedule row at stack index 'row'.
+** Returns 0 if the field is absent or 'row' is 0. */
 uint64_t action_read_field (lua_State *L, int row, const char *name);
 
 /* ---- schedule.c: schedules as lists of rows ---------------------------- */

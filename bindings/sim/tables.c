@@ -47,7 +47,7 @@ static void read_option (lua_State *L, const char *name,
     /* read by lua/raft/support/bug.lua */
   } else if (strcmp (name, "schedule") == 0) {
     /* The caller reads the schedule last, so that an error in another option
-    ** cannot leak it. */
+    ** cannot leak the schedule's memory. */
   } else if (sim_options_set (options, name,
                               read_number (L, "options", name))
              != RAFT_OK) {
@@ -106,8 +106,8 @@ static const char *const CAUSES[] = {
 #undef X
 };
 
-/* moves = { ["candidate leader VOTES"] = 3, … }: the role changes that
-** happened */
+/* Pushes a table that counts role changes by old role, new role and reason,
+** such as { ["candidate leader VOTES"] = 3 }. */
 static void push_moves (lua_State *L, const struct sim_coverage *coverage) {
   lua_newtable (L);
   for (int from = 0; from < SIM_ROLES; from++) {

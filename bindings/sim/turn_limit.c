@@ -4,11 +4,11 @@
 **
 ** A turn lasts from resuming the coroutine until it waits. A count hook stops
 ** endless loops. It is set from C, because coroutines that the user's code
-** creates inherit such a hook, but not one that was set from Lua. A replaced
-** allocator limits the memory of the turn.
+** creates inherit such a hook, but not one that was set from Lua. During the
+** turn, a wrapper around Lua's allocator enforces a memory limit.
 **
-** Once the limit is exceeded, every instruction raises an error, so even a loop
-** that contains a pcall ends. Turns cannot be nested. */
+** Once the instruction limit is exceeded, every instruction raises an error, so
+** even a loop that contains a pcall ends. Turns cannot be nested. */
 
 #include <stdio.h>
 #include <string.h>

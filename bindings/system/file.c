@@ -27,7 +27,8 @@
 
 #define ID_BYTES 48 /* two numbers of 64 bits and a colon */
 
-/* If several processes call this at the same time, only one succeeds. */
+/* Creates an empty file. If several processes try to create the same path, only
+** one succeeds. */
 static int file_create (lua_State *L) {
   struct raft_detail detail = { "" };
   const char *path = luaL_checkstring (L, 1);
@@ -97,7 +98,8 @@ static int file_look (lua_State *L) {
   return 2;
 }
 
-/* The directory is closed before Lua allocates, which may raise an error. */
+/* The names are first collected in a C buffer. Creating Lua strings may raise
+** an error, which would leak the directory handle if it were still open. */
 static int file_list (lua_State *L) {
   const char *path = luaL_checkstring (L, 1);
   struct raft_buffer *names = binding_buffer_push (L);
@@ -139,7 +141,8 @@ void binding_file_open (lua_State *L) {
 }
 
 void binding_open_standard_files (void) {
-  /* POSIX: open returns the lowest number that is free. */
+  /* open returns the lowest free descriptor, so this loop fills any gaps among
+  ** 0, 1 and 2. */
   int fd = open ("/dev/null", O_RDWR);
   while (fd >= 0 && fd <= STDERR_FILENO) {
     fd = open ("/dev/null", O_RDWR);

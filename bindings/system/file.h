@@ -11,7 +11,7 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds file_create and file_look to the table on top of the stack. */
+/* Adds the file_* functions (see file.c) to the table on top of the stack. */
 void binding_file_open (lua_State *L);
 /* Opens /dev/null on any of descriptors 0, 1 and 2 that are closed. Otherwise
 ** the first sockets and files would get these numbers, log output would be

@@ -169,7 +169,8 @@ static struct process_box *push_box (lua_State *L) {
   return box;
 }
 
-/* The strings belong to the table at stack index 1. */
+/* Reads the arguments of process_start. The plan points into Lua strings, which
+** are left on the stack to keep them alive. */
 static void read_plan (lua_State *L, struct process_plan *plan) {
   size_t count = lua_rawlen (L, 1);
   memset (plan, 0, sizeof *plan);
@@ -220,8 +221,9 @@ static int process_write (lua_State *L) {
   return 1;
 }
 
-/* Waits for the child's end. Until waitpid returns, the system does not reuse
-** its process id, which is also the id of its group. */
+/* Kills the child's process group, unless 'outlives' is set, and then reaps the
+** child. The order matters, because after waitpid the system may give the
+** group's id to an unrelated process. */
 static void reap (struct process_box *box) {
   if (!box->outlives) {
     (void)kill (-box->pid, SIGKILL);

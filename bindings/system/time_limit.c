@@ -26,7 +26,9 @@
 #define TICKS 10 /* timer signals within the time limit */
 #define WORDS_MAX 8192
 
-/* changed only while no turn is running */
+/* The turn that is being timed. turn.state is set to NULL while the other
+** fields change, so that the signal handler never uses a half-written
+** struct. */
 static volatile struct timed_turn turn;
 static volatile sig_atomic_t ticks; /* timer signals in this turn */
 static double seconds;
@@ -88,8 +90,8 @@ static void hook_every_instruction (lua_State *L) {
 
 /* Handles the timer signal. If the code still runs one tick after
 ** hook_every_instruction(), it must be stuck in a C function, so its Lua stack
-** can be read here. If reading the stack fails, the message omits the line
-** number. */
+** can be read here. If reading the stack crashes, a SIGSEGV handler writes the
+** message without a line number. */
 static void on_tick (int number) {
   lua_State *L = turn.state != NULL ? *turn.state : NULL;
   int ticks_max = turn.patience * TICKS;

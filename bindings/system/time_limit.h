@@ -17,7 +17,7 @@ struct timed_turn {
   lua_State *const *state;
   /* path prefix of luaraft's own Lua files; must stay valid during the turn */
   const char *ours;
-  int patience; /* factor for the time limit */
+  int patience; /* multiplies the time limit for this turn */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -28,8 +28,9 @@ RAFT_HIDDEN_BEGIN
 **                       written around the message when the limit is exceeded
 ** */
 void binding_time_limit_open (lua_State *L);
-/* Starts or resumes timing a turn, which is one uninterrupted run of user code.
-** Returns the previous turn. */
+/* Starts timing a turn, which is one uninterrupted run of user code. Returns
+** the previous turn. Passing that back later starts timing it again from
+** zero. */
 struct timed_turn binding_time_limit_begin (struct timed_turn next);
 /* Ends the process if the turn has exceeded its limit. */
 void binding_time_limit_check (lua_State *L);

@@ -2,10 +2,10 @@
 **
 ** encode.c - encoding a Lua value as canonical MessagePack.
 **
-** Most commands are arrays of scalars, which take one traversal. Any other
-** table is traversed once to see whether it is an array. For a map, a second
-** traversal collects its keys into a userdata, which is then sorted. The keys
-** are also stored in a Lua table, so that they stay alive if a finalizer
+** Most commands are arrays of scalars, which are encoded in a single pass. Any
+** other table is traversed once to see whether it is an array. For a map, a
+** second traversal collects its keys into a userdata, which is then sorted. The
+** keys are also stored in a Lua table, so that they stay alive if a finalizer
 ** changes the map meanwhile. No memory leaks if Lua raises an error. The
 ** recursion depth is bounded, because values may nest at most 64 levels. */
 
@@ -16,10 +16,11 @@
 #include "bindings/value/value.h"
 #include "wire/value.h"
 
-/* maximum size of a path in an error message, with the terminating zero */
+/* Error messages locate a value by a path such as "value.a[3]". This is the
+** maximum size of that path, including the terminating zero. */
 #define PATH_MAX_BYTES 160
 #define CHANGED "a table changed while it was encoded"
-#define PATH_KEY_BYTES 32  /* bytes shown of a string key in a path */
+#define PATH_KEY_BYTES 32  /* longer keys are truncated in error messages */
 
 struct encode_key {
   const char *text; /* NULL: the key is an integer */
@@ -137,8 +138,9 @@ static bool integer_key (lua_State *L, int index, int64_t *integer) {
   return true;
 }
 
-/* Reads the key at 'index' without converting it. Returns false when it cannot
-** be a key. */
+/* Reads the table key at stack index 'index'. Returns false unless it is a
+** string or an integer. A number is never converted to a string, which would
+** confuse lua_next. */
 static bool read_key (lua_State *L, int index, struct encode_key *key) {
   int type = lua_type (L, index);
   memset (key, 0, sizeof *key);
@@ -222,9 +224,10 @@ static int encode_array (struct encoder *encoder, int table, uint32_t count) {
   return status;
 }
 
-/* Fills 'keys' and the Lua table at 'holder'. No memory is allocated in the
-** loop, so no finalizer runs during it. However, a finalizer may have changed
-** the table since the keys were counted. */
+/* Collects the keys of 'table' in the array 'keys' and sorts them. The Lua
+** table at 'holder' also gets the keys, to keep them alive. No memory is
+** allocated in the loop, so no finalizer runs during it. However, a finalizer
+** may have changed the table since the keys were counted. */
 static int collect_keys (struct encoder *encoder, int table, int holder,
                          struct encode_key *keys, uint32_t count) {
   lua_State *L = encoder->L;

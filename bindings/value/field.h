@@ -4,8 +4,9 @@
 **
 ** Reading an unknown field or an invalid value raises an error at the caller's
 ** line. The message names the field, what was expected, and the value. The
-** functions leave the stack unchanged unless their comment says otherwise.
-** Paths are Lua strings on the stack, so no C memory has to be freed. */
+** functions leave the stack unchanged unless their comment says otherwise. The
+** field paths for these messages are kept as Lua strings on the stack, so an
+** error leaks no C memory. */
 
 #ifndef RAFT_BINDINGS_VALUE_FIELD_H
 #define RAFT_BINDINGS_VALUE_FIELD_H
@@ -39,10 +40,11 @@ struct field_table field_child (const struct field_table *table,
                                 const char *name, const char *keys);
 
 /* Opens the list in field 'name', without checking its keys. Sets *count to its
-** length. */
+** length. Pushes two values, like field_child. */
 struct field_table field_list (const struct field_table *table,
                                const char *name, uint32_t *count);
-/* Opens the table at 'position' of a list, from 1. Pushes two values. */
+/* Opens the table at the 1-based 'position' of a list. Pushes two values, which
+** the caller pops after use. */
 struct field_table field_element (const struct field_table *list,
                                   uint32_t position, const char *keys);
 

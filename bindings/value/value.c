@@ -104,7 +104,7 @@ static int map_call (lua_State *L) {
   lua_pushnil (L);
   if (lua_next (L, 1) != 0) {
     lua_settop (L, 1);
-    return 1; /* a table with keys needs no mark */
+    return 1; /* only an empty table needs the marker */
   }
   if (lua_getmetatable (L, 1)) {
     push_map_metatable (L);
@@ -260,7 +260,8 @@ int binding_value_decode (lua_State *L, const uint8_t *data, size_t size,
     return RAFT_OK;
   }
   lua_settop (L, top);
-  /* The check writes the violated rule and its offset into *detail. */
+  /* Decoding has failed. The validator is run to find out whether the bytes are
+  ** malformed, and if so it writes the reason and the offset into *detail. */
   return wire_value_check_valid (data, size, detail) != RAFT_OK
            ? RAFT_EMALFORMED : status;
 }

@@ -12,9 +12,9 @@
 ** the table was emptied again, members that had restored a snapshot would
 ** encode it differently from the other members.
 **
-** These functions may raise the Lua error "not enough memory". So the caller's
-** buffer must belong to a userdata (binding_buffer_push), or to the caller of
-** a protected call. */
+** These functions may raise the Lua error "not enough memory". To avoid a leak,
+** the output buffer must belong to a userdata (binding_buffer_push), or be
+** freed by code outside the protected call. */
 
 #ifndef RAFT_BINDINGS_VALUE_VALUE_H
 #define RAFT_BINDINGS_VALUE_VALUE_H
@@ -54,12 +54,14 @@ bool binding_value_is_map (lua_State *L, int index);
 /* Returns NULL if the value at 'index' is not a compact map. */
 struct binding_compact *binding_value_compact (lua_State *L, int index);
 
-/* Appends the encoding of the value at 'index' to 'out'; nil is allowed only
-** as the whole value. The stack stays unchanged, and after an error so does
-** 'out'. Metatables are ignored. Returns RAFT_OK; RAFT_EINVALID for a
-** function, a cycle, more than 64 levels and so on, with the path in *detail
-** ("value.a[3]: a function cannot be encoded"); RAFT_ENOMEM; or
-** RAFT_ETOO_LARGE for a string of 4 GiB. */
+/* Appends the encoding of the value at 'index' to 'out'. Metatables other than
+** that of raft.map are ignored. The stack stays unchanged, and after an error
+** so does 'out'.
+** Returns RAFT_EINVALID for a value that cannot be encoded, such as a function,
+** a cycle or more than 64 nested tables. *detail then gives the path, as in
+** "value.a[3]: a function cannot be encoded".
+** Other errors: RAFT_ENOMEM, and RAFT_ETOO_LARGE for a string of 4 GiB or
+** more. */
 int binding_value_encode (lua_State *L, int index, struct raft_buffer *out,
                           struct raft_detail *detail);
 

@@ -15,8 +15,8 @@
 #include "base/panic.h"
 #include "uv/clock.h"
 
-/* Maximum duration of one loop iteration, so that the host program can handle
-** signals promptly. */
+/* How long one loop iteration may wait for events. The wait is kept short so
+** that the host program can handle signals promptly. */
 #define ITERATION_MAX (100 * RAFT_MILLISECOND)
 
 /* ---- completed calls ---------------------------------------------------- */
@@ -40,8 +40,9 @@ static void push_done (struct real_call *call) {
   caller->done_last = call;
 }
 
-/* Stores the result. If there is no memory for it, a command ends with
-** RAFT_ERESULT_LOST, since it was applied. */
+/* Copies the result of a completed call. If memory runs out, a command ends
+** with RAFT_ERESULT_LOST, which tells the caller that the command was applied
+** even though its result is missing. */
 static void on_done (struct client_call *inner) {
   struct real_call *call = (struct real_call *)(void *)inner;
   call->result.size = 0;
@@ -283,8 +284,8 @@ static bool is_due (struct real_client *caller) {
 }
 
 /* Makes the event loop's descriptor readable. That costs two system calls and a
-** loop iteration, so it is done only if the host may wait for the
-** descriptor. */
+** loop iteration, so it is done only if the host program has asked for the
+** descriptor and so may be polling it. */
 static void wake_host (struct real_client *caller) {
   if (caller->is_watched) {
     (void)uv_async_send (&caller->wake);

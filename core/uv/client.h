@@ -20,14 +20,15 @@
 struct real_call {
   struct client_call call;    /* must be first */
   struct real_client *caller;
-  struct real_call *next;     /* in one of the lists pending, done or spare */
-  struct real_call *previous; /* in the list pending */
+  /* link in the client's 'pending', 'done' or 'spare' list */
+  struct real_call *next;
+  struct real_call *previous; /* used only in the 'pending' list */
   /* Identifies the call. Numbers start at 1 and are reused after
   ** real_client_recycle, so that Lua can keep the pending calls in an array.
   ** With ever-growing numbers and 64 or 256 pending calls, Lua would rehash its
   ** table on every call. */
   uint64_t number;
-  struct raft_buffer result;  /* one encoded value */
+  struct raft_buffer result;  /* the call's result, as MessagePack */
   bool is_command;            /* started by real_client_propose */
 };
 
@@ -56,7 +57,7 @@ struct real_client {
   struct real_call *spare;
   uint64_t calls;            /* number of calls that were allocated */
   bool has_loop;
-  bool is_watched;           /* the host has asked for the descriptor */
+  bool is_watched;           /* real_client_descriptor was called */
   bool blocks_pipe_signal;   /* the client has blocked SIGPIPE */
   bool is_broken;            /* an assertion failed: 'client' is unusable */
   char what[200];            /* the failed assertion */

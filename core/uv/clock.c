@@ -23,8 +23,9 @@ static raft_time wall (struct port_clock *clock) {
          + (raft_time)time.tv_nsec / 1000;
 }
 
-/* Random bits are essential for election timeouts and cluster ids. The kernel
-** always provides them once the system has started. */
+/* Fills 'bytes' with random data from the kernel. A failure is fatal, because
+** election timeouts and cluster ids depend on this data. It is not expected
+** once the system has booted. */
 static void fill_randomly (void *bytes, size_t size) {
   int status = uv_random (NULL, NULL, bytes, size, 0, NULL);
   raft_assert (status == 0);

@@ -2,7 +2,7 @@
 **
 ** directory.c - creates and recovers directories synchronously.
 **
-** Requests are queued by submit and performed one after another without a
+** Disk requests are queued and then performed one after another on the caller's
 ** thread. */
 
 #include "uv/directory.h"

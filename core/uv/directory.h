@@ -67,7 +67,8 @@ int real_directory_restore (const struct real_restore *restore,
                             struct replica_survivor *survivor,
                             struct raft_detail *detail);
 
-/* Makes the file 'path' durable under the name 'target' in the same directory.
+/* Syncs the file 'path', renames it to 'target' in the same directory, and
+** syncs that directory.
 ** Errors: those of the disk, with an explanation in *detail. */
 int real_directory_publish (const char *path, const char *target,
                             struct raft_detail *detail);

@@ -3,8 +3,9 @@
 ** disk.c - file operations with system calls.
 **
 ** Interrupted calls are repeated and partial writes are continued. Only a
-** failed sync is never repeated, because a later success would prove nothing
-** (Rebello et al., USENIX ATC 2020). */
+** failed sync is never repeated, because the kernel may have dropped the
+** unwritten data, and a second sync would then report success (Rebello et al.,
+** USENIX ATC 2020). */
 
 #include "uv/disk.h"
 
@@ -65,8 +66,8 @@ static int open_directory (struct real_disk *disk) {
   return disk->directory < 0 ? real_disk_error (errno) : RAFT_OK;
 }
 
-/* Returns the error for a failed mkdir. ENOTDIR means that a file with this
-** name exists. */
+/* Returns the error code for a failed attempt to create a directory. ENOTDIR
+** means that part of the path already exists as a file. */
 static int make_error (int number) {
   return number == ENOTDIR ? RAFT_EEXISTS : real_disk_error (number);
 }
@@ -458,8 +459,9 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       request->status = of_call (
         renameat (directory, request->name, directory, request->target));
       break;
-    /* real_unlink keeps the file open, and NFS only renames an open file. It
-    ** is therefore not used on a network file system. */
+    /* real_unlink removes a file while holding it open. NFS would rename such a
+    ** file to .nfsXXXX instead of removing it, so a plain unlinkat is used on
+    ** network file systems. */
     case FS_REMOVE:
       request->status = of_call (
         disk->remote_lock >= 0

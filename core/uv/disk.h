@@ -2,11 +2,13 @@
 **
 ** disk.h - implements port/fs.h for a member's directory.
 **
-** A thread performs the requests in order. Tools that may block can do without
-** the thread and call real_disk_perform instead.
+** A thread performs the requests in order. Tools that may block need not start
+** the thread, and call real_disk_perform instead.
 **
-** The directory itself is locked, so only one process uses it at a time and no
-** lock file is created in a directory that is not ours (but see remote_lock.h).
+** An flock on the directory itself ensures that only one process uses it at a
+** time. Unlike a lock file, this leaves nothing behind if the user names the
+** wrong directory. Only network file systems also need a lock file
+** (remote_lock.h).
 **
 ** All operations are POSIX calls relative to the directory's descriptor. They
 ** do not use uv_fs_*, whose thread pool could reorder writes and syncs. */
@@ -24,7 +26,7 @@
 ** are unknown. */
 struct real_space {
   uint64_t bytes;
-  uint64_t free_bytes; /* for users other than root */
+  uint64_t free_bytes; /* available to users other than root */
 };
 
 struct real_disk {
@@ -33,7 +35,7 @@ struct real_disk {
   struct real_unlinker unlinker;
   char *path;
   int directory;       /* descriptor, or -1 if not open yet */
-  int remote_lock;     /* descriptor, or -1 */
+  int remote_lock;     /* descriptor of the lock file (remote_lock.h), or -1 */
   /* Causes of failures that the error codes do not distinguish. The disk's
   ** thread sets these flags. */
   _Atomic bool was_removed;
@@ -42,15 +44,17 @@ struct real_disk {
   ** running. */
   struct fs_request watch;
   pid_t locked_by;     /* the process that locked the directory; 0: none */
-  /* Opens files for reading only. Operations that change anything fail with
-  ** RAFT_EDENIED. */
+  /* If set, files are opened for reading only, and operations that would change
+  ** anything fail with RAFT_EDENIED. */
   bool is_read_only;
   struct real_file *files; /* the open files */
   size_t file_count;
   size_t file_capacity;
   struct real_space space;     /* as of the last real_disk_measure */
-  struct real_space measured;  /* written by the thread */
-  /* the job of real_disk_measure; not a request of the port */
+  /* The disk thread writes its measurement here. The event loop then copies it
+  ** to 'space'. */
+  struct real_space measured;
+  /* The job that real_disk_measure submits to the disk thread. */
   struct fs_request measuring;
   bool is_measuring;
   void *owner;
@@ -97,7 +101,8 @@ int real_disk_start (struct real_disk *disk, uv_loop_t *loop);
 /* Asks the disk thread to measure the file system, which updates
 ** disk->space. */
 void real_disk_measure (struct real_disk *disk);
-/* See real_worker_end. */
+/* Ends the disk thread. Returns false if the thread is still busy after
+** 'bound_us' (see real_worker_end). */
 bool real_disk_end (struct real_disk *disk, raft_time bound_us);
 
 RAFT_HIDDEN_END

@@ -7,8 +7,8 @@
 #include "base/limit.h"
 #include "uv/disk.h"
 
-/* How much of the log is read ahead. The event loop verifies that many bytes
-** without handling other events. */
+/* How much of the log is read ahead. The size is limited because the event loop
+** handles no other events while it verifies these bytes. */
 #define READ_AHEAD_BYTES (512 * RAFT_KIB)
 #define SHORT_WRITE_BYTES (256 * RAFT_KIB)
 
@@ -17,8 +17,9 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   real_worker_submit (&disk->worker, request);
 }
 
-/* The result is capped, because some network file systems report sizes that a
-** Lua 5.1 number cannot represent exactly. */
+/* Converts a number of blocks to bytes. The result is capped, because some
+** network file systems report sizes that a Lua 5.1 number cannot represent
+** exactly. */
 static uint64_t bytes_of (uint64_t blocks, uint64_t block_bytes) {
   uint64_t bytes = blocks * block_bytes;
   return bytes < RAFT_INDEX_MAX ? bytes : RAFT_INDEX_MAX;
@@ -53,8 +54,9 @@ void real_disk_measure (struct real_disk *disk) {
   }
 }
 
-/* A completed write is not reported before the sync that follows it, since
-** nothing may rely on data that is not durable. */
+/* Returns whether 'job' is a write and 'next' syncs the same file. The event
+** loop is then woken only after the sync, because nothing may rely on the data
+** until it is durable. */
 static bool can_wait (const void *job, const void *next) {
   const struct fs_request *done = job;
   const struct fs_request *sync = next;
@@ -70,8 +72,8 @@ static bool is_short (void *owner, const void *job, const void *previous) {
   uint64_t size = 0;
   (void)owner;
   if (request->operation == FS_READ) {
-    /* fault/fs.c submits such empty requests in place of writes that it holds
-    ** back. */
+    /* An empty read does no I/O. Fault injection (fault/fs.c) submits such
+    ** reads in place of the writes that it holds back. */
     return request->size == 0;
   }
   if (request->operation != FS_WRITE) {

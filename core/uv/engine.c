@@ -138,8 +138,8 @@ static void abandon (struct real_server *server,
   set_end_status (server, RAFT_ETIMEOUT, why);
 }
 
-/* Ends the threads before the handles are closed. Their remaining jobs are not
-** completed. */
+/* Ends the disk and apply threads. They still perform their queued jobs, but
+** the completion callbacks of those jobs are not called. */
 static void end_threads (struct real_server *server) {
   struct raft_detail why;
   if (server->has_disk_thread) {
@@ -161,7 +161,7 @@ static void end_threads (struct real_server *server) {
   }
 }
 
-/* After this the host can no longer wake the loop. */
+/* Closes the handle through which the host's thread wakes the event loop. */
 static void close_wake (struct real_server *server) {
   uv_mutex_lock (&server->mailbox.mutex);
   server->is_wake_closed = true;
@@ -529,8 +529,8 @@ static void call_free (struct real_server *server, void *argument) {
   replica_free (server->replica);
 }
 
-/* Frees everything, since no other thread is running. If a thread was
-** abandoned, all memory that it may access is kept. */
+/* Frees the member after the other threads have ended. If a thread did not end
+** in time, nothing is freed, because that thread may still use the memory. */
 static void clean_up (struct real_server *server) {
   if (server->is_abandoned) {
     return;

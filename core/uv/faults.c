@@ -123,8 +123,8 @@ static const struct {
   { "slow_link", do_slow_link }, { "sync", do_sync },
 };
 
-/* Executes one command. Invalid commands are ignored: the test that sends them
-** belongs to the same build. */
+/* Executes one fault command. Invalid commands are silently ignored, because
+** they come only from our own chaos runner, never from a user. */
 static void call_command (struct real_server *server, void *argument) {
   const char *line = argument;
   char word[16] = "";
@@ -295,9 +295,9 @@ struct port_clock *real_faults_clock (struct real_server *server) {
   return &server->faults.clock.port;
 }
 
-/* The assertion has to allow for senders whose messages the member ignores
-** altogether. Such a sender is recognised by the fact that even a truncated
-** message from it causes no error. */
+/* The member must refuse the forged message, unless it ignores everything from
+** the supposed sender. To detect that case, a truncated copy is delivered too.
+** It causes no error only if the sender is ignored. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size) {
   struct real_faults *faults = &server->faults;

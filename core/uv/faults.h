@@ -5,10 +5,11 @@
 ** The decorators of core/fault wrap the member's disk, network and clock. The
 ** test controls them with commands on standard input, one per line.
 **
-** Without options.is_controlled, no commands are read and, except for
-** hold_unsynced, there are no decorators: a production member cannot be made
-** to fail. If the test's end of the pipe is closed, the member kills its own
-** process, so that no process is left behind.
+** Commands are read only if options.is_controlled is set, so faults cannot be
+** injected into a production member. The option hold_unsynced alone installs
+** just the decorator that keeps unsynced writes in memory. If the test's end of
+** the pipe is closed, the member kills its own process, so that no process is
+** left behind.
 **
 ** Commands. P is a member, or 0 for all clients; US is in microseconds:
 **   cut P, mend P           drop all messages to P; stop doing so
@@ -37,22 +38,24 @@
 #include "fault/fs.h"
 #include "fault/net.h"
 
-/* Maximum length of a line; longer ones are ignored. */
+/* Maximum length of a fault command, including its newline. */
 #define REAL_COMMAND_BYTES 128
 
 struct real_server;
 
 struct real_faults {
   struct fault_clock clock;
-  struct fault_fs *held;   /* NULL: not requested */
-  struct fault_disk *disk; /* NULL: not controlled */
+  struct fault_fs *held;   /* holds back unsynced writes; may be NULL */
+  struct fault_disk *disk; /* NULL unless options.is_controlled is set */
   struct fault_net *net;
   uv_pipe_t pipe;
   uv_timer_t timer;        /* for delayed operations */
   bool is_open;            /* the pipe and the timer are open */
   char line[REAL_COMMAND_BYTES];
   size_t size;             /* number of bytes in 'line' */
-  struct fs_request last;  /* the request that ends with killing the process */
+  /* The disk request of the "die" command. The process kills itself when this
+  ** request completes. */
+  struct fs_request last;
   uint64_t forge_every;
   uint64_t received;       /* member messages received since the last forgery */
   raft_id last_sender;

@@ -4,9 +4,9 @@
 **
 ** Unless stated otherwise, everything here runs on the member's thread. Calls
 ** into the member go through real_server_enter, which installs the guard that
-** catches failed assertions. While the guard is active, the network functions
-** of port/net.h only record what to do. The recorded work is done at the end of
-** the loop iteration. */
+** catches failed assertions. When the member sends a message or closes a
+** client's connection (port/net.h), the action is only queued. It is carried
+** out at the end of the loop iteration. */
 
 #ifndef RAFT_UV_INSIDE_H
 #define RAFT_UV_INSIDE_H
@@ -34,7 +34,7 @@
 /* When closing, each thread is given at least this long to end. */
 #define REAL_END_LEAST_US (100 * RAFT_MILLISECOND)
 #define REAL_FLUSH_MS 1000 /* time for clients to read the last responses */
-#define REAL_SWEEP_MS 1000 /* interval of the search for idle connections */
+#define REAL_SWEEP_MS 1000 /* interval of the periodic checks in sweep.c */
 /* How long a closing connection may take to send its remaining data. */
 #define REAL_LINGER_US (10 * RAFT_SECOND)
 /* How long a client may go without reading while responses are queued for
@@ -50,14 +50,14 @@ struct real_connection;
 
 enum real_state {
   REAL_STATE_RECOVERING,
-  REAL_STATE_LISTENING, /* resolving its address */
+  REAL_STATE_LISTENING, /* resolving the address to listen at */
   REAL_STATE_SERVING,
   REAL_STATE_CLOSING,   /* the member finishes its work */
   REAL_STATE_ENDING     /* handles are being closed */
 };
 
-/* Callbacks of the member set these fields. They are handled at the end of the
-** loop iteration. */
+/* The member's callbacks record here that it has opened, stopped or closed. The
+** server acts on these events at the end of the loop iteration. */
 struct real_notice {
   bool is_opened;
   bool is_stopped;
@@ -73,21 +73,23 @@ struct real_server {
   char *dir;
   char *tls;                          /* NULL: without TLS */
   char *listen;                       /* NULL: not given */
-  char address[WIRE_ADDRESS_MAX];     /* the address it listens at */
+  char address[WIRE_ADDRESS_MAX];     /* the address to listen at */
   uv_thread_t thread;
   struct real_mailbox mailbox;
 
-  /* Shared by both threads, protected by the mailbox's lock: */
+  /* Shared with the host's thread, and protected by the mailbox's lock: */
   bool stop_requested;
   bool is_wake_closed;        /* 'wake' is closed */
   uint32_t calls;             /* number of requests from the host so far */
-  struct raft_buffer request; /* uses raft_memory_plain; size 0: none */
+  /* The host's request that the member's thread has not picked up yet, or
+  ** empty. It is allocated from raft_memory_plain. */
+  struct raft_buffer request;
 
   /* Used by the member's thread only: */
   uv_loop_t loop;
   uv_async_t wake;                /* signalled by the host's thread */
   uv_prepare_t iteration_end;
-  uv_timer_t time;                /* for the deadline of the member */
+  uv_timer_t time;                /* fires at replica_deadline */
   uv_timer_t sweep;
   uv_timer_t bound;               /* limits the time for closing */
   struct real_loop_time loop_time;
@@ -115,7 +117,8 @@ struct real_server {
   struct real_link *links;
   uint64_t links_up;
   uint64_t bulk_up;               /* number of separate links for snapshots */
-  struct real_connection **slots; /* indexed by number % slot_count */
+  /* The incoming connections, each at the index 'number % slot_count'. */
+  struct real_connection **slots;
   size_t slot_count;
   uint64_t connection_count;
   uint64_t client_count;          /* connections of clients */
@@ -191,10 +194,10 @@ void real_connections_set_removed (struct real_server *server, raft_id member,
                                    bool yes);
 void real_connections_flush (struct real_server *server);
 void real_connections_sweep (struct real_server *server);
-/* Closes the connections of all clients. */
+/* Closes the connections of all clients, except those on the admin socket. */
 void real_connections_reset (struct real_server *server);
-/* Returns whether a connection belongs to the host or came through the admin
-** socket. */
+/* Returns whether a connection is exempt from injected network faults. That is
+** true of the host program's connection and of those on the admin socket. */
 bool real_connection_is_exempt (struct port_net *net, uint64_t number);
 /* Closes all connections. With 'finish', pending responses are sent first. */
 void real_connections_close (struct real_server *server, bool finish);

@@ -27,7 +27,9 @@ void real_loop_time_change_thread (struct real_loop_time *loop_time) {
   loop_time->unsampled = 0;
 }
 
-/* 'worked' is the duration of this iteration without waiting. */
+/* Reads the thread's processor time and updates 'longest_cpu'. The time used
+** since the last reading may span several iterations, so it is capped at
+** 'worked', the duration of this iteration without waiting. */
 static void sample_cpu (struct real_loop_time *loop_time, uint64_t worked) {
   uint64_t cpu = cpu_time ();
   uint64_t used = cpu - loop_time->cpu;

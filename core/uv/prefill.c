@@ -16,7 +16,8 @@
 ** they would cost more time than they save. */
 #define PREFILL_WRITE_MAX (PREFILL_BLOCKS * PREFILL_BLOCK_BYTES / 4)
 
-/* On a copy-on-write file system the zeros would only use up space. */
+/* Enables prefilling, but only on ext4 and XFS. On a copy-on-write file system
+** the zeros would only use up space. */
 void real_prefill_on_allocated (struct real_file *file, uint64_t size) {
 #ifdef __linux__
   struct statfs about;

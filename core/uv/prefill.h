@@ -10,7 +10,7 @@
 **   | data | zeros, written | zeros, unwritten |
 **                        written            reserved
 **
-** Invariant: the file has only zeros from 'written' on. So prefilling never
+** Invariant: all bytes after the offset 'written' are zero. So prefilling never
 ** changes its contents, whether it succeeds, fails or is torn by a crash. */
 
 #ifndef RAFT_UV_PREFILL_H
@@ -22,7 +22,7 @@
 struct real_file {
   int descriptor;
   uint64_t written;  /* the end of the written data; initially the file size */
-  uint64_t reserved; /* the end of blocks to prefill; 0: none */
+  uint64_t reserved; /* end of the preallocated space; 0: do not prefill */
 };
 
 RAFT_HIDDEN_BEGIN

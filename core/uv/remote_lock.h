@@ -14,10 +14,10 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Locks the file "lock" of a directory. Creates it only on a network file
-** system, and only if 'is_reader' is false. Sets *file to its descriptor, or to
-** -1 if there is none. Returns 0, EWOULDBLOCK if it is locked, or another errno
-** value. */
+/* Locks the file named "lock" in 'directory'. A missing file is created only on
+** a network file system, and only if 'is_reader' is false. Sets *file to the
+** descriptor, or to -1 if the file does not exist. Returns 0, EWOULDBLOCK if
+** the lock is already taken, or another errno value. */
 int real_remote_lock (int directory, bool is_reader, int *file);
 /* Unlocks the file, even if a forked child still has the descriptor. */
 void real_remote_unlock (int file);

@@ -25,15 +25,17 @@ static struct real_worker *next_worker (const struct real_runner *runner) {
   return next;
 }
 
-/* After uv_stop, the iteration still handles the events that have arrived, but
-** does not wait for more (libuv's "Design overview", on the poll timeout). */
+/* Makes uv_run return if the runner thread has jobs to perform or wants the
+** loop back. After uv_stop, the iteration still handles the events that have
+** arrived, but does not wait for more (libuv's "Design overview"). */
 void real_runner_on_iteration_end (struct real_runner *runner) {
   if (runner->is_runner_waiting || next_worker (runner) != NULL) {
     uv_stop (runner->loop);
   }
 }
 
-/* Runs the loop until it is stopped. Returns false if it has ended. */
+/* Runs the loop until uv_stop is called. Returns false if the loop has no
+** active handles left. */
 static bool run_loop (struct real_runner *runner, bool allows_inline) {
   if (allows_inline != runner->allows_inline) {
     runner->allows_inline = allows_inline;
@@ -66,7 +68,8 @@ static void leave_loop (struct real_runner *runner) {
   uv_mutex_unlock (&runner->mutex);
 }
 
-/* Returns false if the loop has ended on the standby thread. */
+/* Takes the loop back after a job, waiting if the standby thread is running it.
+** Returns false if the loop has ended in the meantime. */
 static bool regain_loop (struct real_runner *runner) {
   bool is_alive;
   uv_mutex_lock (&runner->mutex);
@@ -106,7 +109,8 @@ static void run_loop_and_jobs (void *argument) {
 
 /* ---- the standby thread ------------------------------------------------- */
 
-/* The caller holds the mutex. */
+/* Runs the loop on the standby thread until the runner thread wants it back or
+** the loop ends. The caller holds the mutex. */
 static void take_over (struct real_runner *runner) {
   bool is_alive;
   runner->holder = REAL_LOOP_WITH_STANDBY;

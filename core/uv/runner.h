@@ -14,8 +14,9 @@
 ** thread "the loop's thread" or "the member's thread". libuv does not tie a
 ** loop to a thread; it only forbids concurrent calls.
 **
-** The timer (timerfd_create(2)) is postponed while jobs end in time, so the
-** standby thread does not wake up under load. */
+** The standby thread sleeps on a timer (timerfd_create(2)). The runner thread
+** pushes the timer back as it starts jobs, so a steady stream of short jobs
+** never wakes the standby thread. */
 
 #ifndef RAFT_UV_RUNNER_H
 #define RAFT_UV_RUNNER_H
@@ -59,8 +60,9 @@ RAFT_HIDDEN_BEGIN
 
 /* Runs the loop until it has no active handles. The calling thread is the
 ** standby thread. If a thread or a timer cannot be created, the calling thread
-** runs the loop and the workers perform all jobs. If a worker was abandoned,
-** the struct must never be freed. */
+** runs the loop and the workers perform all jobs. If a worker did not end in
+** time (real_worker_end), the runner thread may still be running, so 'runner'
+** must never be freed. */
 void real_runner_run (struct real_runner *runner);
 
 /* Call this in every iteration, right before the loop waits for events. */

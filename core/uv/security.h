@@ -13,24 +13,25 @@ struct real_security {
   /* NULL without TLS. Also NULL until the member's id has been read from the
   ** log. */
   struct tls_folder *folder;
-  struct tls_facts facts;     /* for the status */
+  struct tls_facts facts;     /* expiry times that the status shows */
   struct raft_detail problem; /* the problem traced last; empty: none */
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Loads the certificates, after the member is open. Returns false if it has
-** called real_server_fail. */
+/* Loads the certificates. The member's log must already be open. On failure,
+** calls real_server_fail and returns false. */
 bool real_security_start (struct real_server *server);
 
-/* Returns whether links may be opened: with TLS, only after
-** real_security_start. */
+/* Returns whether this member may connect to others. With TLS, it must wait
+** until real_security_start has loaded the certificates. */
 bool real_security_is_ready (const struct real_server *server);
 
-/* Reads files that have changed, and warns once about each problem. */
+/* Reloads the certificate files if they have changed, and warns once about each
+** problem. */
 void real_security_refresh (struct real_server *server);
 
-/* Calls 'add' for each number that the status shows. */
+/* Calls 'add' for each TLS or authentication figure in the member's status. */
 void real_security_describe (struct real_server *server,
                              void (*add) (struct real_server *server,
                                           const char *key,
@@ -42,8 +43,8 @@ void real_security_deny (struct real_server *server, const char *format, ...)
   __attribute__ ((format (printf, 2, 3)));
 
 /* Returns whether a link from or to 'member' may be plain text. While a cluster
-** migrates to TLS, plain text is allowed only until the member has connected
-** with TLS. */
+** migrates to TLS, plain text is allowed only as long as there is no open TLS
+** connection from that member. */
 bool real_security_allows_plain (const struct real_server *server,
                                  raft_id member);
 

@@ -35,8 +35,11 @@ struct real_server_options {
   uint32_t moved_count;
   const char *tls;         /* a folder of certificates (tls/files.h), or NULL */
   bool tls_allow_plain;    /* accept members and clients without TLS, too */
-  bool insecure;           /* allow addresses that other hosts can reach */
-  bool hold_unsynced;      /* killing the process loses unsynced data */
+  /* allow listening on non-loopback addresses without TLS */
+  bool insecure;
+  /* For tests: keep writes in memory until they are synced, so that killing the
+  ** process loses them as a power failure would. */
+  bool hold_unsynced;
   bool is_controlled;      /* read fault commands from standard input */
   bool mixed_vm;
   bool replaces_state;
@@ -56,8 +59,8 @@ struct real_server_options {
 
 RAFT_HIDDEN_BEGIN
 
-/* Returns the current address of a member whose address in the log is
-** 'address'. */
+/* Returns the address that options.moved gives for 'member', or 'address' if
+** the member is not listed there. */
 const char *real_server_moved (const struct real_server *server,
                                raft_id member, const char *address);
 
@@ -77,7 +80,8 @@ int real_server_await (struct real_server *server,
 ** real_server_await. */
 const char *real_server_address (const struct real_server *server);
 
-/* Returns the mailbox with trace records, phase and descriptor. */
+/* Returns the mailbox from which the host reads the member's trace records and
+** state. */
 struct real_mailbox *real_server_mailbox (struct real_server *server);
 
 /* Sends a request to the member, like a client with its own connection. Use

@@ -3,9 +3,10 @@
 ** compact.h - compact maps (map.h) in the Lua state of a machine.
 **
 ** The memory of the maps comes from the machine's heap and counts towards its
-** limit. Old pairs that only a snapshot still holds do not count, because a
-** snapshot must never push the machine over its limit. Functions with an
-** argument L run in a protected call and may raise errors. */
+** limit. Overwritten or deleted entries that only a snapshot in progress still
+** refers to do not count, because a snapshot must never push the machine over
+** its limit. Functions with an argument L run in a protected call and may raise
+** errors. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
@@ -23,7 +24,7 @@ struct machine_compact {
   struct raft_buffer *scratch; /* for encoding a value; Lua owns it */
   uint64_t bytes;              /* total size of all maps */
   size_t unreported; /* growth not yet reported to Lua's garbage collector */
-  bool has_maps;     /* a map has been made */
+  bool has_maps;     /* at least one compact map was created */
   /* a map was created while loading the code or in the first new() */
   bool starts_with_maps;
   bool is_kv;            /* the machine is the current, unmodified raft.kv */
@@ -38,7 +39,8 @@ RAFT_HIDDEN_BEGIN
 void machine_compact_open (lua_State *L, struct lua_machine *self);
 /* Returns NULL if the value at 'index' is not a compact map. */
 struct compact_map *machine_compact_test (lua_State *L, int index);
-/* Pushes a map with the pairs of a canonically encoded table. */
+/* Pushes a new compact map with the contents of 'table', which is an array or
+** map in canonical MessagePack. */
 void machine_compact_push (lua_State *L, struct machine_compact *shared,
                            struct wire_view table);
 /* Like compact_map_set. If 'answer' is not NULL, also appends the old value (or
@@ -56,12 +58,14 @@ int machine_compact_answer (const struct tree_record *record,
 ** reproduce them exactly. Only such bytes may enter a map without passing
 ** through Lua. */
 bool machine_compact_is_exact (struct wire_view bytes);
-/* Like machine_push_image, but decodes a table as a compact map if snapshot()
-** of a new instance returns a compact map at the same position. */
+/* Pushes the decoded snapshot, like machine_push_image. To learn which tables
+** should become compact maps, it calls snapshot() on the new, empty instance
+** and looks where that result has compact maps. */
 void machine_compact_push_image (lua_State *L, struct lua_machine *self);
-/* Raises an error if a restore would turn a plain table of the snapshot on top
-** of the stack into a compact map. The two behave differently, so members that
-** restart would diverge from those that ran migrate(). */
+/* Checks the snapshot on top of the stack, which was taken after migrate().
+** Raises an error if it has a plain table where new() creates a compact map. A
+** restore would turn that table into a compact map, which behaves differently,
+** so members that restart would diverge from those that ran migrate(). */
 void machine_compact_check_migrated (lua_State *L, struct lua_machine *self);
 
 /* ---- kv.c -------------------------------------------------------------- */

@@ -37,8 +37,9 @@ static struct wire_view next_value (struct wire_cursor *cursor) {
   return bytes;
 }
 
-/* Decodes 'bytes' and replaces the pattern on top of the stack with the result.
-** The bytes must satisfy machine_compact_is_exact. */
+/* Decodes 'bytes', using the value on top of the stack as a pattern. A table
+** becomes a compact map if the pattern has one at the same path. The result
+** replaces the pattern. The bytes must satisfy machine_compact_is_exact. */
 static void decode (lua_State *L, struct machine_compact *shared,
                     struct wire_view bytes) {
   struct wire_cursor cursor = { bytes.data, bytes.size, 0 };

@@ -10,7 +10,8 @@
 
 #include "bindings/machine/state.h"
 
-/* lua_machine.source_hash of lua/raft/kv.lua */
+/* The source hash (lua_machine.source_hash) by which an unmodified
+** lua/raft/kv.lua is recognised. */
 #define KV_SOURCE_HASH UINT64_C (0xce406edff647d05c)
 
 /* Calls the method 'compact' of the instance on top of the stack. */
@@ -78,9 +79,9 @@ static bool read_key (struct wire_cursor *cursor, struct compact_key *key) {
   return false;
 }
 
-/* Whether the rest of a command is one value that can be stored as it is. For a
-** table the whole command is checked, because the enclosing array counts
-** towards the nesting limit. */
+/* Returns whether 'rest', the part of a "set" command after the key, is one
+** value that can be stored without re-encoding. For a table the whole command
+** is checked, because the enclosing array counts towards the nesting limit. */
 static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
   struct wire_value head;
   if (wire_cursor_next (&cursor, &head) != RAFT_OK || head.type == WIRE_NIL) {

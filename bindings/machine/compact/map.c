@@ -42,10 +42,10 @@ static uint64_t hash_integer (int64_t integer) {
 
 struct shape {
   enum wire_value_type type;
-  unsigned depth; /* number of nested tables */
+  unsigned depth; /* levels of nested tables; 0 for a scalar */
 };
 
-/* Hashes the next value, and sets *shape. */
+/* Hashes the value at the cursor, and stores its type and depth in *shape. */
 static uint64_t hash_value (struct wire_cursor *cursor, struct shape *shape) {
   struct wire_value value;
   size_t start = cursor->at;

@@ -4,8 +4,9 @@
 ** values outside Lua's tables.
 **
 ** A map has the same encoding (wire/value.h) and hash (freeze/hash.h) as a Lua
-** table with the same contents. Its keys are in the order of that encoding, and
-** each change updates the hash. So a snapshot begins in constant time. */
+** table with the same contents. The keys are kept in the order that the
+** encoding needs, and each change updates the hash. Starting a snapshot
+** therefore needs no sorting or hashing, and takes constant time. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_MAP_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_MAP_H
@@ -17,7 +18,8 @@ struct compact_key {
   int64_t integer;
 };
 
-/* The pairs of a map, or a copy of them that later changes do not affect. */
+/* The key-value pairs of a map. The same struct also holds a frozen copy of the
+** pairs, which later changes to the map do not affect. */
 struct compact_pairs {
   struct tree integers, strings; /* one tree for each key type */
 };
@@ -84,7 +86,7 @@ int compact_encoder_open (struct compact_encoder *encoder,
                           struct compact_pairs *pairs, struct raft_buffer *out);
 int compact_encoder_step (struct compact_encoder *encoder,
                           struct raft_buffer *out);
-/* Releases the pairs that are left. */
+/* Releases the pairs that have not been encoded yet. */
 void compact_encoder_close (struct compact_encoder *encoder);
 
 RAFT_HIDDEN_END

@@ -65,7 +65,9 @@ bool tree_node_unshare (struct raft_memory *memory, struct tree_node **place) {
 
 /* ---- hints ------------------------------------------------------------- */
 
-/* A short key is padded with zeros, which keeps the order. */
+/* Returns the four bytes of 'key' after the common prefix, as a big-endian
+** number. A short key is padded with zeros, so that a smaller key never gets a
+** larger hint. */
 static inline uint32_t hint_of (struct wire_view key, size_t prefix) {
   uint32_t hint = 0;
   if (prefix + 4 <= key.size) {
@@ -108,7 +110,8 @@ static void set_all_hints (struct tree_node *node) {
   }
 }
 
-/* Only a new first or last key can change the prefix. */
+/* Sets the hint of the key at position 'at'. A new first or last key may change
+** the node's common prefix, and then all hints are recomputed. */
 static void set_hint (struct tree_node *node, unsigned at) {
   if ((at == 0 || at == node->count - 1) && prefix_of (node) != node->prefix) {
     set_all_hints (node);
@@ -117,7 +120,8 @@ static void set_hint (struct tree_node *node, unsigned at) {
   }
 }
 
-/* The loop has a fixed length and no branch, so compilers vectorise it. */
+/* Counts the node's hints that are smaller than 'hint'. The loop has a fixed
+** length and no branch, so compilers vectorise it. */
 static inline unsigned hints_below (const struct tree_node *node,
                                     uint32_t hint) {
   unsigned count = 0;

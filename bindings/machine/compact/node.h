@@ -11,8 +11,8 @@
 
 #include "bindings/machine/compact/tree.h"
 
-#define NODE_MAX (TREE_WIDTH - 1) /* records in a node */
-#define NODE_MIN (NODE_MAX / 2)   /* only the root may have fewer */
+#define NODE_MAX (TREE_WIDTH - 1) /* maximum records in a node */
+#define NODE_MIN (NODE_MAX / 2)   /* minimum records, except in the root */
 
 struct tree_node {
   uint32_t references;
@@ -52,18 +52,21 @@ RAFT_HIDDEN_BEGIN
 ** only child, or NULL for a leaf. */
 struct tree_node *tree_node_new (struct raft_memory *memory,
                                  struct tree_node *first);
-/* Adds one reference, and returns 'node'. Both functions accept NULL. */
+/* These functions add and drop one reference to a node. Both accept NULL. */
 struct tree_node *tree_node_retain (struct tree_node *node);
 void tree_node_release (struct raft_memory *memory, struct tree_node *node);
-/* Replaces *place by a copy if it is shared. Returns false if out of memory. */
+/* If another tree also refers to the node *place, replaces it with a private
+** copy that may be changed. Returns false if out of memory. */
 bool tree_node_unshare (struct raft_memory *memory, struct tree_node **place);
 
-/* Sets *at to the number of smaller keys. Returns whether the key is there. */
+/* Returns whether the node contains 'key'. Sets *at to the key's position, or
+** to the position at which it would be inserted. */
 bool tree_node_search (const struct tree_node *node, struct wire_view key,
                        unsigned *at);
 
-/* The following functions need nodes that are not shared. Inserting or removing
-** a record or child transfers ownership of its reference. */
+/* The following functions modify nodes in place, so the nodes must not be
+** shared (see tree_node_unshare). Inserting or removing a record or child
+** transfers ownership of its reference. */
 void tree_node_insert (struct tree_node *node, unsigned at,
                        struct tree_record *record, struct tree_node *child,
                        enum node_side side);

@@ -152,9 +152,11 @@ static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   return true;
 }
 
-/* Makes room in the full child at 'at'. Always splitting would leave nodes half
-** empty during a restore, which inserts keys in ascending order. The restored
-** state could then exceed a memory limit that the original met. */
+/* Makes room in the full child at 'at'. The last child passes a record to its
+** left sibling if that sibling has room. Otherwise the child is split. Always
+** splitting would leave nodes half empty during a restore, which inserts keys
+** in ascending order. The restored state could then exceed a memory limit that
+** the original met. */
 static bool make_room (struct tree *tree, struct tree_node *parent,
                        unsigned at) {
   if (at == parent->count && parent->children[at - 1]->count < NODE_MAX - 1) {
@@ -181,7 +183,7 @@ static bool put_record (struct tree *tree, struct tree_record *record,
     if (node->count > 0
         && tree_node_search (node, tree_record_key (record), &at)) {
       *old = node->records[at];
-      node->records[at] = record; /* the key and its hint are the same */
+      node->records[at] = record; /* same key, so the hint stays valid */
       return true;
     } else if (node->is_leaf) {
       tree_node_insert (node, at, record, NULL, NODE_RIGHT);

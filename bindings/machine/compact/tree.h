@@ -16,7 +16,7 @@
 #define TREE_WIDTH 32 /* maximum number of children of a node */
 #define TREE_HEIGHT 8 /* enough for 2^32 records in half-full nodes */
 
-/* A key and its value. They never change. */
+/* A key and its value. A record is immutable, so trees can share it. */
 struct tree_record {
   uint32_t references;
   uint32_t key_size;

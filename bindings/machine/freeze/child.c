@@ -23,11 +23,12 @@
 
 #define PIPE_BYTES (1024 * 1024)
 #define CHILD_PIPE 0 /* the child's only descriptor */
-#define CHILD_NICE 5 /* the parent's commands have priority */
-/* A lock that another thread held during the fork stays locked in the child. So
-** a child that uses no processor time counts as hung. The parent requires both
-** HANG_SECONDS and HANG_READS without progress, because time also passes while
-** both processes are suspended. */
+#define CHILD_NICE 5 /* the child yields the processor to its parent */
+/* A lock that another thread held during the fork stays locked in the child.
+** The child can therefore deadlock. It counts as hung if it has used no
+** processor time for HANG_SECONDS and during HANG_READS reads by the parent.
+** Time alone is not enough, because it also passes while both processes are
+** suspended. */
 #define HANG_SECONDS 20
 #define HANG_READS 100
 
@@ -47,7 +48,8 @@ struct machine_child {
 
 /* ---- in the child ------------------------------------------------------ */
 
-/* Inherited descriptors would keep the directory locked and sockets open. */
+/* Closes all descriptors from 'first' upwards. Otherwise the child would keep
+** the member's directory locked and its sockets open. */
 static void close_from (int first) {
 #ifdef SYS_close_range
   if (syscall (SYS_close_range, first, ~0u, 0) == 0) {
@@ -59,7 +61,8 @@ static void close_from (int first) {
   }
 }
 
-/* If memory runs out, the system should kill the child, not the member. */
+/* Lowers the child's scheduling priority, and makes the OOM killer choose the
+** child instead of the member. */
 static void lower_priority (void) {
   int file = open ("/proc/self/oom_score_adj", O_WRONLY);
   if (file >= 0) {
@@ -192,7 +195,7 @@ void machine_child_free (struct machine_child *child) {
   free (child);
 }
 
-#else /* only Linux can end a child together with its parent */
+#else /* no forking: other systems cannot kill a child when its parent dies */
 
 struct machine_child *machine_child_start (machine_child_body *body,
                                            void *argument) {

@@ -11,12 +11,12 @@
 #include "base/buffer.h"
 #include "port/state.h"
 
-/* What the child reports after its last byte. */
+/* The result that the child reports after it has sent the whole snapshot. */
 struct child_result {
   int status;
   enum machine_evidence evidence;
   uint64_t hash;
-  uint64_t restored_hash; /* see port/state.h */
+  uint64_t restored_hash; /* hash of the state after a test restore */
   char message[256];
 };
 

@@ -12,7 +12,7 @@
 struct copier {
   lua_State *L;
   struct raft_buffer *out;
-  bool keeps; /* false: 'out' only holds the scalar that is being hashed */
+  bool keeps; /* false: only compute the hash, with 'out' as scratch space */
   unsigned depth;
   struct machine_copy *copy;
 };
@@ -26,8 +26,8 @@ static int copy_string (struct copier *copier, int index, uint64_t *hash) {
   return copier->keeps ? wire_value_binary (copier->out, text, size) : RAFT_OK;
 }
 
-/* Copies anything but a table or string, and decodes it into *value unless
-** that is NULL. */
+/* Copies and hashes a boolean, number or null. If 'value' is not NULL, it also
+** receives the scalar. */
 static int copy_scalar (struct copier *copier, int index, uint64_t *hash,
                         struct wire_value *value) {
   struct raft_buffer *out = copier->out;
@@ -96,7 +96,8 @@ static int copy_key (struct copier *copier, uint64_t *hash, int64_t *last) {
   return RAFT_OK;
 }
 
-/* Cycles need no separate check, because they exceed the depth limit. */
+/* Copies and hashes the table on top of the stack. A table that contains itself
+** needs no separate check, because it exceeds the depth limit. */
 static int copy_table (struct copier *copier, uint64_t *hash) {
   static const uint8_t blank[1 + sizeof (struct copy_table)] = { COPY_TABLE };
   lua_State *L = copier->L;

@@ -20,7 +20,7 @@
 #include "bindings/compat.h"
 #include "bindings/machine/compact/map.h"
 
-#define COPY_TABLE 0xc1 /* unused in MessagePack */
+#define COPY_TABLE 0xc1 /* marks a table; MessagePack never uses this byte */
 
 struct copy_table {
   uint64_t end; /* offset after the table's last value */
@@ -40,7 +40,8 @@ struct copy_encoder;
 RAFT_HIDDEN_BEGIN
 
 void machine_copy_init (struct machine_copy *copy);
-void machine_copy_free (struct machine_copy *copy); /* the copy stays usable */
+/* Frees the contents and leaves an empty copy that can be used again. */
+void machine_copy_free (struct machine_copy *copy);
 
 /* Hashes the value on top of the stack into *hash, and appends a copy to 'out'
 ** unless 'out' is NULL. The hash ignores the order of keys and the raft.map

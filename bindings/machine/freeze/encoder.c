@@ -14,7 +14,7 @@
 struct pair {
   const uint8_t *text; /* the key; NULL: the key is an integer */
   int64_t number;      /* the integer key, or the size of 'text' */
-  size_t value;        /* offset in the copy */
+  size_t value;        /* offset of the value in the copy */
 };
 
 /* A table that is being encoded. */
@@ -79,7 +79,7 @@ static bool read_table (const struct raft_buffer *copy, size_t at,
   return true;
 }
 
-/* Returns the offset after the scalar. */
+/* Decodes the scalar at offset 'at', and returns the offset after it. */
 static size_t read_scalar (const struct raft_buffer *copy, size_t at,
                            struct wire_value *value) {
   struct wire_cursor cursor = { copy->data, copy->size, at };

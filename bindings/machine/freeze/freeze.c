@@ -22,14 +22,16 @@
 
 /* Below this size, copying the Lua state takes no longer than forking. */
 #define FORK_BYTES ((uint64_t)1024 * 1024)
-#define PART_STEPS 2048 /* keys encoded between two commands: about 1 ms */
+/* Encoder steps for one MACHINE_PULL. They take about 1 ms, during which
+** commands have to wait. */
+#define PART_STEPS 2048
 
 struct machine_frozen {
   struct machine_child *child; /* if set, the child makes the snapshot */
   bool in_parts;
   struct machine_copy copy;     /* copy of the value that snapshot() returned */
   struct copy_encoder *encoder; /* NULL: snapshot() returned a function */
-  struct raft_buffer ready;     /* bytes for the next pieces */
+  struct raft_buffer ready;     /* encoded bytes that wait to be pulled */
   size_t ready_at;
   uint64_t hash;
   uint64_t restored_hash;
@@ -106,8 +108,9 @@ static void body_digest (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Restores self->image into a new instance, and hashes its snapshot. If that
-** snapshot differs, it replaces self->image. */
+/* Restores self->image into a new instance, and hashes its snapshot. If the
+** hash has changed, the new snapshot is stored in self->image for a second
+** round trip. */
 static void body_round_trip (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   uint64_t before = self->frozen->hash;
@@ -183,7 +186,8 @@ static int freeze_here (struct machine_job *job) {
            ? RAFT_OK : lacks_memory (self);
 }
 
-/* Calls the function from snapshot() until its strings fill one piece. */
+/* Calls the function that snapshot() returned until it yields no more bytes, or
+** until half of MACHINE_PIECE_MAX has been collected. */
 static int call_pieces (struct machine_job *job) {
   const struct raft_buffer *bytes = &job->request->bytes;
   size_t before;
@@ -298,13 +302,15 @@ static void in_child (struct machine_child *child, void *argument,
   if (status != RAFT_OK) {
     machine_snapshot_status (self, job->request, status);
     memcpy (result->message, job->request->message, sizeof result->message);
-    result->status = RAFT_EAPPLY_FAILED; /* the parent has not halted */
+    /* Even a fatal error in the child only fails this snapshot. The parent's
+    ** machine keeps running. */
+    result->status = RAFT_EAPPLY_FAILED;
     return;
   }
   result->hash = frozen->hash;
   result->evidence = frozen->evidence;
   machine_copy_free (&frozen->copy);
-  self->limit += self->bytes; /* for a second instance */
+  self->limit += self->bytes; /* room for the instance of the test restore */
   if (frozen->evidence == MACHINE_EVIDENCE_WEAK) {
     try_restoring (job, result);
   }
@@ -312,10 +318,11 @@ static void in_child (struct machine_child *child, void *argument,
 
 /* Returns whether to take the snapshot in a forked child. Unsandboxed code is
 ** never forked, because it may use files, threads and locks that the child
-** lacks. Spare memory must be twice the state's size, for copy-on-write pages
-** and the flat copy. A test restore in the child raises that to three times.
-** Compact maps do not count towards FORK_BYTES, because they are never
-** copied. */
+** lacks. Forking requires free memory of more than twice the state's size, for
+** copy-on-write pages and the flat copy. If the child will also test restoring
+** the snapshot, it needs three times the size. Without that test, a state below
+** FORK_BYTES is not worth a fork. Compact maps do not count towards FORK_BYTES,
+** because they are never copied. */
 static bool should_fork (const struct lua_machine *self) {
   bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
   return self->options.sandbox && !self->has_lost_child

@@ -18,7 +18,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Perform MACHINE_SNAPSHOT and MACHINE_PULL (freeze.c). */
+/* These functions perform the requests MACHINE_SNAPSHOT, which starts a
+** snapshot, and MACHINE_PULL, which returns its next piece (freeze.c). */
 void machine_freeze (struct lua_machine *self, struct machine_request *request);
 void machine_frozen_pull (struct lua_machine *self,
                           struct machine_request *request);
@@ -40,8 +41,8 @@ void machine_snapshot_drop (struct lua_machine *self);
 ** the snapshot after an error. */
 void machine_snapshot_status (struct lua_machine *self,
                               struct machine_request *request, int status);
-/* Moves a value that a protected call has stored in the table of slots to its
-** place on the stack. */
+/* Moves a value that was stored with machine_set_slot to the stack index
+** 'slot', where later protected calls expect it. */
 void machine_fetch_slot (struct lua_machine *self, int slot);
 
 RAFT_HIDDEN_END

@@ -3,8 +3,9 @@
 ** hash.h - the hash of a value. Members compare these hashes, so the algorithm
 ** must never change.
 **
-** The hash of a table is made of a sum over its pairs. So it does not depend on
-** their order, and it can be updated when one pair changes. */
+** The hash of a table is computed from the sum of the hashes of its key-value
+** pairs. So it does not depend on their order, and it can be updated when one
+** pair changes. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_HASH_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_HASH_H

@@ -22,7 +22,8 @@ static const struct hierarchy {
     "memory.usage_in_bytes", "total_inactive_file " }
 };
 
-/* Returns what follows 'word' in the first line that has it, or NULL. */
+/* Searches the file directory/name for 'word'. Returns the rest of the first
+** line that contains it, or NULL. */
 static const char *find (const char *directory, const char *name,
                          const char *word, char line[TEXT_BYTES]) {
   const char *found = NULL;

@@ -42,7 +42,8 @@ bool machine_optional_call (struct machine_job *job,
   return status == RAFT_OK;
 }
 
-/* Writes where a method is defined: "shop.lua:12". */
+/* Stores the source location of a method, such as "shop.lua:12", in
+** request->message. */
 static void name_place (lua_State *L, struct machine_request *request,
                         const char *method) {
   lua_Debug debug;
@@ -53,8 +54,9 @@ static void name_place (lua_State *L, struct machine_request *request,
   }
 }
 
-/* A snapshot() that returns a function is not called again, because that could
-** disturb the snapshot that is being read. */
+/* Encodes the result of digest(), or else of snapshot(), for hashing. If
+** snapshot() is known to return a function, this fails without calling it,
+** because a call could disturb a snapshot that is being streamed. */
 static void body_hash (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   if (machine_push_method (L, "digest")) {

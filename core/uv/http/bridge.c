@@ -8,8 +8,8 @@
 ** still owns the connection, so connection limits and certificate revocations
 ** apply to it.
 **
-** Rule: one loop iteration passes about TURN_BYTES of requests to the member,
-**       or one larger request. */
+** Rule: a loop iteration stops passing requests to the member once their total
+**       size reaches TURN_BYTES, so that heartbeats are not delayed. */
 
 #include "uv/http/bridge.h"
 
@@ -23,7 +23,8 @@
 #include "wire/greeting.h"
 
 #define TURN_BYTES (128 * RAFT_KIB)
-#define CALL_BYTES RAFT_KIB /* cost of a request in addition to its size */
+/* Each request counts towards TURN_BYTES with its size plus this overhead. */
+#define CALL_BYTES RAFT_KIB
 /* Reading from the socket pair pauses while this many bytes are waiting to be
 ** sent to the client. */
 #define UNSENT_BYTES (64 * RAFT_KIB)
@@ -245,7 +246,9 @@ static void on_rpc_response (void *state, const uint8_t *data, size_t size) {
   }
 }
 
-/* Sends a client's greeting, so that the member's errors name the leader. */
+/* Sends a client greeting to the member on behalf of the HTTP connection. Only
+** after a greeting do the member's errors include the leader's address, which
+** redirects need. */
 static int greet_member (struct bridge_link *link,
                          const struct raft_client *client) {
   struct wire_greeting greeting = { .role = WIRE_ROLE_CLIENT,

@@ -12,7 +12,8 @@
 struct http_bridge;
 struct http_daemon;
 
-/* One connection. Valid from HTTP_OPEN to HTTP_RELEASE. */
+/* An HTTP connection as both threads see it. The struct is valid from the
+** HTTP_OPEN message until the HTTP_RELEASE message (queue.h). */
 struct http_link {
   /* Set before HTTP_OPEN: */
   int descriptor; /* carries unencrypted data; the HTTP thread closes it */

@@ -109,7 +109,7 @@ void real_http_close (struct real_server *server) {
     return;
   }
   if (http->has_port) {
-    /* Without the shutdown, a forked child that inherited the socket would keep
+    /* Without shutdown(2), a forked child that inherited the socket would keep
     ** the port in use (see net/listener.c). */
     if (uv_fileno ((uv_handle_t *)&http->port, &descriptor) == 0) {
       (void)shutdown (descriptor, SHUT_RDWR);

@@ -26,8 +26,9 @@
 struct real_server;
 struct real_http;
 
-/* Renders pages, such as the metrics, that need not be fast. One thread uses
-** this interface at a time. */
+/* Renders pages such as /metrics and the live status page. Rendering may be
+** slow, so it runs on a separate thread. Only one thread at a time uses this
+** interface. */
 struct real_pages {
   /* Renders the page called 'name'. On entry 'bytes' holds the encoded array
   ** [status, events], and on return it holds the page. The call may block
@@ -49,10 +50,10 @@ struct real_http_options {
 
 RAFT_HIDDEN_BEGIN
 
-/* Sets server->http. Blocks while the name of the HTTP port is resolved, so
-** call it before the member opens. The other functions do nothing unless this
-** function was called. Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EUNREACHABLE,
-** RAFT_EDENIED. */
+/* Creates the HTTP state in server->http. Blocks while the name of the HTTP
+** port is resolved, so call it before the member opens. The other functions do
+** nothing unless this function was called. Errors: RAFT_ENOMEM, RAFT_EINVALID,
+** RAFT_EUNREACHABLE, RAFT_EDENIED. */
 int real_http_init (struct real_server *server, struct raft_detail *why);
 /* Opens the HTTP-only port, if one is configured.
 ** Errors: RAFT_EADDRESS_IN_USE, RAFT_EDENIED, RAFT_EINVALID. */

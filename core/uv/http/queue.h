@@ -57,7 +57,8 @@ int http_queue_start (struct http_queue *queue, uv_loop_t *loop);
 /* Drops all messages. The other thread must no longer use the queue. */
 void http_queue_end (struct http_queue *queue);
 
-/* Returns a message with a copy of 'data', or NULL. */
+/* Allocates a message with a copy of 'data'. Returns NULL if memory runs
+** out. */
 struct http_message *http_message_new (const uint8_t *data, size_t size);
 void http_queue_put (struct http_queue *queue, struct http_message *message,
                      enum http_message_kind kind, struct http_link *link);

@@ -83,7 +83,8 @@ static void evict (struct real_applicant *applicant, const char *why) {
   incoming_free_slot (connection);
 }
 
-/* Closes unauthenticated connections until 'wanted' descriptors are free. */
+/* Closes connections that are not admitted yet until 'wanted' descriptors are
+** free. Returns false if that is not possible. */
 static bool make_room (struct real_server *server, unsigned wanted) {
   while (server->connection_count + server->descriptors_reserved + wanted
          > server->slot_count) {
@@ -97,8 +98,9 @@ static bool make_room (struct real_server *server, unsigned wanted) {
   return true;
 }
 
-/* A single connection is allowed to exceed the memory limit, because the first
-** message of a client without TLS may be a command of the maximum size. */
+/* The last remaining unauthenticated connection may exceed the memory limit,
+** because the first message of a client without TLS may be a command of the
+** maximum size. */
 void incoming_charge (struct real_connection *connection) {
   struct real_server *server = connection->server;
   struct real_admission *admission = &server->admission;

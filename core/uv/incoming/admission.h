@@ -52,7 +52,8 @@ struct real_admission {
   uint64_t bytes;
   /* number of handshakes in this loop iteration, indexed by 'is_preferred' */
   unsigned handshakes[2];
-  struct real_host members[REAL_MEMBER_HOSTS]; /* the latest first */
+  /* The IP addresses of members, most recently seen first. */
+  struct real_host members[REAL_MEMBER_HOSTS];
   unsigned member_count;
   struct real_failures failures[REAL_FAILING_HOSTS];
 };
@@ -90,8 +91,8 @@ struct real_applicant *real_admission_surplus (
   const struct real_admission *admission,
   const struct real_applicant *applicant, uint64_t most);
 
-/* Counts a failed handshake. The count for an address is reset 'period_us'
-** after its first failure. */
+/* Counts a failed TLS handshake against the applicant's IP address. The count
+** for an address is reset 'period_us' after its first failure. */
 void real_admission_note_failure (struct real_admission *admission,
                                   const struct real_applicant *applicant,
                                   raft_time now, raft_time period_us);
@@ -99,7 +100,8 @@ uint64_t real_admission_failures (const struct real_admission *admission,
                                   const struct real_applicant *applicant,
                                   raft_time now);
 
-/* Returns whether this loop iteration has time for one more handshake. */
+/* Counts a TLS handshake, and returns whether it is within the limit of
+** handshakes for this loop iteration. */
 bool real_admission_take_turn (struct real_admission *admission,
                                const struct real_applicant *applicant);
 void real_admission_end_iteration (struct real_admission *admission);

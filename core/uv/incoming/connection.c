@@ -34,8 +34,8 @@ static void call_hang_up (struct real_server *server, void *argument) {
   replica_on_disconnect (server->replica, *number);
 }
 
-/* Detaches the connection from the member. The stream may still have data to
-** send. */
+/* Stops serving requests on the connection and releases its share of the client
+** limit. The socket stays open, since it may still have data to send. */
 static void leave (struct real_connection *connection) {
   struct real_server *server = connection->server;
   if (connection->is_detached) {
@@ -105,8 +105,9 @@ static void on_end (struct real_stream *stream, int status) {
   if (problem != NULL && tls_session_state (stream->tls) > TLS_STATE_OPEN) {
     incoming_note_failure (connection, problem);
   } else if (problem != NULL) {
-    /* This does not count as a failed handshake for the address, because
-    ** legitimate clients also disconnect when this member stalls. */
+    /* The peer disconnected in the middle of the TLS handshake. This is not
+    ** counted as a failure of its address, because legitimate clients also
+    ** disconnect when this member stalls. */
     incoming_deny (connection, problem);
   } else if (status == UV_EPROTO && connection->role == ROLE_MEMBER
              && !connection->is_detached) {
@@ -221,10 +222,10 @@ static void hang_up (struct port_net *net, uint64_t number) {
   }
 }
 
-/* Marks the connections from a member that was removed from the configuration.
-** They are closed after this loop iteration, unless the member gets a new
-** address before that. When the removed member reconnects, it is refused and
-** learns the reason. */
+/* Sets whether 'member' was removed from the configuration. If the flag is
+** still set at the end of this loop iteration, the connections from that member
+** are closed. When the removed member reconnects, it is refused and learns the
+** reason. */
 void real_connections_set_removed (struct real_server *server, raft_id member,
                                    bool yes) {
   for (size_t i = 0; i < server->slot_count; i++) {

@@ -28,7 +28,7 @@ struct real_connection {
   raft_id member;       /* ROLE_MEMBER: the id of the member */
   uint64_t incarnation; /* ROLE_MEMBER: the incarnation of the member */
   bool is_bulk;         /* ROLE_MEMBER: a connection for snapshots */
-  const struct real_handler *handler; /* ROLE_HTTP */
+  const struct real_handler *handler; /* set only for ROLE_HTTP */
   void *state;                        /* the handler's state */
   unsigned reserved;    /* descriptors reserved in addition to the socket */
   unsigned places;      /* what this connection adds to server->client_count */
@@ -66,18 +66,21 @@ bool incoming_is_open (const struct real_connection *connection);
 void incoming_deny (struct real_connection *connection, const char *why);
 
 /* ---- accept.c ----------------------------------------------------------- */
-/* Exempts the connection from the limits for new connections, unless it has no
-** rights. Returns false if there are too many clients. */
+/* Assigns the connection its role. If the peer has any access rights, the
+** limits for new connections stop applying to it. Returns false if the peer is
+** a client and the client limit is reached. */
 bool incoming_admit (struct real_connection *connection,
                      enum connection_role role);
-/* Applies the limit on the memory of unauthenticated connections. This may
-** close 'connection' itself. */
+/* Updates the memory usage recorded for 'connection'. If unauthenticated
+** connections now use too much memory, closes some of them, possibly including
+** 'connection' itself. */
 void incoming_charge (struct real_connection *connection);
 void incoming_free_slot (struct real_connection *connection);
 
 /* ---- opening.c ---------------------------------------------------------- */
 void incoming_await_first_byte (struct real_connection *connection);
-/* Traces why a connection fails, and counts an unfinished handshake. */
+/* Logs why a connection is refused. If its TLS handshake was in progress, also
+** counts a failed handshake against its IP address. */
 void incoming_note_failure (struct real_connection *connection,
                             const char *why);
 /* Closes the connection if its first message is late or its certificate is no

@@ -17,7 +17,8 @@
 #include "wire/greeting.h"
 #include "wire/message.h"
 
-/* Maximum size of a message, not counting the log entry that it carries. */
+/* Room for the fields of a message other than its log entries or command. It is
+** added to the size limit for incoming messages. */
 #define ENVELOPE_BYTES ((uint64_t)64 * 1024)
 #define ELEMENTS_MAX ((uint64_t)1024 * 1024)
 
@@ -64,9 +65,10 @@ static void send_refusal (struct real_connection *connection,
 }
 
 /* Handles a member that connects again although we still have a connection from
-** it. Normally the member has lost the old connection and will not read the
-** refusal that is sent on it here. If a process does receive the refusal, there
-** are two processes with the same identity. */
+** it. A refusal is sent on the old connection, which is then closed. Normally
+** the member has already lost that connection and never reads the refusal. If a
+** process does receive the refusal, there are two processes with the same
+** identity. */
 static void replace (struct real_connection *older,
                      const struct wire_greeting *ours) {
   struct wire_refusal refusal;

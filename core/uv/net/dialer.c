@@ -10,11 +10,13 @@
 #include "base/panic.h"
 #include "wire/greeting.h"
 
-/* Maximum size of a response. A machine may return the largest possible
-** command unchanged. */
+/* Maximum size of a response. It is large enough for a state machine to return
+** the largest possible command as its result. */
 #define ANSWER_BYTES (17 * RAFT_MIB)
 #define ANSWER_ELEMENTS (4 * RAFT_MIB)
-#define LARGE_BYTES ((uint64_t)64 * 1024) /* see real_dialer_check */
+/* A connection is sending a large request if more than this many bytes are
+** unacknowledged. */
+#define LARGE_BYTES ((uint64_t)64 * 1024)
 
 static struct real_dialer *of_dial (struct port_dial *dial) {
   return (struct real_dialer *)(void *)dial;
@@ -203,8 +205,8 @@ static struct real_attempt *attempt_new (struct real_dialer *dialer,
 
 /* ---- the functions of port_dial ----------------------------------------- */
 
-/* If memory runs out, nothing is reported. The client gives up after its own
-** timeout. */
+/* Starts a connection attempt. If memory runs out, no failure is reported, and
+** the client gives up after its own timeout. */
 static void dial_connect (struct port_dial *dial, unsigned endpoint,
                           const char *address) {
   struct real_dialer *dialer = of_dial (dial);
@@ -243,7 +245,7 @@ static void dial_disconnect (struct port_dial *dial, unsigned endpoint) {
   raft_assert (endpoint < CLIENT_ENDPOINTS_MAX);
   if (dialer->attempts[endpoint] != NULL) {
     struct real_attempt *attempt = dialer->attempts[endpoint];
-    dialer->attempts[endpoint] = NULL; /* nothing is reported any more */
+    dialer->attempts[endpoint] = NULL; /* prevents further callbacks */
     real_stream_flush (&attempt->stream);
     drop (attempt);
   }

@@ -6,9 +6,9 @@
 ** and then receives messages. Retries and timeouts are up to the client.
 **
 ** Invariant: results are reported later, from the loop or from
-** real_dialer_report, never from inside the functions of port_dial. An attempt
-** that was disconnected reports nothing. All functions run on the loop's
-** thread. */
+** real_dialer_report, never from inside the functions of port_dial. After the
+** client has called 'disconnect' for an endpoint, it gets no further callbacks
+** for that connection. All functions run on the loop's thread. */
 
 #ifndef RAFT_UV_NET_DIALER_H
 #define RAFT_UV_NET_DIALER_H
@@ -27,24 +27,27 @@ struct real_attempt {
   uv_connect_t connecting;
   struct real_stream stream;
   int refused; /* a libuv error that is not reported yet */
-  uint64_t acknowledged; /* bytes, see real_dialer_check */
+  /* Bytes that the peer had acknowledged at the last real_dialer_check. */
+  uint64_t acknowledged;
 };
 
 struct real_dialer {
   struct port_dial dial; /* must be first */
   uv_loop_t *loop;       /* the caller sets this and the next eight fields */
   void *owner;
-  const bool *is_broken; /* see stream.h */
+  const bool *is_broken; /* set after a failed assertion; see stream.h */
   void (*connected) (void *owner, unsigned endpoint);
   void (*disconnected) (void *owner, unsigned endpoint, enum net_down why,
                         const char *reason);
   void (*received) (void *owner, unsigned endpoint, const uint8_t *data,
                     size_t size);
-  /* See client_on_progress. */
+  /* Called when part of a large message was sent or received (see
+  ** client_on_progress). */
   void (*progressed) (void *owner, unsigned endpoint);
-  /* See client_on_denied. */
+  /* Called when either side refuses the other's certificate. */
   void (*denied) (void *owner, unsigned endpoint, const char *reason);
-  /* See 'on_congested' in stream.h. */
+  /* Called before a write that may raise SIGPIPE (see 'on_congested' in
+  ** stream.h). */
   void (*congested) (void *owner);
   struct tls_folder *tls;       /* NULL: plain text */
   struct raft_detail *problems; /* the last TLS failure of each endpoint */
@@ -57,7 +60,9 @@ struct real_dialer {
   uint32_t choices[CLIENT_ENDPOINTS_MAX];
   unsigned endpoint_count; /* 1 + the highest endpoint index dialled so far */
   bool has_errors; /* real_dialer_report has errors to report */
-  bool has_news;   /* handles were added since the loop ran */
+  /* Set if a connection attempt or a write was started since the loop last ran.
+  ** The loop must run again before libuv watches the socket. */
+  bool has_news;
 };
 
 RAFT_HIDDEN_BEGIN

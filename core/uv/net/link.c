@@ -5,10 +5,11 @@
 ** Each member sends on the connection that it has opened itself. The other
 ** side sends only a greeting or a refusal on it.
 **
-** Snapshots use a second connection (class NET_BULK), so that heartbeats do
-** not wait behind large blocks. It is opened when there is a snapshot to send
-** and closed when idle, without informing the member. While it is not
-** available, snapshots use the first connection. */
+** Snapshots use a second connection (class NET_BULK), so that heartbeats do not
+** wait behind large blocks. That connection is opened when there is a snapshot
+** to send and closed when idle. The Raft engine is not notified of either
+** event. While the second connection is down, snapshots use the first
+** connection. */
 
 #include <stdlib.h>
 #include <string.h>
@@ -116,7 +117,9 @@ static struct real_link *link_new (struct real_server *server,
   struct real_link *link = calloc (1, sizeof *link);
   if (link == NULL || uv_timer_init (&server->loop, &link->timer) != 0) {
     free (link);
-    return NULL; /* retried with the next configuration or snapshot block */
+    /* Creating the link is tried again when the configuration changes or the
+    ** next snapshot block is sent. */
+    return NULL;
   }
   link->timer.data = link;
   link->server = server;

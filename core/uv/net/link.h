@@ -25,7 +25,7 @@ struct real_link {
   struct real_link *next;
   struct real_server *server;
   raft_id member;
-  char address[WIRE_ADDRESS_MAX]; /* in the configuration */
+  char address[WIRE_ADDRESS_MAX]; /* the member's configured address */
   /* The address in the other member's greeting if it differs from 'address',
   ** otherwise empty. */
   char greeted[WIRE_ADDRESS_MAX];
@@ -33,7 +33,8 @@ struct real_link {
   enum link_state state;
   enum raft_reason obstacle; /* why the current attempt failed */
   bool is_bulk;
-  /* this attempt omits TLS, which the peer did not answer */
+  /* Set if this attempt uses plain text because the peer did not answer the TLS
+  ** handshake of the previous attempt. */
   bool falls_back;
   raft_time used;            /* when a snapshot was last sent */
   raft_time backoff_us;
@@ -52,10 +53,10 @@ void real_link_close (struct real_link *link);
 
 /* Starts an attempt in the next loop iteration. */
 void real_link_dial_soon (struct real_link *link);
-/* Ends the connection or attempt, notifies the member, and tries again
-** later. */
+/* Ends the connection or attempt, notifies the local member, and schedules the
+** next attempt. A link for snapshots is simply closed. */
 void real_link_go_down (struct real_link *link, enum net_down why);
-/* Ends the connection or attempt without notifying the member. */
+/* Ends the connection or attempt without notifying the local member. */
 void real_link_disconnect (struct real_link *link);
 /* Ends the connection if the other member's certificate has expired or was
 ** revoked. */

@@ -23,7 +23,8 @@
 #include "uv/net/link.h"
 #include "wire/greeting.h"
 
-/* The pause before reconnecting, if the link was up for a while. */
+/* The pause before reconnecting when the peer closes a link that had been up
+** for at least LIVED_US. */
 #define BACKOFF_SOON_US (2 * RAFT_MILLISECOND)
 #define BACKOFF_MOST_US RAFT_SECOND
 /* A link must stay up this long before its reconnect backoff is reset. */
@@ -41,7 +42,7 @@ static const char *address_of (const struct real_link *link) {
 static void choose_next (struct real_link *link) {
   link->uses_greeted = !link->uses_greeted && link->greeted[0] != '\0';
   if (!link->uses_greeted) {
-    link->lookup.choice++; /* the next address of the name */
+    link->lookup.choice++; /* try the host name's next IP address */
   }
 }
 
@@ -132,7 +133,7 @@ void real_link_go_down (struct real_link *link, enum net_down why) {
   }
 }
 
-/* The connection failed with a libuv error. */
+/* Takes the link down because of the libuv error 'status'. */
 static void fail_with (struct real_link *link, int status) {
   link->obstacle = real_failure_reason (status);
   real_link_go_down (link, real_failure_kind (status));
@@ -188,7 +189,7 @@ static void call_check_greeting (struct real_server *server, void *argument) {
     return;
   }
   if (link->state == LINK_UP) {
-    call->status = RAFT_EMALFORMED; /* nothing else may be received on a link */
+    call->status = RAFT_EMALFORMED; /* only a refusal may follow the greeting */
     return;
   }
   if (call->status == RAFT_OK) {
@@ -251,8 +252,10 @@ static void greet (struct real_stream *stream) {
   real_server_enter (link->server, call_greet, stream);
 }
 
-/* A member without TLS closes the connection without sending anything. A failed
-** handshake is never a reason to use plain text. */
+/* Handles the end of the connection. A peer that runs without TLS closes the
+** connection without sending anything. Only in that case, and only if plain
+** text is allowed, does the next attempt omit TLS. A handshake that fails after
+** the peer has answered never leads to plain text. */
 static void on_end (struct real_stream *stream, int status) {
   struct real_link *link = stream->owner;
   const char *problem = real_stream_problem (stream);

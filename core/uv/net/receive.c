@@ -8,11 +8,11 @@
 
 #include "uv/net/stream.h"
 
-/* Limit on the reads within one unfinished object that look like the start of a
-** new message (see has_damaged_length). */
+/* A corrupt length is suspected once this many reads within one unfinished
+** object have begun like a new message (see has_damaged_length). */
 #define OPENINGS_MAX 16u
-/* In bytes per millisecond. An object that arrives at least this fast is not
-** suspected of a corrupt length, because it will end soon even if it is
+/* An object that arrives at this rate (in bytes per millisecond) or faster is
+** not suspected of a corrupt length, because it will end soon even if it is
 ** large. */
 #define BRISK_RATE 256u
 
@@ -23,7 +23,8 @@
 ** objects. */
 static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
                                size_t size, size_t seen) {
-  bool is_batch = stream->on_batch != NULL; /* 'on_object' may set it */
+  /* This is decided once, because 'on_object' may install 'on_batch' midway. */
+  bool is_batch = stream->on_batch != NULL;
   size_t start = 0;
   if (is_batch) {
     stream->on_batch (stream, true);
@@ -130,7 +131,7 @@ static void decrypt (struct real_stream *stream, size_t size) {
   } while (size == REAL_CHUNK_BYTES);
   state = tls_session_state (tls);
   if (state == TLS_STATE_ENDED) {
-    stream->is_finishing = true; /* answers with close_notify */
+    stream->is_finishing = true; /* the flush below sends close_notify */
   }
   if (!was_open || state != TLS_STATE_OPEN) {
     real_stream_flush (stream); /* sends handshake data or a TLS alert */
@@ -153,14 +154,18 @@ static void take_chunk (struct real_stream *stream, size_t size) {
   } else {
     real_stream_deliver (stream, stream->chunk, size);
   }
-  /* With TLS, the start of an object may wait in an incomplete record. */
+  /* Reports progress if part of an object has arrived. With TLS every read
+  ** counts, because such a part may still be inside an incomplete TLS
+  ** record. */
   if ((stream->in.size > 0 || stream->tls != NULL)
       && stream->on_progress != NULL && !stream->is_closing) {
     stream->on_progress (stream);
   }
 }
 
-/* With an empty buffer libuv reads nothing, and reports UV_ENOBUFS. */
+/* Gives libuv the buffer to read into. If the owner wants to read the socket
+** itself ('on_readable'), the buffer is empty. libuv then reads nothing and
+** reports UV_ENOBUFS to on_read. */
 static void on_chunk (uv_handle_t *handle, size_t suggested, uv_buf_t *out) {
   struct real_stream *stream = handle->data;
   size_t size = stream->on_readable != NULL ? 0 : REAL_CHUNK_BYTES;

@@ -21,8 +21,9 @@
 /* The kernel closes a connection if sent data is not acknowledged for this
 ** long, even if the peer is alive and has merely stopped reading. */
 #define UNACKNOWLEDGED_MS 5000
-/* Maximum number of bytes encrypted in one step. It bounds the buffer of
-** OpenSSL and the work that is done before the socket has room. */
+/* Queued slices are encrypted in steps of about this many bytes. That keeps
+** OpenSSL's output buffer small, and avoids encrypting much data that the
+** socket has no room for yet. */
 #define SEAL_BYTES ((size_t)128 * 1024)
 
 /* ---- slices ------------------------------------------------------------ */
@@ -345,7 +346,7 @@ static bool encrypt_queued (struct real_stream *stream) {
   }
   queued->count -= count;
   queued->bytes -= size;
-  stream->accepted -= size; /* 'accepted' counts the encrypted bytes */
+  stream->accepted -= size; /* prepare_write adds the encrypted size instead */
   memmove (queued->items, queued->items + count,
            queued->count * sizeof *queued->items);
   return ok;

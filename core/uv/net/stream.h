@@ -39,9 +39,9 @@ struct real_stream {
   };
   uint8_t *chunk;   /* REAL_CHUNK_BYTES, shared by all streams of a loop */
   uint64_t *writes; /* incremented for each write; may be NULL */
-  /* Points to a flag that is set after a failed assertion. The memory of
-  ** queued slices is then freed already and must not be accessed. NULL: not
-  ** used. */
+  /* Points to a flag that is set after a failed assertion. From then on, queued
+  ** slices from the member's or client's arena must not be released, because
+  ** the arena is freed as a whole. May be NULL. */
   const bool *is_broken;
   struct tls_session *tls; /* owned by the stream; NULL: plain text */
   uint64_t received;       /* total number of bytes from the socket */
@@ -54,9 +54,10 @@ struct real_stream {
   /* Number of reads that started with 'opening' since the unfinished object
   ** began. */
   unsigned openings;
-  uint64_t since;            /* loop time of the first of these reads */
-  size_t bytes;              /* bytes received since then */
-  uint64_t accepted;         /* total number of bytes to send so far */
+  /* when the count in 'openings' began, in uv_now time */
+  uint64_t since;
+  size_t bytes;              /* bytes received after the time 'since' */
+  uint64_t accepted;         /* total bytes ever queued for sending */
   struct real_slices queued;
   struct real_slices flying; /* slices of the pending write */
   uv_write_t write;
@@ -67,7 +68,9 @@ struct real_stream {
   /* If set, the owner decides how long the peer may go without reading. If not
   ** set, the kernel closes such a connection after 5 s. */
   bool may_stop_reading;
-  uint64_t taken;            /* see real_stream_unread */
+  /* Bytes that the peer had acknowledged when real_stream_unread last saw
+  ** progress. */
+  uint64_t taken;
   raft_time taken_at;
   void *owner;
   /* While this callback is set, the stream reads nothing by itself, and calls

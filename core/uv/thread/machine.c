@@ -51,7 +51,8 @@ static void perform (void *owner, void *job) {
   }
 }
 
-/* No job is running during this call, so the machine's flag can be read. */
+/* Returns whether a request may run on the event loop's thread. No job is
+** running during this call, so 'runs_on_any_thread' is safe to read. */
 static bool is_short (void *owner, const void *job, const void *previous) {
   const struct real_apply *apply = owner;
   const struct machine_request *request = job;

@@ -3,8 +3,8 @@
 ** machine.h - runs the state machine on its own thread.
 **
 ** An apply that takes seconds, or a full garbage collection in the machine,
-** therefore never delays a heartbeat. Short applies and queries run inline
-** (uv/runner.h). */
+** therefore never delays a heartbeat. Short applies and queries run on the
+** event loop's thread instead, to save the thread switches (uv/runner.h). */
 
 #ifndef RAFT_UV_THREAD_MACHINE_H
 #define RAFT_UV_THREAD_MACHINE_H
@@ -18,7 +18,9 @@ struct real_apply {
   struct port_machine port; /* must be first */
   struct real_worker worker;
   struct machine *machine;  /* owned after a successful start */
-  struct raft_durations took; /* batch times; used by the loop's thread */
+  /* How long batches of entries took to apply. Only the loop's thread uses this
+  ** field. */
+  struct raft_durations took;
   raft_time batch_us;       /* duration of the current batch */
   void *owner;
   /* Set by the caller. This function must call request->done inside the owner's

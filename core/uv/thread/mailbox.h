@@ -42,10 +42,12 @@ struct real_mailbox {
   uint64_t dropped;            /* total number of dropped records */
   enum real_phase phase;
   bool was_open;
-  int status;                  /* why the member ended; 0: it was stopped */
+  /* the error that ended the member; 0: a normal stop */
+  int status;
   struct raft_detail detail;
   /* The host's request, at most one at a time: */
-  uint32_t call;             /* its number; 0: no response is awaited */
+  /* the request's number; 0: no response is awaited */
+  uint32_t call;
   int call_status;
   struct raft_buffer answer; /* uses raft_memory_plain */
 };
@@ -59,7 +61,7 @@ void real_mailbox_free (struct real_mailbox *mailbox);
 /* ---- for the member's thread -------------------------------------------- */
 void real_mailbox_put (struct real_mailbox *mailbox, raft_time wall,
                        const struct raft_trace *trace);
-/* 'detail' may be NULL. */
+/* Publishes the member's new phase to the host. 'detail' may be NULL. */
 void real_mailbox_set_phase (struct real_mailbox *mailbox,
                              enum real_phase phase, int status,
                              const struct raft_detail *detail);

@@ -28,7 +28,8 @@ static void *close_file (void *file) {
   return NULL;
 }
 
-/* A forked process does not have the threads of its parent. */
+/* Joins the thread in 'slot' if this process started it. A forked child must
+** not wait for its parent's threads, which do not exist in the child. */
 static void join (struct real_unlinker *unlinker, size_t slot) {
   if (unlinker->started_by[slot] == getpid ()) {
     (void)pthread_join (unlinker->threads[slot], NULL);

@@ -37,7 +37,8 @@ int real_wakeup_start (struct real_wakeup *wakeup, uv_loop_t *loop) {
   return RAFT_OK;
 }
 
-/* If the pipe is full, the loop has already been signalled. */
+/* A write that fails because the pipe is full is ignored, since the bytes in
+** the pipe will wake the loop anyway. */
 void real_wakeup_send (const struct real_wakeup *wakeup) {
   while (write (wakeup->ends[1], "", 1) < 0 && errno == EINTR) {
   }

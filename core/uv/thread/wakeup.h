@@ -7,8 +7,8 @@
 ** that thread runs again (uv__async_spin in libuv). On a busy computer this
 ** can take longer than anything else in the loop.
 **
-** Signals may be merged: after one or more of them, 'received' is called at
-** least once. */
+** Wakeups may be merged, so several calls of real_wakeup_send can result in a
+** single call of 'received'. */
 
 #ifndef RAFT_UV_THREAD_WAKEUP_H
 #define RAFT_UV_THREAD_WAKEUP_H

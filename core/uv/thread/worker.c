@@ -182,7 +182,7 @@ void real_worker_submit (struct real_worker *worker, void *job) {
   push (worker, &worker->first, &worker->last, job);
   uv_mutex_unlock (&worker->mutex);
   if (!worker->has_inline_jobs) {
-    /* Signalled without the lock, so the worker need not wait for it. */
+    /* Signalling after the unlock lets the worker take the mutex at once. */
     uv_cond_signal (&worker->changed);
   }
 }

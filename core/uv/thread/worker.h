@@ -9,9 +9,9 @@
 ** Invariant: 'complete' is called exactly once per job, on the loop's thread,
 ** in the order of submission, and never from inside submit.
 **
-** The loop is woken once for all jobs that finish before it looks at the list,
-** and not at all for a job that can be reported together with the next one.
-** All signals are blocked in the thread.
+** One wakeup of the loop covers all jobs that finish before the loop collects
+** them. 'can_wait' can also put off the wakeup until the next job has finished.
+** The worker's thread blocks all POSIX signals.
 **
 ** With a runner (uv/runner.h), short jobs run "inline": the runner thread
 ** performs them while the worker's thread sleeps. Jobs still run one at a time
@@ -58,7 +58,9 @@ struct real_worker {
   uint64_t wakes;          /* how often the loop was woken */
   size_t link;             /* offset of 'runtime_data' in a job */
   void *owner;
-  void (*perform) (void *owner, void *job); /* never called by the loop */
+  /* Performs a job. It is never called from inside the event loop, so it may
+  ** block. */
+  void (*perform) (void *owner, void *job);
   void (*complete) (void *owner, void *job); /* called on the loop's thread */
   /* Returns whether the completion of 'job' may be delayed until 'next', the
   ** next job to do, is done as well. NULL: never. */

@@ -15,7 +15,9 @@
 #include "uv/tls/certificate.h"
 
 #define DAY_SECONDS 86400
-#define BACKDATED_SECONDS 3600 /* for hosts whose clock is behind */
+/* Certificates are valid from this long before they are issued, so that hosts
+** whose clock is behind accept them. */
+#define BACKDATED_SECONDS 3600
 #define SERIAL_BITS 127
 #define HOST_MAX 256
 
@@ -28,7 +30,7 @@ struct work {
   STACK_OF (X509) *given; /* certificates to renew or to revoke */
   EVP_PKEY *key;
   X509 *made;
-  BIO *text;             /* the last input, or the result */
+  BIO *text;             /* PEM text that is being read or written */
   struct raft_detail *why;
   int status;
 };

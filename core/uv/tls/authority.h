@@ -19,7 +19,8 @@ struct tls_authority {
 
 struct tls_order {
   const char *key;
-  struct raft_client client; /* the name of a member is its id */
+  /* The role and name to certify. For a member, the name is its id. */
+  struct raft_client client;
   /* comma-separated host names and addresses, or NULL */
   const char *hosts;
   /* An earlier certificate of 'key' that is not revoked, or NULL. The new
@@ -49,8 +50,9 @@ int tls_authority_issue (const struct tls_authority *authority,
                          const struct tls_order *order, struct raft_buffer *out,
                          struct tls_receipt *receipt, struct raft_detail *why);
 
-/* Revokes each of 'certificates' that the authority has issued, and writes all
-** revocation lists. Sets *count to the number of these certificates. */
+/* Revokes those of 'certificates' that this authority has issued, and sets
+** *count to their number. Appends the updated revocation list to 'out',
+** together with the unchanged lists of other authorities. */
 int tls_authority_revoke (const struct tls_authority *authority,
                           const char *certificates, struct raft_buffer *out,
                           unsigned *count, struct raft_detail *why);

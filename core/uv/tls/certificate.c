@@ -142,7 +142,8 @@ int tls_certificate_identity (const X509 *certificate,
 
 /* ---- checks ------------------------------------------------------------- */
 
-/* 'depth' is the position in the chain; 0: the member's or client's own
+/* Reports that a certificate has expired, is not valid yet or was revoked.
+** 'depth' is its position in the chain, where 0 is the member's or client's own
 ** certificate. */
 static int fail_time (int depth, const char *verb, const ASN1_TIME *when,
                       struct raft_detail *why) {

@@ -3,7 +3,7 @@
 ** certificate.h - reads and checks certificates, keys and revocation lists.
 **
 ** All errors are RAFT_EDENIED, with "expected …, got …" in *why. The caller
-** adds the file or the address. */
+** adds the name of the file, or the peer's address, to that message. */
 
 #ifndef RAFT_UV_TLS_CERTIFICATE_H
 #define RAFT_UV_TLS_CERTIFICATE_H

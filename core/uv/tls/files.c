@@ -35,7 +35,8 @@ int tls_files_blame (const struct tls_files *files, enum tls_file file,
   return blame_path (files->paths[file] + files->given, why);
 }
 
-/* Returns how many names match, and copies the first in alphabetical order. */
+/* Returns how many file names in 'folder' match 'pattern', and copies the
+** alphabetically first of them to 'name'. */
 static unsigned match (DIR *folder, const char *pattern,
                        char name[NAME_MAX + 1]) {
   const struct dirent *entry;
@@ -73,7 +74,8 @@ static int choose_certificate (DIR *folder, raft_id member,
                     "see luaraft cert --help", pattern);
 }
 
-/* The folder is the first 'size' bytes of 'path'. */
+/* Builds the absolute path of each file. The first 'size' bytes of 'path' name
+** the folder that contains the files. */
 static int set_paths (struct tls_files *files, const char *path, size_t size,
                       const char *certificate, struct raft_detail *why) {
   const char *names[] = { "ca.crt", certificate, certificate, "revoked.crl" };

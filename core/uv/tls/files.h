@@ -33,9 +33,10 @@ struct tls_files {
 
 RAFT_HIDDEN_BEGIN
 
-/* 'path' is a folder, or a certificate in it. A client passes 0 as 'member'. It
-** uses the folder's client certificate if there is exactly one, and otherwise
-** falls back to tls.crt and then to a member's certificate.
+/* Finds the certificate files of 'member', or of a client if 'member' is 0.
+** 'path' is a folder, or a certificate in it. Given a folder, a client uses the
+** client certificate there, and fails if there are several. If there is none,
+** it falls back to tls.crt and then to a member's certificate.
 ** Errors: RAFT_EDENIED. */
 int tls_files_find (struct tls_files *files, const char *path, raft_id member,
                     struct raft_detail *why);

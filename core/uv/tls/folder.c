@@ -208,7 +208,8 @@ static int check_lists (const struct credentials *set,
   return RAFT_OK;
 }
 
-/* If the file disappears, the lists that were read stay in force. */
+/* Reads the revocation lists. If their file has disappeared, the lists that
+** were read earlier stay in force. */
 static int load_lists (struct tls_folder *folder, struct raft_detail *why) {
   STACK_OF (X509_CRL) *lists = NULL;
   BIO *in;

@@ -20,7 +20,8 @@ struct stack_st_X509; /* STACK_OF (X509) */
 struct tls_facts {
   struct tls_identity identity;
   uint64_t expires;
-  uint64_t authority_expires; /* earliest expiry of its authorities */
+  /* earliest expiry among the issuers in its chain */
+  uint64_t authority_expires;
 };
 
 RAFT_HIDDEN_BEGIN

@@ -7,8 +7,9 @@
 **   urn:luaraft:CLUSTER:member:ID
 **   urn:luaraft:CLUSTER:ROLE:NAME
 **
-** CLUSTER and NAME are percent-encoded. The subject is not used, because an
-** existing PKI may have issued any subject for another purpose. */
+** CLUSTER and NAME are percent-encoded. The certificate's subject is ignored,
+** because an existing PKI may already have issued a certificate with a matching
+** subject for another purpose. */
 
 #ifndef RAFT_UV_TLS_IDENTITY_H
 #define RAFT_UV_TLS_IDENTITY_H
@@ -21,7 +22,7 @@
 
 struct tls_identity {
   char cluster[WIRE_NAME_MAX];
-  struct raft_client client; /* the name of a member is its id */
+  struct raft_client client; /* role and name; a member's name is its id */
   raft_id member;            /* 0: a client */
 };
 
@@ -38,7 +39,8 @@ bool tls_identity_parse (const char *uri, size_t size,
 void tls_identity_format (const struct tls_identity *identity,
                           char uri[TLS_URI_MAX]);
 
-/* Checks that an identity is 'member'. Errors: RAFT_EDENIED. */
+/* Checks that the identity names the member with the id 'member'.
+** Errors: RAFT_EDENIED. */
 int tls_identity_check_member (const struct tls_identity *identity,
                                raft_id member, struct raft_detail *why);
 

@@ -41,7 +41,8 @@ struct tls_session {
 
 /* ---- the peer's certificate --------------------------------------------- */
 
-/* Returns X509_V_OK, or the error that selects the alert for the peer. */
+/* Checks the peer's certificate. Returns X509_V_OK, or an X509 error from which
+** OpenSSL chooses the TLS alert that it sends to the peer. */
 static int check_peer (struct tls_session *session, X509_STORE_CTX *store) {
   const char *cluster = tls_folder_facts (session->folder)->identity.cluster;
   struct raft_detail *why = &session->problem;
@@ -95,7 +96,8 @@ int tls_session_check (const struct tls_session *session,
 
 /* ---- errors ------------------------------------------------------------- */
 
-/* Returns what an alert says about our certificate, or NULL. */
+/* If 'error' is a TLS alert by which the peer refused our certificate, returns
+** the reason as text. Otherwise returns NULL. */
 static const char *complaint_of (unsigned long error) {
   switch (ERR_GET_LIB (error) == ERR_LIB_SSL ? ERR_GET_REASON (error) : 0) {
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
@@ -118,7 +120,7 @@ static void fail_session (struct tls_session *session) {
   const char *complaint = complaint_of (ERR_peek_error ());
   ERR_clear_error ();
   if (session->state == TLS_STATE_DENIED) {
-    return; /* tls_session_verify has a more exact reason */
+    return; /* keep the more exact reason from tls_session_verify */
   }
   if (complaint != NULL && !session->has_read) {
     session->state = TLS_STATE_DENIED;

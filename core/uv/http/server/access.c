@@ -76,7 +76,8 @@ static bool is_token (const char token[REAL_HTTP_TOKEN_MAX], const char *text) {
   return difference == 0;
 }
 
-/* Programs send the token as a bearer token, browsers as a password. */
+/* Returns whether the request carries the configured token. Programs send it as
+** a bearer token, and browsers as the password of Basic authentication. */
 static bool has_token (const struct http_connection *connection) {
   const char *token = connection->daemon->context->options->http.token;
   const char *value = MHD_lookup_connection_value (

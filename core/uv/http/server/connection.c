@@ -11,9 +11,11 @@
 ** refused request is read and dropped, up to the time limit for a request (RFC
 ** 9112, 9.6).
 **
-** Suspending and resuming a connection costs three system calls, while the
-** request itself costs only two. A POST is therefore not suspended at first.
-** Instead, libmicrohttpd polls for the response in each MHD_run. */
+** A connection that waits for the member's response can be suspended in
+** libmicrohttpd. But suspending and resuming costs three system calls, while
+** the request itself costs only two. So for the first POLLED_MS, a POST request
+** is "polled" instead, which means that each MHD_run checks whether its
+** response is ready. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,7 +25,8 @@
 #include "uv/http/server/inside.h"
 
 #define POLLED_MS 20
-/* Maximum number of polled connections. Each MHD_run visits all of them. */
+/* Maximum number of connections that are polled instead of suspended. The
+** number is limited because each MHD_run visits all of them. */
 #define POLLED_MOST 256
 
 static bool is_waiting_phase (enum http_phase phase) {
@@ -136,7 +139,8 @@ static void drop_bytes (uv_poll_t *poll, int status, int events) {
   }
 }
 
-/* Called just before libmicrohttpd closes the connection's descriptor. */
+/* Keeps the socket open to discard the rest of a refused request. The
+** descriptor is duplicated, because libmicrohttpd is about to close its own. */
 static bool start_lingering (struct http_connection *connection) {
   int copy = fcntl (connection->descriptor, F_DUPFD_CLOEXEC, 0);
   if (copy < 0) {
@@ -154,7 +158,8 @@ static bool start_lingering (struct http_connection *connection) {
   return true;
 }
 
-/* Makes libmicrohttpd read an end of file on the connection. */
+/* Shuts the socket down, so that libmicrohttpd reads an end of file and closes
+** the connection. */
 static void cut_connection (struct http_connection *connection) {
   (void)shutdown (connection->descriptor, SHUT_RDWR);
   http_connection_become (connection, HTTP_CUT);

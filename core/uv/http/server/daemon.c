@@ -173,8 +173,9 @@ static bool start_library (struct http_daemon *daemon) {
     /* the member enforces its own limit on connections */
     MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
     MHD_OPTION_CONNECTION_MEMORY_LIMIT, HTTP_CONNECTION_MEMORY,
-    /* Off before libmicrohttpd 1.0, where it only adds two checks that we make
-    ** ourselves and report in JSON. */
+    /* Strict parsing is turned on only from libmicrohttpd 1.0. In older
+    ** versions it adds just two checks, which we make ourselves so that the
+    ** errors are reported in JSON. */
     MHD_OPTION_STRICT_FOR_CLIENT, MHD_VERSION >= 0x01000000,
     MHD_OPTION_NOTIFY_CONNECTION, http_connection_notify, daemon,
     MHD_OPTION_URI_LOG_CALLBACK, http_request_begin, daemon,

@@ -2,7 +2,8 @@
 **
 ** headers.c - finds the headers of a request, and checks their form and size.
 **
-** Rule: a request is refused if a proxy and the library might read its headers
+** Rule: a request is refused if a proxy and libmicrohttpd might read its
+** headers
 **       differently (RFC 9112, 5 and 6.1). */
 
 #include <strings.h>
@@ -60,12 +61,13 @@ static enum MHD_Result survey_item (void *argument, enum MHD_ValueKind kind,
   size_t size = strlen (name);
   survey->bytes += ITEM_BYTES;
   if (kind == MHD_HEADER_KIND) {
-    /* Before version 1.0, libmicrohttpd appends a continuation line to a copy
-    ** of the header name. We detect this by the copy's address, which is higher
-    ** than the value's. */
+    /* Headers that continue on a second line are refused. Before version 1.0,
+    ** libmicrohttpd appends the second line to a copy of the header's name.
+    ** That copy lies after the value in memory, which is what 'name > value'
+    ** detects. */
     survey->has_bad_name |= size == 0 || !http_is_printable (name, size)
                             || (MHD_VERSION < 0x01000000 && name > value);
-    /* The library copies the cookies to split them. */
+    /* Cookies count twice, because libmicrohttpd parses a copy of them. */
     survey->bytes += strcasecmp (name, "Cookie") == 0 ? strlen (value) : 0;
     keep_header (survey, name, size, value);
   }

@@ -35,8 +35,8 @@ enum http_phase {
 
 enum http_wait { HTTP_NOT_WAITING, HTTP_POLLED, HTTP_SUSPENDED };
 
-/* Which clients may use a route without having the required role: none, clients
-** that send the token, or all clients. */
+/* Which clients may use a route even if they have no client certificate: none,
+** clients that send the token, or all clients. */
 enum http_guests { HTTP_NO_GUESTS, HTTP_TOKEN_GUESTS, HTTP_ALL_GUESTS };
 
 struct http_connection;
@@ -51,7 +51,7 @@ struct http_route {
   void (*start) (struct http_connection *connection);
   void (*on_result) (struct http_connection *connection,
                      struct wire_view result);
-  const char *page; /* for real_pages.render */
+  const char *page; /* the page name that is passed to real_pages.render */
   const char *type; /* Content-Type after a success; NULL: JSON */
 };
 
@@ -97,15 +97,15 @@ struct http_connection {
   enum http_phase phase;
   enum http_wait wait;
   uint64_t suspend_ms;  /* when to stop polling and suspend the connection */
-  uint64_t deadline_ms; /* end of the phase, in the loop's time */
-  /* the value of daemon->run when this connection was counted in
-  ** daemon->advanced */
+  uint64_t deadline_ms; /* when the phase times out, in uv_now time */
+  /* The value of daemon->run when this connection last made progress. It keeps
+  ** the connection from being counted twice in daemon->advanced. */
   uint64_t advanced_in;
   bool is_read;         /* the last request was read to its end */
   /* The socket was checked for end of file. An idle connection needs this check
   ** only once. */
   bool is_probed;
-  uint32_t call;        /* the id of its latest call */
+  uint32_t call;        /* id of the latest RPC request to the member */
   struct http_request request;
   uv_poll_t lingering;
   void *runtime_data;   /* list link for the worker that renders pages */
@@ -137,7 +137,8 @@ RAFT_HIDDEN_BEGIN
 
 /* ---- connection.c ------------------------------------------------------- */
 void http_connection_open (struct http_daemon *daemon, struct http_link *link);
-/* The member has closed its side of the link. */
+/* Handles HTTP_GONE, which reports that the member's thread has closed the
+** connection. */
 void http_connection_on_gone (struct http_daemon *daemon,
                               struct http_link *link);
 void http_connection_notify (void *daemon, struct MHD_Connection *library,
@@ -155,7 +156,7 @@ void http_connection_set_advanced (struct http_connection *connection,
 bool http_connection_can_poll (const struct http_connection *connection);
 /* Called when libmicrohttpd polls for a response that is not ready yet. */
 void http_connection_on_poll (struct http_connection *connection);
-/* Ends the phases whose deadline has passed. */
+/* Times out the connections that have been in their current phase too long. */
 void http_connections_sweep (struct http_daemon *daemon);
 /* Responds to all waiting requests, and closes the connections that are only
 ** discarding the rest of a refused request. */
@@ -176,13 +177,13 @@ void http_request_reset (struct http_connection *connection);
 void http_buffer_clear (struct raft_buffer *buffer);
 
 /* ---- headers.c, access.c, parameters.c: false means refused ------------- */
-/* Sets request.headers. */
+/* Validates the headers and stores the known ones in request.headers. */
 bool http_read_headers (struct http_connection *connection,
                         const char *version);
 bool http_check_site (struct http_connection *connection);
-/* Sets request.access. */
+/* Checks that the client may use the route, and sets request.access. */
 bool http_check_client (struct http_connection *connection);
-/* Sets request.parameters. */
+/* Parses the parameters of the URL into request.parameters. */
 bool http_read_parameters (struct http_connection *connection);
 
 /* ---- calls.c, health.c, daemon.c ---------------------------------------- */
@@ -196,7 +197,8 @@ void http_call_on_answer (struct http_connection *connection,
                           const struct http_message *answer);
 void http_health_on_result (struct http_connection *connection,
                             struct wire_view result);
-/* Responds with the page of the route. */
+/* Renders the route's page from the member's 'status' on the rendering thread,
+** and then sends it as the response. */
 void http_render (struct http_connection *connection, struct wire_view status);
 
 /* ---- response.c --------------------------------------------------------- */

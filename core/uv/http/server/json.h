@@ -19,7 +19,8 @@ int http_json_read (struct wire_view text, struct raft_buffer *out,
 
 /* The following functions append text to 'out' and return false on failure. */
 bool http_json_write (struct raft_buffer *out, struct wire_view value);
-/* Always writes a string. If the text is not UTF-8, it is read as Latin-1. */
+/* Writes 'text' as a JSON string, never as {"$bytes":…}. Text that is not valid
+** UTF-8 is treated as Latin-1. */
 bool http_json_write_text (struct raft_buffer *out, struct wire_view text);
 bool http_put (struct raft_buffer *out, const char *text);
 

@@ -21,8 +21,9 @@ void http_buffer_clear (struct raft_buffer *buffer) {
   buffer->size = 0;
 }
 
-/* The limit leaves room for the largest command even when it is written as
-** {"$bytes":"…"}, which takes two hex digits per byte. */
+/* Returns the maximum size of the request body. It leaves room for the largest
+** command even when it is written as {"$bytes":"…"}, which takes two hex digits
+** per byte. */
 static size_t body_limit (const struct http_connection *connection) {
   return connection->request.route->is_post
            ? 2 * connection->daemon->context->options->limits.entry_bytes : 0;
@@ -63,8 +64,8 @@ static bool check_content (struct http_connection *connection) {
   const char *coding = connection->request.headers.encoding;
   const char *length = connection->request.headers.length;
   uint64_t size = 0;
-  /* A form or script of another site cannot send this Content-Type without a
-  ** CORS preflight. */
+  /* Requiring JSON prevents cross-site request forgery, because a page from
+  ** another site cannot send this Content-Type without a CORS preflight. */
   if (connection->request.route->is_post && !http_is_json_type (type)) {
     return http_refuse (connection, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE,
                         RAFT_EMALFORMED, "expected Content-Type: "
@@ -154,9 +155,10 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     }
     *size = 0;
   } else if (connection->phase == HTTP_BODY) {
-    /* The connection must not be suspended in the first callback after the
-    ** body. libmicrohttpd would read from the socket again on resuming, and
-    ** would drop the response if the client has shut down its sending side. */
+    /* If starting the request would suspend the connection, the start is put
+    ** off until the second callback after the body. Otherwise libmicrohttpd
+    ** would read from the socket again on resuming, and would drop the response
+    ** if the client has shut down its sending side. */
     if (connection->is_read || http_connection_can_poll (connection)) {
       request->route->start (connection);
     }

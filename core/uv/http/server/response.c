@@ -19,7 +19,8 @@
   " connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none';"  \
   " frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-/* Rule: 503 means that nothing was done, so clients may repeat any request. */
+/* Maps an error code to an HTTP status. 503 is used only if the request had no
+** effect, so a client may always retry after it. */
 static unsigned status_of_error (int error) {
   switch (error) {
     case RAFT_EINVALID:
@@ -105,7 +106,8 @@ static void send_error (struct http_connection *connection, unsigned status,
                         struct wire_rpc rpc) {
   if (is_health (&connection->request)) {
     status = MHD_HTTP_SERVICE_UNAVAILABLE;
-    rpc.detail.size = 0; /* the detail may reveal addresses */
+    /* /health is public, so details such as addresses are left out. */
+    rpc.detail.size = 0;
   }
   write_error (&connection->request.bytes, &rpc);
   send_bytes (connection, status != 0 ? status : status_of_error (rpc.error),
@@ -125,9 +127,11 @@ bool http_refuse (struct http_connection *connection, unsigned status,
   return false;
 }
 
-/* Writes the URL that redirects this request to the leader. A request that
-** arrived on the HTTP-only port is redirected to the same port number on the
-** leader's host, unless the leader runs on this host. */
+/* Writes the URL that redirects this request to the leader. The leader's
+** HTTP-only port is not known, so a request that arrived on our HTTP-only port
+** is sent to the same port number on the leader's host. If the leader runs on
+** this host, or the request arrived on our main port, the leader's main port is
+** used. */
 static bool find_location (const struct http_connection *connection,
                            struct wire_view detail, char *url, size_t size) {
   const struct http_context *context = connection->daemon->context;
