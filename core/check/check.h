@@ -3,12 +3,13 @@
 ** check.h - decides whether a concurrent history is linearizable.
 **
 ** The search looks for an order of the operations that explains all results,
-** with each operation between its call and its return. The actions below are
-** the building blocks of models; lua/raft/check/models.lua translates
-** operations of a history into them.
+** with each operation between its call and its return. A model, such as a
+** register or a queue, is expressed with the actions of enum check_action.
+** lua/raft/check/models.lua translates each operation of a history into such an
+** action.
 **
-** Every verdict except CHECK_UNKNOWN is proven. Running out of memory or
-** reaching a limit always gives CHECK_UNKNOWN.
+** The verdicts CHECK_LINEARIZABLE and CHECK_NOT are certain, never a guess.
+** Running out of memory or reaching a limit always gives CHECK_UNKNOWN.
 **
 ** Sources: Wing & Gong 1993; Lowe 2017, "Testing for linearizability". */
 
@@ -20,19 +21,20 @@
 
 #define CHECK_NONE UINT32_MAX /* no operation, no state, or no return */
 
-/* How an operation changes the state of its component. States, 'first' and
-** 'second' are byte strings. The first three actions never change a state; the
-** search depends on that. */
+/* How an operation changes the state of the object (component) that it acts on.
+** A state is a byte string, and so are the operation's arguments 'first' and
+** 'second'. The search relies on the read-only actions being the first three in
+** this list. */
 enum check_action {
   CHECK_READ,     /* requires that the state is 'first' */
   CHECK_DIFFERS,  /* requires that the state is not 'first' */
-  CHECK_OBSERVE,  /* the caller's model decides whether it is possible */
+  CHECK_OBSERVE,  /* read-only; the caller's model accepts or rejects it */
   CHECK_WRITE,    /* sets the state to 'first' */
   CHECK_SWAP,     /* requires the state 'first', and sets it to 'second' */
   CHECK_APPEND,   /* appends 'first' to the state */
   /* adds 'first' to the state; both are little-endian numbers of 8 bytes */
   CHECK_ADD,
-  /* adds the element 'first' to a sorted set of elements of 4 bytes */
+  /* adds 'first' to the state, which is a sorted set of 4-byte elements */
   CHECK_INSERT,
   CHECK_TAKE, /* requires that the state begins with 'first', and removes it */
   /* requires a state of at least 4 bytes, and removes the first 4 */
@@ -43,7 +45,7 @@ enum check_action {
 
 enum check_verdict {
   CHECK_RUNNING, /* the budget is used up: call check_run again */
-  CHECK_ASKING,  /* the caller must answer check_question first */
+  CHECK_ASKING,  /* the caller must call check_question and check_answer */
   CHECK_LINEARIZABLE,
   CHECK_NOT,
   CHECK_UNKNOWN /* a limit was reached, or memory ran out */
@@ -57,18 +59,19 @@ struct check_operation {
   /* The first argument, as a number returned by check_bytes. For CHECK_OBSERVE
   ** and CHECK_STEP the caller may use any number. */
   uint32_t first;
-  /* The second argument, in the same form as 'first'. The model must give equal
-  ** answers for equal operations. */
+  /* The second argument, in the same form as 'first'. Operations whose four
+  ** fields are equal are treated as interchangeable, so the caller's model must
+  ** give the same answers for them. */
   uint32_t second;
 };
 
 struct check_limits {
-  uint64_t states; /* maximum number of configurations to visit */
+  uint64_t states; /* maximum number of search nodes (memo.h) to visit */
   uint64_t bytes;  /* maximum memory for the whole search */
 };
 
 struct check_counts {
-  uint64_t states;     /* configurations visited */
+  uint64_t states;     /* number of search nodes visited */
   uint64_t peak_bytes; /* largest amount of memory used */
   /* True if CHECK_UNKNOWN was caused by lack of memory rather than by the limit
   ** on states. */
@@ -101,9 +104,9 @@ int check_add (struct check *check, const struct check_operation *operation);
 ** RAFT_EINVALID for a second call or return, or a return without call. */
 int check_call (struct check *check, uint32_t operation);
 int check_return (struct check *check, uint32_t operation);
-/* To be called after the last event. 'initial' is the first state of every
-** component: a number returned by check_bytes, or a state number of the
-** caller's model. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Prepares the search, once all events have been added. 'initial' is the first
+** state of every component: a number returned by check_bytes, or a state number
+** of the caller's model. Returns RAFT_OK or RAFT_ENOMEM. */
 int check_begin (struct check *check, uint32_t initial);
 
 /* Disables the pruning of branches in which a later read cannot succeed. The
@@ -112,13 +115,15 @@ int check_begin (struct check *check, uint32_t initial);
 ** before check_begin. */
 void check_be_exact (struct check *check);
 
-/* Continues the search for at most 'budget' configurations. */
+/* Continues the search until it has a verdict or has visited 'budget' more
+** search nodes. */
 enum check_verdict check_run (struct check *check, uint64_t budget);
 
-/* After CHECK_ASKING: check_question sets the state and the operation for which
-** the search needs the next state. The caller passes the next state to
-** check_answer, or CHECK_NONE if the operation is impossible. The search never
-** asks twice for the same pair. check_answer returns RAFT_OK or RAFT_ENOMEM. */
+/* When check_run returns CHECK_ASKING, the search needs the caller's model to
+** apply an operation to a state. check_question tells which state and which
+** operation. The caller passes the resulting state to check_answer, or
+** CHECK_NONE if the operation is impossible in that state. The search never
+** asks the same question twice. check_answer returns RAFT_OK or RAFT_ENOMEM. */
 void check_question (const struct check *check, uint32_t *state,
                      uint32_t *operation);
 int check_answer (struct check *check, uint32_t next);

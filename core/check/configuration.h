@@ -2,8 +2,8 @@
 **
 ** configuration.h - the configuration that a search is working on.
 **
-** These functions access the fields of a configuration, whose layout is
-** described in memo.h.
+** A configuration is a node of the linearizability search, and is unrelated to
+** Raft membership. memo.h describes its fields.
 **
 ** Observations are operations that change no state. They take effect as soon as
 ** they are possible, without any search. This is safe because an order that
@@ -48,7 +48,8 @@ uint32_t configuration_state (const struct configuration *configuration,
 void configuration_set_state (struct configuration *configuration,
                               uint32_t component, uint32_t state);
 
-/* Returns whether a pending operation has already taken effect. */
+/* Returns whether an operation that has been called, but has not returned yet,
+** has already taken effect in this configuration. */
 bool configuration_has (const struct configuration *configuration,
                         uint32_t operation);
 

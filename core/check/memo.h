@@ -11,8 +11,8 @@
 ** A place is the bit that says whether a pending operation has taken effect.
 ** Open places belong to operations that never return. Such an operation can
 ** take effect, but does not have to. Suppose that configurations A and B differ
-** only in that B has applied more of these operations. Then every step from B
-** is also possible from A, so B is skipped if A was visited.
+** only in that B has used up additional operations of this kind. Then every
+** step from B is also possible from A, so B is skipped if A was visited.
 **
 ** Each configuration is stored once, with a pointer to its predecessor. The
 ** search can therefore backtrack, and can list its steps at the end. */
@@ -49,9 +49,9 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
 void memo_free (struct memo *memo);
 
-/* Stores a configuration. Sets *entry to NULL if the search can skip it, which
-** is the case if a visited configuration allows all the same steps. Returns
-** RAFT_OK or RAFT_ENOMEM. */
+/* Records a configuration as visited, and sets *entry to the stored copy. If a
+** configuration that was visited earlier allows all the same steps, stores
+** nothing and sets *entry to NULL. Returns RAFT_OK or RAFT_ENOMEM. */
 int memo_add (struct memo *memo, const uint64_t *words,
               const struct memo_entry *parent, uint32_t operation,
               struct memo_entry **entry);

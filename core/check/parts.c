@@ -64,8 +64,8 @@ static struct parts_range *range_of (const struct check_parts *parts,
   return &parts->ranges[parts->is_united ? 0 : parts->operations[index].part];
 }
 
-/* Counts the operations and events of each part to find where its ranges start.
-** The ranges are left empty. */
+/* Computes where each part starts in the arrays 'members' and 'events'. The
+** counts are reset to 0, because the caller uses them to fill the arrays. */
 static void lay_out (struct check_parts *parts) {
   uint32_t members = 0, events = 0;
   size_t i;
@@ -126,8 +126,8 @@ const struct parts_operation *parts_get (const struct check_parts *parts,
                                            + position]];
 }
 
-/* Copies a value into the search, and sets *number to the value's number in the
-** search. */
+/* *number identifies a value in parts->values. Copies that value into the
+** search, and replaces *number with the number that the search assigns. */
 static int copy_value (const struct check_parts *parts, struct check *check,
                        uint32_t *number) {
   const struct raft_pool_entry *entry;

@@ -56,7 +56,8 @@ struct check_parts {
 
 RAFT_HIDDEN_BEGIN
 
-/* 'memory' must be an arena, which frees everything at once. */
+/* 'memory' must be an arena, because there is no function that frees the
+** parts. */
 void parts_init (struct check_parts *parts, struct raft_memory *memory);
 
 /* Adds an operation to the part with this key. Its 'first' and 'second' are
@@ -66,13 +67,15 @@ void parts_init (struct check_parts *parts, struct raft_memory *memory);
 int parts_add (struct check_parts *parts, const void *key, size_t key_size,
                const struct parts_operation *operation);
 
-/* Adds the next event of the history. Operations that were not added are
-** ignored. Errors: RAFT_ENOMEM. */
+/* Adds the call or return of the operation 'number' as the next event. The
+** event is ignored if that operation was not passed to parts_add. Errors:
+** RAFT_ENOMEM. */
 int parts_add_event (struct check_parts *parts, uint32_t number,
                      bool is_return);
 
-/* To be called after the last event. 'unite' merges all parts into one, in
-** which each key is a component. Errors: RAFT_ENOMEM. */
+/* Groups the operations and events by part, once all events have been added. If
+** 'unite' is true, all keys form a single part and are checked in one search.
+** Errors: RAFT_ENOMEM. */
 int parts_finish (struct check_parts *parts, bool unite);
 
 /* Adds the operations and events of a part to a search.

@@ -152,8 +152,8 @@ static bool is_viewer (enum check_action action) {
          || action == CHECK_SWAP;
 }
 
-/* Counts the operations of each list in its *_end field, then turns the counts
-** into empty ranges. */
+/* Assigns each list its range of plan->lists. The *_end fields first serve as
+** counters, and are then reset to the start of their lists for fill_lists. */
 static void divide_lists (struct plan *plan) {
   uint32_t at = 0;
   uint32_t i;
@@ -182,7 +182,7 @@ static void divide_lists (struct plan *plan) {
   raft_assert (at <= plan->list_size);
 }
 
-/* Updates which kinds of actions a component has. */
+/* Updates component->kind (see plan.h) to account for one more action. */
 static void update_kind (struct plan_component *component,
                          enum check_action action) {
   if (is_viewer (action) || action == CHECK_WRITE

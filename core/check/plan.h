@@ -25,14 +25,14 @@ struct plan_operation {
   uint32_t call;   /* index of the call event */
   uint32_t end;    /* index of its return; CHECK_NONE: it never returns */
   uint32_t place;  /* its bit in a configuration while it is pending */
-  uint32_t class;  /* equal operations have equal classes */
-  /* the equal operation that returns before this one */
+  uint32_t class;  /* a number shared by all operations with equal 'what' */
+  /* the previous operation of the same class, in the order of returns */
   uint32_t previous_equal;
-  /* The next two fields are list positions at the time when this operation
-  ** returns. */
-  /* first operation in the component's list 'closed' that has not returned */
+  /* The next two fields are indexes into plan.lists. They let the search skip
+  ** the operations that return before this operation does. */
+  /* where to start in the component's list 'closed' */
   uint32_t oldest;
-  /* first operation in the component's list 'reads' that has not returned */
+  /* where to start in the component's list 'reads' */
   uint32_t reads;
 };
 
@@ -54,7 +54,8 @@ struct plan_component {
   ** occurs as well, and CHECK_STEP in all other cases. */
   enum check_action kind;
   /* CHECK_INSERT or CHECK_ADD if all changes of the state use that action, so
-  ** that their order does not matter. Otherwise CHECK_STEP. */
+  ** that their order does not matter. CHECK_ACTIONS if no operation changes the
+  ** state, and CHECK_STEP in all other cases. */
   enum check_action change;
 };
 
@@ -81,7 +82,8 @@ void plan_free (struct plan *plan);
 int plan_add (struct plan *plan, const struct check_operation *operation);
 int plan_call (struct plan *plan, uint32_t operation);
 int plan_return (struct plan *plan, uint32_t operation);
-/* To be called after the last event. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Computes the plan, once all events have been added. Returns RAFT_OK or
+** RAFT_ENOMEM. */
 int plan_finish (struct plan *plan);
 
 static inline bool plan_is_observation (enum check_action action) {

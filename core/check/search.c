@@ -3,9 +3,10 @@
 ** search.c - the search for an order that explains a history.
 **
 ** A depth-first search over configurations, with a stack of its own, because
-** recursion would overflow the C stack on long histories. Each configuration
-** waits for the return of an operation. The next step applies either this
-** waiting operation or another pending operation.
+** recursion would overflow the C stack on long histories. In each
+** configuration, the next event is the return of an operation that has not
+** taken effect yet, called the waiting operation. A step of the search applies
+** either the waiting operation or another pending operation.
 **
 ** These rules keep the search small without missing an order:
 ** (1) Operations take effect only when a return event requires it (Lowe's
@@ -13,8 +14,8 @@
 **     configuration.
 ** (2) Only operations on the component of the waiting operation are tried.
 **     Others do not affect it, and are tried when their own return is next.
-** (3) A change that commutes with all others takes effect first, unless an
-**     observation is pending.
+** (3) If all changes of a component commute and no read-only operation is
+**     pending, only the waiting operation is tried.
 ** (4) Observations take effect at once (configuration.h), equal operations are
 **     tried once (plan.h), and a configuration is skipped if a visited
 **     configuration allows all the same steps (memo.h).
@@ -136,8 +137,8 @@ int check_begin (struct check *check, uint32_t initial) {
 
 /* ---- selecting the next operation -------------------------------------- */
 
-/* If several equal operations are pending, only the operation that returns
-** first is tried. */
+/* Returns whether an equal operation is pending that returns earlier and has
+** not taken effect. The search then tries only that other operation. */
 static bool waits_for_equal (const struct check *check,
                              const struct plan_operation *operation) {
   uint32_t event = configuration_event (&check->now);
@@ -180,9 +181,9 @@ static uint32_t next_in (const struct check *check, struct frame *frame,
   return CHECK_NONE;
 }
 
-/* Returns whether the waiting operation can be applied first without missing a
-** valid order. This is the case if all changes commute and no observation is
-** pending. */
+/* Returns whether it is enough to try only 'waiting', the operation that
+** returns next. This is the case if all changes of its component commute and no
+** read-only operation still has to take effect. */
 static bool comes_first (const struct check *check,
                          const struct plan_operation *waiting) {
   const struct plan *plan = &check->plan;
@@ -249,7 +250,8 @@ static enum check_verdict out_of_memory (struct check *check) {
   return CHECK_UNKNOWN;
 }
 
-/* Stores the configuration in check->now, and continues from it. */
+/* Records the configuration in check->now as visited, and pushes it onto the
+** search stack unless it was visited before. */
 static enum check_verdict enter (struct check *check,
                                  const struct memo_entry *parent,
                                  uint32_t operation) {
@@ -392,8 +394,8 @@ void check_get_counts (const struct check *check,
   counts->no_memory = check->no_memory;
 }
 
-/* Repeats the step to a configuration, and writes its operations to
-** 'order'. */
+/* Repeats one step of the search. Appends 'operation' to 'order', followed by
+** the read-only operations that take effect in the same step. */
 static void replay_step (struct check *check, const struct memo_entry *from,
                          uint32_t operation, uint32_t *order, uint32_t *count) {
   uint32_t changed = CHECK_NONE;
@@ -412,8 +414,9 @@ static void replay_step (struct check *check, const struct memo_entry *from,
   raft_assert (verdict == CHECK_RUNNING);
 }
 
-/* Collects the configurations that lead to the furthest one. The search stack
-** is reused to hold them, because the search has ended. */
+/* Collects the path from the initial configuration to check->furthest. The path
+** is stored in the search stack, which is free now that the search has
+** ended. */
 static int collect_path (struct check *check, size_t *length) {
   const struct memo_entry *entry;
   size_t count = 0;
@@ -433,7 +436,8 @@ static int collect_path (struct check *check, size_t *length) {
   return RAFT_OK;
 }
 
-/* Computes the states again, because the search may have merged some. */
+/* Computes the state after each operation in 'order'. The states stored during
+** the search cannot be used, because some were replaced by STATES_MERGED. */
 static int replay_states (struct check *check, const uint32_t *order,
                           uint32_t count, uint32_t *states) {
   uint32_t i;

@@ -7,8 +7,9 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-/* Maximum number of operations to examine. If there are more, the next read is
-** assumed to be still possible. */
+/* Maximum number of operations to examine when looking for a write that could
+** explain the next read. If there are more, such a write is assumed to
+** exist. */
 #define LOOK_AHEAD 256
 
 /* ---- states that no later operation can distinguish -------------------- */
@@ -19,8 +20,9 @@ static uint32_t until_of (const struct plan_operation *viewer) {
   return viewer->end == CHECK_NONE ? CHECK_NONE : viewer->end + 1;
 }
 
-/* Returns a class number that no operation uses. Under this class, the
-** transition table caches the event until which each state can be observed. */
+/* The transition table also serves as the cache of seen_until. Returns the
+** class number under which a component's results are cached. No operation has
+** this class. */
 static uint32_t until_class (const struct plan *plan, uint32_t component) {
   return plan->class_count + component;
 }

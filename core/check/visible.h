@@ -2,13 +2,14 @@
 **
 ** visible.h - prunes the search based on what later operations can observe.
 **
-** This shortens the search on components whose actions are all known (see
-** 'kind' in plan.h).
+** Pruning works only for components whose 'kind' (plan.h) is not CHECK_STEP,
+** such as registers, sets and strings that are appended to.
 **
-** A write hides everything before it. If many concurrent appends precede a
-** write, each order of the appends gives a different state, but no read can
-** tell these states apart. All states that no later operation can distinguish
-** are replaced by one, STATES_MERGED. */
+** A write replaces the state, and so hides the effect of all earlier
+** operations. If many concurrent appends precede a write, each order of the
+** appends gives a different state, but no read can tell these states apart. All
+** states that no later operation can distinguish are replaced by one,
+** STATES_MERGED. */
 
 #ifndef RAFT_CHECK_VISIBLE_H
 #define RAFT_CHECK_VISIBLE_H

@@ -17,7 +17,8 @@ static raft_time now (struct port_clock *port) {
          + passed * (raft_time)(MILLION + clock->ppm) / MILLION;
 }
 
-/* Times before 1970 become 1970. */
+/* Returns the shifted wall clock, or 0 if the shift leads to a time before
+** 1970. */
 static raft_time wall (struct port_clock *port) {
   const struct fault_clock *clock = of_port (port);
   raft_time true_wall = clock->below->wall (clock->below);

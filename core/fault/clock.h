@@ -17,7 +17,7 @@ struct fault_clock {
   struct port_clock port; /* must be the first field */
   struct port_clock *below;
   int64_t wall_us;        /* added to the wall clock */
-  int64_t ppm; /* drift of the monotonic clock; positive: too fast */
+  int64_t ppm; /* drift in parts per million; positive: too fast */
   raft_time since;        /* time of the wrapped clock when 'ppm' was set */
   raft_time ours;         /* time of this clock when 'ppm' was set */
 };

@@ -26,7 +26,8 @@ struct fault_task {
   struct fault_task *newer;
   struct fault_disk *fault;
   struct fs_request *above;
-  /* The injected error; RAFT_OK: use the result of the wrapped port. */
+  /* The error to inject, or RAFT_OK to report the result of the wrapped
+  ** port. */
   int status;
   struct raft_buffer nothing;
 };
@@ -94,7 +95,8 @@ static uint64_t end_of (const struct fs_request *request) {
   return end;
 }
 
-/* Subtracts the growth of a file from the free space. */
+/* Subtracts the growth of a file from the simulated free space. Returns
+** RAFT_EDISK_FULL if there is not enough. */
 static int grow (struct fault_disk *fault, const struct fs_request *request,
                  uint64_t end) {
   struct fault_file *file = find (fault, request->file);

@@ -43,8 +43,8 @@ struct fault_call {
   int status;
   bool is_last;
   struct held_file *file;      /* for OPEN, CREATE and RENAME */
-  /* Data to write, or to copy into the result of a read. The call owns this
-  ** list. */
+  /* The data of a write, or for a read, the unsynced writes that are laid over
+  ** its result. The call owns this list. */
   struct held_write *writes;
   size_t start;                /* size of the result buffer before a read */
   char name[HELD_NAME_BYTES];       /* file name in the wrapped port */
@@ -236,8 +236,8 @@ static void do_write (struct fault_fs *fault, struct fs_request *above) {
   send (call);
 }
 
-/* Copies the held writes now, because a sync may remove them before the read
-** completes. */
+/* A read must see the unsynced writes. They are copied now, because a sync may
+** remove them from memory before the read completes. */
 static void do_read (struct fault_fs *fault, struct fs_request *above) {
   const struct held_file *file = held_of (&fault->held, above->file);
   struct fault_call *call = call_new (fault, above, FS_READ);
@@ -364,9 +364,9 @@ static void do_rename (struct fault_fs *fault, struct fs_request *above) {
   send (call);
 }
 
-/* A name that the caller considers unused may still exist in the wrapped port,
-** because a rename is held back. In that case, moves the old file to a
-** temporary name. */
+/* Makes a name available for a new file. If the caller has renamed a file but
+** not synced the directory, the file still has its old name in the wrapped
+** port. In that case the file is moved to a temporary name. */
 static void free_name_below (struct fault_fs *fault, struct fs_request *above,
                              struct fault_call *call) {
   struct held_file *other = held_below (&fault->held, above->name);

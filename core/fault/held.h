@@ -18,8 +18,8 @@
 struct held_write {
   struct held_write *next; /* in order of submission */
   uint64_t offset;
-  /* The sync of this write failed. Reads still see the data, but it never
-  ** reaches the disk. */
+  /* If true, reads still see this data, but no sync writes it to the disk. A
+  ** failed sync sets this flag. */
   bool is_settled;
   struct raft_slice bytes; /* a copy of the caller's data */
 };
@@ -41,7 +41,7 @@ struct held_handle {
 };
 
 struct held {
-  struct held_file *files;     /* oldest first, which is the order of renames */
+  struct held_file *files;     /* oldest first; a sync renames in this order */
   struct held_handle *handles; /* open files */
   size_t handle_count;
   size_t handle_capacity;
@@ -73,9 +73,10 @@ struct held_write *held_copy (uint64_t offset, const uint8_t *data,
                               size_t size);
 void held_append (struct held_file *file, struct held_write *write);
 void held_free_writes (struct held_write *first);
-/* Removes and returns the writes that a sync must perform. Writes whose sync
-** failed stay in the list. A copy of each later write stays as well, because
-** otherwise the failed write could hide the newer data from readers. */
+/* Removes and returns the writes that a sync must perform. Writes whose earlier
+** sync failed stay in the list, because reads must still see them. A copy of
+** each later write stays as well, or else reads would see the failed write in
+** place of newer data at the same offset. */
 struct held_write *held_take (struct held_file *file);
 /* Marks all held writes of the file so that they never reach the disk. Returns
 ** their total size in bytes. */

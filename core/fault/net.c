@@ -5,9 +5,9 @@
 **   send ─► blocked? lost? ─► damaged? ─► delayed? ─► below
 **                                          └─► a copy, later
 **
-** Delayed messages to one member keep their order, except those that may be
-** overtaken. Random numbers are taken from port_clock, and only for faults with
-** a probability above 0. */
+** Delayed messages to one member keep their order, except for duplicates and
+** messages that the setting 'reorder' selects. Random numbers are taken from
+** port_clock, and only for faults with a probability above 0. */
 
 #include "fault/net.h"
 
@@ -56,7 +56,8 @@ static struct fault_net *of_port (struct port_net *port) {
   return (struct fault_net *)(void *)port;
 }
 
-/* Returns NULL when no fault was ever set for this member. */
+/* Returns the fault settings of a peer, or NULL if the peer is not in the table
+** yet. */
 static struct fault_peer *find (struct fault_net *fault, raft_id id) {
   for (size_t i = 0; i < fault->peer_count; i++) {
     if (fault->peers[i].id == id) {
@@ -86,8 +87,8 @@ static bool happens (struct fault_net *fault, uint64_t permille) {
   return permille > 0 && draw (fault, PERMILLE) < permille;
 }
 
-/* Returns a random delay with a long tail: a delay that is twice as long is
-** half as likely. */
+/* Returns a random delay up to a bound. The bound is tail_us with probability
+** 1/2, half of tail_us with probability 1/4, and so on. */
 static raft_time draw_tail (struct fault_net *fault) {
   uint64_t longest = fault->tail_us;
   while (longest > 1 && draw (fault, 2) == 0) {
@@ -107,7 +108,8 @@ static void pass_on (struct fault_net *fault, const struct fault_late *late) {
   }
 }
 
-/* Takes ownership of the message. */
+/* Queues a message until the time 'at', or sends it at once if that time has
+** come. Takes ownership of the message. */
 static void put (struct fault_net *fault, const struct fault_late *given,
                  raft_time at) {
   struct fault_late **place = &fault->late;

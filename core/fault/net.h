@@ -50,8 +50,8 @@ struct fault_net *fault_net_new (struct port_net *below,
                                  struct port_clock *clock,
                                  bool (*is_exempt) (struct port_net *below,
                                                     uint64_t connection));
-/* 'release' says whether the memory of delayed messages is still valid and can
-** be released. */
+/* Frees the wrapper. Pass false for 'release' if the memory of the delayed
+** messages has already been freed. */
 void fault_net_free (struct fault_net *fault, bool release);
 
 /* Returns the port_net that injects the faults. Valid until fault_net_free. */
@@ -65,8 +65,8 @@ void fault_net_block_incoming (struct fault_net *fault, raft_id peer,
 /* Returns whether messages pass in both directions, as the exchange of
 ** greetings requires. */
 bool fault_net_reaches (const struct fault_net *fault, raft_id peer);
-/* Decides at random whether the next client request is delivered (true) or
-** dropped. */
+/* Returns whether the next client request is delivered. A request is dropped if
+** clients are blocked, or at random according to the setting 'loss'. */
 bool fault_net_hears_client (struct fault_net *fault);
 /* Delays each message to 'peer' by 'by' microseconds; 0: no delay. */
 void fault_net_slow (struct fault_net *fault, raft_id peer, raft_time by);

@@ -123,7 +123,7 @@ static int read_word (struct parse *parse) {
   size_t at = from;
   int status;
   if (at < parse->size && parse->text[at] == '\\') {
-    at += 2; /* the character may be a bracket */
+    at += 2; /* the character after a backslash may be a bracket */
   }
   while (at < parse->size && !parse_edn_ends_word (parse->text[at])) {
     at++;

@@ -305,9 +305,9 @@ static bool says_not_equal (const struct wire_value *reason) {
   return false;
 }
 
-/* A compare-and-set that failed because of a mismatch has observed the value,
-** so it counts as having taken effect. Other failures reveal nothing about the
-** value. */
+/* Reads the reason of a failure. A compare-and-set that failed because of a
+** mismatch has still observed the value, so it is recorded as 'ok' with the
+** result false. Other failures reveal nothing about the value. */
 static int read_failure (struct meaning *meaning,
                          struct history_event *event) {
   static const uint8_t no = 0xc2; /* false in MessagePack */

@@ -10,8 +10,8 @@
 #include "base/panic.h"
 #include "wire/value.h"
 
-/* Times may jump backwards by 1/TOLERANCE of the history's duration, because
-** events are recorded slightly later than they happen. */
+/* Backward jumps in time of up to 1/TOLERANCE of the history's duration are
+** ignored, because events are recorded slightly later than they happen. */
 #define TOLERANCE 1000
 
 void history_init (struct history *history, struct raft_memory *memory) {
@@ -82,8 +82,9 @@ static int compare_times (const void *left, const void *right) {
   return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Gives each event its time, raised if necessary to the time of the previous
-** event of the same process. */
+/* Fills 'list' with the events and the times to sort them by. Times are raised
+** where necessary, so that sorting keeps the events of each process in
+** order. */
 static void list_times (struct history *history, struct timed_event *list) {
   size_t i;
   for (i = 0; i < history->processes.count; i++) {

@@ -3,9 +3,10 @@
 ** history.h - a recorded history: the calls of clients and their results.
 **
 ** An operation is called by a process and ends at most once: with 'ok' (it took
-** effect), 'fail' (it had no effect) or 'info' (unknown). A process has one
-** operation at a time. Operations and events are numbered from 0. An operation
-** takes about 70 bytes of memory, and equal values are stored only once. */
+** effect), 'fail' (it had no effect) or 'info' (unknown). A process (Jepsen's
+** term for a client) has at most one pending operation. Operations and events
+** are numbered from 0. An operation takes about 70 bytes of memory, and equal
+** values are stored only once. */
 
 #ifndef RAFT_HISTORY_HISTORY_H
 #define RAFT_HISTORY_HISTORY_H
@@ -50,7 +51,8 @@ struct history {
   struct history_operation *operations;
   size_t count;
   size_t capacity;
-  /* Each is an operation's index * 2, plus 1 for an end event. */
+  /* Each event is stored as its operation's index * 2, plus 1 if the event ends
+  ** the operation. */
   uint32_t *events;
   size_t event_count;
   size_t event_capacity;

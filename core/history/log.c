@@ -180,8 +180,9 @@ static int read_other_line (struct reader *reader,
   return status;
 }
 
-/* The message is copied, since reading it changes reader->values. Only its
-** first line can be an operation. */
+/* The message is stored in reader->values, which may be reallocated during
+** parsing, so this function parses a copy. Only the first line of a message can
+** describe an operation. */
 int reader_read_record (struct reader *reader,
                         const struct reader_event *record) {
   struct wire_cursor cursor = { reader->values.data,

@@ -188,7 +188,7 @@ static bool integer_of (const struct parse *parse,
     return false;
   }
   if (literal->is_negative && parse->integer_max == INT64_MAX) {
-    most++; /* the negative range is larger by one */
+    most++; /* INT64_MIN is -INT64_MAX - 1 */
   }
   *integer = literal->is_negative ? (int64_t)(0 - literal->digits)
                                   : (int64_t)literal->digits;

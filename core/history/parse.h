@@ -4,9 +4,9 @@
 **
 ** A parser reads one value from a text and appends it to 'out' in the canonical
 ** form of wire/value.h, so that equal values have equal bytes. There is one
-** exception: a map with the keys 1, 2, … remains a map. The text may be
-** incomplete: then the parser returns PARSE_MORE, and the caller starts again
-** at the same position when more of the text has arrived.
+** exception: a map with the keys 1, 2, … is not converted to an array. The text
+** may be incomplete: then the parser returns PARSE_MORE, and the caller starts
+** again at the same position when more of the text has arrived.
 **
 ** All functions return RAFT_OK, PARSE_MORE, RAFT_ENOMEM, RAFT_ETOO_LARGE or
 ** RAFT_EMALFORMED. After RAFT_EMALFORMED, 'at' is the position of the mistake
@@ -36,7 +36,7 @@ struct parse {
   const uint8_t *text;
   size_t size;
   size_t at;
-  bool is_last; /* the text is complete */
+  bool is_last; /* no more input follows 'text' */
   bool is_line; /* the text is one line of a log */
   /* The program that uses the history can represent the integers from
   ** -integer_max to integer_max exactly. */

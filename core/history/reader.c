@@ -50,7 +50,8 @@ static bool starts_with (const struct parse *parse, const char *text) {
          && memcmp (parse->text + parse->at, text, size) == 0;
 }
 
-/* Refuses known binary formats; the user can supply the history as text. */
+/* Recognises common binary formats, and fails with a message that tells the
+** user how to get the history as text. */
 static int refuse_binary (struct parse *parse) {
   static const struct {
     const char *start;
@@ -260,7 +261,9 @@ int reader_feed (struct reader *reader, const void *data, size_t size,
   }
   raft_buffer_consume (&reader->text, done);
   reader->counted -= done;
-  /* The event is incomplete: try again when the text is twice as long. */
+  /* The remaining text is an incomplete event. Wait until it has doubled in
+  ** size, so that a long event is not parsed again for every small piece of
+  ** input. */
   reader->needed = reader->text.size * 2;
   return RAFT_OK;
 }

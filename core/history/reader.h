@@ -10,7 +10,8 @@
 **
 ** In JSON and EDN the events may be elements of lists. Jepsen writes logs with
 ** and without the prefix of a logger; other lines of such a log are skipped.
-** Events of the process "nemesis", the faults of a test, are skipped too.
+** Events of the process "nemesis", which injects the faults in a Jepsen test,
+** are skipped too.
 **
 ** Times are in microseconds, except in EDN, where Jepsen writes nanoseconds. */
 
@@ -30,7 +31,7 @@ struct reader {
   struct raft_buffer values; /* values of the event that is being read */
   struct parse parse;
   enum reader_form form;
-  bool is_in_list;   /* within the brackets around all events */
+  bool is_in_list;   /* the parser is inside a list of events */
   /* The lines have logger prefixes, so lines without an operation are
   ** allowed. */
   bool has_prefixes;

@@ -4,8 +4,8 @@
 ** value of registers; see history.h.
 **
 ** jepsen.independent gives each operation a pair: [KEY 3] to write 3, [KEY nil]
-** to read. Such a read identifies this format, because in the history of a
-** single object a read is called with plain nil. */
+** to read. The format is recognised by these reads, because in a history
+** without keys the argument of a read is plain nil. */
 
 #include <string.h>
 
@@ -43,8 +43,8 @@ static bool is_nil (const struct wire_view *value) {
   return value->size == 1 && value->data[0] == 0xc0;
 }
 
-/* Returns whether a value is a pair that starts with nil, as in the calls on a
-** versioned register. */
+/* Returns whether a value has the form [nil X]. Registers with versions use
+** pairs [VERSION VALUE], and the version is nil in a call. */
 static bool is_without_version (const struct wire_view *value) {
   return value->size > 2 && value->data[0] == 0x92 && value->data[1] == 0xc0;
 }

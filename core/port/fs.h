@@ -68,8 +68,8 @@ struct port_fs {
   /* Starts a request. 'request' must stay valid until its 'done' callback is
   ** called. This function cannot fail. */
   void (*submit) (struct port_fs *fs, struct fs_request *request);
-  /* How many bytes a reader should read ahead at most. 0 disables reading
-  ** ahead. */
+  /* The maximum number of bytes that a sequential reader should request before
+  ** it needs them. 0 disables reading ahead. */
   uint64_t read_ahead_bytes;
 };
 

@@ -16,8 +16,8 @@
 ** The log says which code a machine runs (wire/machine_version.h). An upgrade
 ** begins with MACHINE_PREPARE and ends with MACHINE_SWITCH or MACHINE_DISCARD.
 ** During an upgrade no snapshot is being taken or restored, and no entry is
-** applied. Queries and digests use the old state, if that state is still
-** open. */
+** applied. Until the upgrade ends, queries and digests use the old version's
+** state, unless the conversion had to close that state. */
 
 #ifndef RAFT_PORT_MACHINE_H
 #define RAFT_PORT_MACHINE_H
@@ -32,7 +32,7 @@ struct machine_entry {
   raft_index index;
   /* The leader's wall clock in microseconds. Never decreases along the log. */
   raft_time time;
-  uint64_t random;        /* the same on every member */
+  uint64_t random;        /* a random number, the same on every member */
   const uint8_t *payload; /* one canonical value; valid during the call */
   size_t payload_size;
   const uint8_t *client;  /* the client's name, as stored in the log */
@@ -40,8 +40,9 @@ struct machine_entry {
 };
 
 /* Maximum size of one encoded result. A larger result is replaced by an error.
-** This must be a constant, because all members have to compute the same
-** results. One call with 256 entries can therefore produce up to 256 MiB. */
+** The limit is not configurable, because all members have to compute the same
+** results. It applies to each result separately, so a request with 256 entries
+** can produce up to 256 MiB. */
 #define MACHINE_RESULT_MAX ((size_t)1024 * 1024)
 
 /* The number of bytes left free at the start of a block that holds a large
@@ -76,11 +77,13 @@ enum machine_operation {
   /* Close any open states, and create the machine from the code of 'version'.
   ** Sets held_index, held_version, hash and vm.
   **
-  ** If no version is given, the local machine file is loaded, and its code is
-  ** appended to 'bytes' as a map, provided that the machine supports versions.
-  ** A second map may follow, with the code to store instead if the log has no
-  ** command yet. If there is neither a version nor a file, the request sets
-  ** 'vm' and fails with RAFT_ENOT_FOUND, and the member waits for a version. */
+  ** If no version is given, the local machine file is loaded. If the machine
+  ** supports versions, its code is appended to 'bytes' as a map, so that the
+  ** member can store the code in the log. A second map may follow, which the
+  ** member stores instead of the first if the log has no command yet. If there
+  ** is neither a version nor a file, the request sets 'vm' and fails with
+  ** RAFT_ENOT_FOUND. The member then waits until it receives the code from the
+  ** cluster. */
   MACHINE_OPEN,
   MACHINE_APPLY,  /* apply 'entries'; sets results and bytes */
   MACHINE_QUERY,  /* answer a query; sets one result and bytes */
@@ -132,7 +135,7 @@ struct machine_request {
   struct machine_version version; /* OPEN, PREPARE */
   /* PREPARE: allows the machine to close the old state before it builds the new
   ** state, or to change its own files. To undo such a conversion, the member
-  ** must send OPEN and restore a snapshot. */
+  ** must submit MACHINE_OPEN and restore a snapshot. */
   bool closes_first;
   /* PREPARE: the upgrade can still be refused, so the machine may also check
   ** that the new code restores its own snapshots. */

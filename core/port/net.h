@@ -23,7 +23,7 @@ enum net_class {
 
 /* Why a link went down. */
 enum net_down {
-  NET_DOWN_ENDED,   /* end of file or reset: the process has ended */
+  NET_DOWN_ENDED,   /* end of file or reset; the peer may have exited */
   NET_DOWN_REFUSED, /* connection refused: no process listens there */
   NET_DOWN_SILENT   /* no response in time */
 };
@@ -49,7 +49,8 @@ struct port_net {
                        const char *address);
 };
 
-/* The network interface of a client. The client numbers its endpoints. */
+/* The network interface of a client. 'endpoint' is a number that the client
+** chooses to identify a connection. */
 struct port_dial {
   /* Connects to 'address' and exchanges greetings. The runtime reports the
   ** result with client_on_connected or client_on_disconnected. The text is

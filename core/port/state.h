@@ -29,11 +29,11 @@ enum machine_progress {
   MACHINE_WAITING
 };
 
-/* Selects what MACHINE_DIGEST returns. Every view except the hash is appended
-** to 'bytes' as one value, and 'message' is set to the source location that the
-** user should inspect. Computing a view never halts the machine. The request
-** fails with RAFT_EAPPLY_FAILED if the machine lacks the view, or reaches a
-** limit while computing it. */
+/* Selects what MACHINE_DIGEST returns. For every view except the hash, the
+** result is appended to 'bytes' as one value. 'message' is then set to the
+** source location of the function to suspect if the results differ. Computing a
+** view never halts the machine. The request fails with RAFT_EAPPLY_FAILED if
+** the machine lacks the view, or reaches a limit while computing it. */
 enum machine_view {
   MACHINE_VIEW_HASH,
   /* The result of the machine's digest(), or of snapshot() if there is no
@@ -46,12 +46,14 @@ enum machine_view {
 
 struct machine_state_request {
   /* The real runtime sets this flag for SNAPSHOT so that commands do not have
-  ** to wait for the snapshot. The machine may fork, and PULL may return no
-  ** bytes before the end. */
+  ** to wait for the snapshot. The machine may then fork, and a PULL that
+  ** returns no bytes need not mean that the snapshot is complete (see
+  ** 'progress'). */
   bool in_background;
-  /* SNAPSHOT: the last PULL should set 'evidence' and the request's 'hash'. */
+  /* SNAPSHOT: this state will be compared with that of other members, so the
+  ** last PULL should set 'evidence' and the request's 'hash'. */
   bool is_compared;
-  enum machine_view view;         /* DIGEST */
+  enum machine_view view;         /* input of DIGEST */
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */
   /* The hash of the state after it has been restored from the snapshot,
@@ -62,8 +64,8 @@ struct machine_state_request {
   /* Set by a PULL that failed because the child process was lost. The next
   ** snapshot is taken without forking. */
   bool should_retry;
-  /* Set by DIGEST with a view if the machine runs in the sandbox, where equal
-  ** states give equal answers to queries. */
+  /* Set by DIGEST for views other than the hash. True if the machine runs in
+  ** the sandbox, where equal states give equal answers to queries. */
   bool is_sandboxed;
 };
 

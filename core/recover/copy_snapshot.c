@@ -33,8 +33,9 @@ static void on_file_closed (struct wal_snapshot_reader *reader, int status,
   end (reader->owner);
 }
 
-/* Only the first error message is kept. It concerns the newest snapshot and is
-** therefore the most useful. */
+/* Closes the snapshot file and records the result. Snapshots are tried newest
+** first, and only the first error message is kept, because the newest snapshot
+** matters most. */
 static void close_file (struct rescue *rescue, int status,
                         const struct raft_detail *detail) {
   rescue->snapshot_status = status;

@@ -9,8 +9,9 @@
 **                                                          │ 'into' given
 **   done ◄─ unmarked ◄─ closed ◄─ last entry ◄─ snapshot ◄─ marked, created
 **
-** Rule: there is one request to the old directory at a time. An error is
-**       recorded, and handled when the request is complete. */
+** Rule: at most one request to the old directory is pending at a time. An error
+**       that occurs in the meantime is recorded, and handled when that request
+**       completes. */
 
 #ifndef RAFT_RECOVER_INSIDE_H
 #define RAFT_RECOVER_INSIDE_H
@@ -57,7 +58,7 @@ struct rescue {
   struct wal_snapshot_writer writer;
   struct raft_buffer image;   /* bytes of the snapshot being written */
   raft_index next;            /* the next entry to copy */
-  uint64_t ticket;            /* ticket of the last write */
+  uint64_t ticket;            /* sequence number of the last log write */
   uint64_t durable;
   uint64_t waiting_bytes;     /* bytes written that may not be durable yet */
   bool is_waiting;            /* waits for writes to become durable */
@@ -76,21 +77,21 @@ void rescue_fail_plainly (struct rescue *rescue, int status);
 /* Called when reading the old directory has finished. If reading failed,
 ** 'status' holds the error. */
 void rescue_looked (struct rescue *rescue);
-/* Calls 'done' with 'status', and on success with 'survivor'. */
+/* Ends the recovery and reports its result to the callback options.done. */
 void rescue_end (struct rescue *rescue);
 
 /* ---- read_directory.c ---------------------------------------------------- */
 
 /* Reads the old directory, then calls rescue_looked. */
 void rescue_look (struct rescue *rescue);
-/* Reads a whole segment of the old directory, then calls 'is_read'. After an
-** error 'status' is set. */
+/* Reads a whole segment of the old directory, then calls 'is_read'. On failure,
+** rescue->status holds the error. */
 void rescue_read_segment (struct rescue *rescue, uint64_t number,
                           void (*is_read) (struct rescue *rescue));
 
 /* ---- read_backup.c ------------------------------------------------------- */
 
-/* Like rescue_look, for a backup. */
+/* Reads and checks the backup file, then calls rescue_looked. */
 void rescue_look_at_backup (struct rescue *rescue);
 /* Sets 'value' to the configuration of the restored cluster. */
 void rescue_backup_configuration (struct rescue *rescue);

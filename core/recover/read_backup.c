@@ -50,7 +50,8 @@ static void on_read (struct rescue *rescue) {
 }
 
 void rescue_look_at_backup (struct rescue *rescue) {
-  /* The limits of the cluster that wrote the backup are unknown. */
+  /* Accept a session table of any size, because the limits of the cluster that
+  ** wrote the backup are unknown. */
   struct session_bounds any
     = { UINT32_MAX, RAFT_INDEX_MAX, UINT32_MAX, RAFT_TIME_MAX };
   replica_session_table_init (&rescue->like, rescue->options.memory, &any);

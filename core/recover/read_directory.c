@@ -105,9 +105,9 @@ static raft_term term_at (const struct wal_contents *log, raft_index index) {
   return term;
 }
 
-/* Returns whether the log continues after the snapshot, by the same rule as
-** choose.c. If it does not, the installation of the snapshot was interrupted,
-** and a starting member would discard the log. */
+/* Returns whether the log connects to the snapshot, by the same rule as
+** replica/snapshot/choose.c. A log that does not connect is left over from an
+** interrupted snapshot installation, and a starting member would discard it. */
 static bool log_goes_on (const struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   const struct wal_snapshot_head *head = &rescue->head;
@@ -174,9 +174,9 @@ static void end (struct rescue *rescue) {
 
 /* ---- snapshots --------------------------------------------------------- */
 
-/* Handles a directory without a usable snapshot. The member's entries and vote
-** are still valid (choose.c), so the directory can be inspected, but no cluster
-** can be recovered from it. */
+/* Handles a directory whose log is compacted but which has no usable snapshot.
+** The member's entries and vote are still valid, so the directory can be
+** inspected, but no cluster can be recovered from it. */
 static void refuse_all (struct rescue *rescue) {
   struct raft_detail why;
   if (rescue->options.into == NULL && rescue->detail.text[0] != '\0'
@@ -273,8 +273,8 @@ static void list_snapshot (struct rescue *rescue, raft_index index) {
 
 /* Returns the number of the first segment after the last gap in the numbering.
 ** Segments before a gap were removed, but the removal was not durable
-** (wal/recovery/recovery.c). The snapshot shows whether their entries are
-** needed. */
+** (wal/recovery/recovery.c). next_snapshot later checks that a snapshot covers
+** their entries. */
 static uint64_t read_names (struct rescue *rescue) {
   const char *name = (const char *)rescue->names.data;
   const char *stop = name == NULL ? name : name + rescue->names.size;

@@ -4,8 +4,8 @@
 ** permanently.
 **
 ** Recovery reads the directory of a member that is not running, and creates a
-** new directory whose member is the only voter. Whether the other members are
-** really lost is the operator's decision.
+** new directory whose member is the only voter. The operator must make sure
+** that the other members are really lost.
 **
 **   old   1   2 … 40 | 41 … 57         configurations { 1, 2, 3 }, term 4
 **         |   snapshot   |
@@ -49,7 +49,7 @@ struct replica_survivor {
   raft_index snapshot_index;    /* the newest usable snapshot; 0: none */
   /* Explains the damage if no snapshot is usable and the log lacks its first
   ** entries. The text is empty otherwise. A member with such damage can still
-  ** take part in its cluster, but cannot be recovered. */
+  ** take part in its cluster, but a new cluster cannot be created from it. */
   struct raft_detail damage;
   raft_index configuration_index;
   struct wire_configuration configuration;

@@ -4,7 +4,8 @@
 ** one, and a last entry with the new configuration.
 **
 ** Rule: only a few batches are queued for the disk at a time, and the old log
-**       is read one segment at a time. So memory does not grow with the log. */
+**       is read one segment at a time. So the whole log is never in memory at
+**       once. */
 
 #include <string.h>
 
@@ -204,7 +205,8 @@ static void complete_survivor (struct rescue *rescue,
   survivor->configuration = rescue->value;
 }
 
-/* Writes the new configuration, in a term that no member has been in. */
+/* Appends the new configuration as the last entry, in the term after the
+** surviving member's current term. */
 static int write_last (struct rescue *rescue) {
   struct port_clock *clock = rescue->options.clock;
   struct raft_slice bytes;
@@ -264,8 +266,8 @@ static void on_segment (struct rescue *rescue) {
   carry (rescue);
 }
 
-/* Copies entries until another segment is needed, or too many bytes wait for
-** the disk. */
+/* Copies entries from the old log to the new log. Pauses when the next segment
+** has to be read, or when too many written bytes are not durable yet. */
 static void carry (struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   raft_index last = rescue->survivor.last_index;

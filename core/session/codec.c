@@ -108,7 +108,8 @@ static int put_key (struct replica_meta_writer *writer,
   return put_record (writer, &key->record);
 }
 
-/* Encodes the number of keys, or one key. */
+/* Encodes the next idempotency key. The first call encodes the number of keys
+** instead. */
 static int put_next_key (struct replica_meta_writer *writer) {
   struct session_writer *at = &writer->sessions;
   int status;
@@ -142,8 +143,9 @@ int replica_session_encode_more (struct replica_meta_writer *writer) {
 
 /* ---- decoding ---------------------------------------------------------- */
 
-/* The table arrives in pieces, but an item is decoded only when it is complete.
-** The largest item is a record: a result and three numbers. */
+/* Upper bound for the encoded size of one item of the table. An item is
+** buffered until all its bytes have arrived, and the largest kind of item holds
+** one result. */
 #define IMAGE_MAX (2 * MACHINE_RESULT_MAX)
 
 bool replica_session_may_grow (size_t size, bool more) {
@@ -233,8 +235,9 @@ static int get_session (struct session_table *table,
   return RAFT_OK;
 }
 
-/* The first unacknowledged sequence number is set last, because a record may be
-** older than the first unacknowledged command (session.c). */
+/* Finishes decoding a session. 'first_unacknowledged' is set only now, because
+** the session may still have records with lower sequence numbers, which
+** add_record would otherwise reject. */
 static void end_session (struct session_table *table,
                          struct session_reader *reader) {
   table->most_recent->first_unacknowledged = reader->first_unacknowledged;

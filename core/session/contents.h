@@ -21,9 +21,10 @@
 **                       [record, …]], …],
 **                     [[client, key, checksum, expires, record], …]]
 **
-** 'first' is entry 1, which identifies the cluster. Members that join get it
-** from any member, even if the log was compacted. Sessions are sorted by last
-** use, the oldest first; records in the order in which they were applied. */
+** 'first' is entry 1, which identifies the cluster. The snapshot keeps this
+** entry so that joining members can still get it after the log was compacted.
+** Sessions are sorted by last use, the oldest first. Records are in the order
+** in which their commands were applied. */
 
 #ifndef RAFT_SESSION_CONTENTS_H
 #define RAFT_SESSION_CONTENTS_H
@@ -84,8 +85,8 @@ struct session_reader {
 };
 
 /* Encodes the metadata of a snapshot, one part in each loop iteration. The
-** parts are then read as blocks. They share the results with the session table
-** instead of copying them. */
+** caller then fetches the bytes with replica_meta_take. Large results are
+** shared with the session table instead of being copied. */
 struct replica_meta_writer {
   struct session_writer sessions;
   struct raft_buffer bytes;   /* bytes of the current part */
@@ -174,8 +175,9 @@ int replica_session_decode (struct session_table *table,
                             struct session_reader *reader,
                             struct wire_cursor *cursor, bool more,
                             bool *is_whole);
-/* Called when a value cannot be decoded from 'size' bytes. Returns true if the
-** value may be merely incomplete rather than malformed. */
+/* Called when a value cannot be decoded from the 'size' bytes received so far.
+** Returns true if the caller should wait for more bytes, and false if the value
+** is malformed. 'more' says whether further bytes will arrive. */
 bool replica_session_may_grow (size_t size, bool more);
 
 RAFT_HIDDEN_END

@@ -3,8 +3,9 @@
 ** hash_table.h - a hash table that grows by one slot at a time (linear
 ** hashing).
 **
-** The links are embedded in the records. The caller walks a chain and compares
-** the records.
+** Each stored object embeds a struct session_link. The table knows only hashes,
+** so for a lookup the caller walks the chain of a slot and compares the objects
+** itself.
 **
 ** Invariant: the cost of adding a link does not depend on the size of the
 **            table: at most one chain moves, and the table is never copied.

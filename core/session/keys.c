@@ -32,8 +32,8 @@ static bool is_same (const uint8_t *text, size_t size, struct wire_view other) {
          && (size == 0 || memcmp (text, other.data, size) == 0);
 }
 
-/* Finds the entry's key. Skips expired keys with the same text, which may still
-** be in the hash chain. */
+/* Returns the stored idempotency key that matches the entry, or NULL. Skips
+** keys that have expired but have not been freed yet. */
 static struct session_key *find (const struct session_keys *keys,
                                  const struct wire_entry *entry) {
   struct session_link *link = replica_slots_chain (&keys->slots,

@@ -9,16 +9,17 @@
 ** Invariant: whether a key is known depends on the log alone. Expiry is checked
 **            against the time of the entry being applied, so it does not matter
 **            when the key's memory is freed.
-** Rule: a key is never dropped early. The leader refuses new keys instead,
-**       before they enter the log (replica/requests/sender.c). */
+** Rule: a key is never dropped early. When the keys reach their memory limit,
+**       the leader refuses commands with new keys before they enter the log
+**       (replica/requests/sender.c). */
 
 #ifndef RAFT_SESSION_KEYS_H
 #define RAFT_SESSION_KEYS_H
 
 #include "session/session.h"
 
-/* Bytes counted for each key in addition to its text, its client's name and its
-** result. */
+/* The fixed overhead that each key counts towards the memory limit, in addition
+** to the key itself, its client's name and its result. */
 #define SESSION_KEY_BYTES 160
 
 struct session_key {
@@ -48,8 +49,8 @@ enum session_verdict replica_keys_command (struct session_table *table,
 /* Adds the next reserved key without checking for a duplicate, and returns its
 ** record. */
 struct session_record *replica_keys_add (struct session_table *table);
-/* Stores the result of the first command with a key. The result is lost if
-** memory runs out. */
+/* Stores the result of a command in the record of its idempotency key, so that
+** retries get the same result. The result is lost if memory runs out. */
 void replica_keys_keep (struct session_table *table,
                         struct session_record *record, int status,
                         struct wire_view result);

@@ -63,8 +63,9 @@ void replica_session_table_free (struct session_table *table) {
 
 static uint64_t session_hash (uint64_t id) { return raft_mix (id); }
 
-/* Consecutive commands get consecutive slots, in runs of 256. This keeps
-** lookups in the CPU cache and makes the length of the chains predictable. */
+/* Consecutive commands of a session get adjacent hash slots, in runs of 256.
+** This keeps lookups in the CPU cache and makes the length of the chains
+** predictable. */
 static inline uint64_t record_hash (uint64_t session, uint64_t sequence) {
   return raft_mix (raft_mix (session) + sequence / 256) + sequence % 256;
 }
@@ -129,7 +130,8 @@ int replica_session_table_reserve (struct session_table *table, size_t sessions,
 
 /* ---- dropping records ------------------------------------------------- */
 
-/* Returns the bytes that a record counts towards the limit. */
+/* Returns the bytes that a record counts towards the limit on stored
+** results. */
 static uint64_t record_bytes (const struct session_record *record) {
   return record->status == RAFT_ERESULT_LOST
            ? SESSION_RECORD_BYTES : SESSION_RECORD_BYTES + record->size;
@@ -470,7 +472,7 @@ void replica_session_keep (struct session_table *table,
                            const uint8_t *data, size_t size) {
   raft_assert (!record->has_result && status != RAFT_ERESULT_LOST);
   if (size > table->bounds.result_max) {
-    return; /* the result is too large, so members keep only its status */
+    return; /* too large to store: a retry gets RAFT_ERESULT_LOST */
   }
   replica_session_keep_lost (table, record, status, size);
   replica_session_copy_result (table, record, data);

@@ -42,8 +42,9 @@
 #define SESSION_RECORD_BYTES 64
 /* Results up to this size are stored in the record. */
 #define SESSION_INLINE_BYTES 40
-/* Maximum number of acknowledged results that are dropped per command. Later
-** commands drop the rest. */
+/* Maximum number of acknowledged results that are dropped while one command is
+** applied. If the client has acknowledged more, the rest are dropped with its
+** later commands. */
 #define SESSION_ACKNOWLEDGED_MAX 256
 
 struct session;
@@ -90,7 +91,8 @@ struct session_keys {
   struct session_slots slots;
   struct session_key *oldest;
   struct session_key *added; /* the key added last; NULL: it was freed */
-  struct session_key *spare; /* reserved for the batch, in log order */
+  /* Keys allocated in advance for the current batch, in log order. */
+  struct session_key *spare;
   struct session_key *spare_last;
   uint64_t count;
   uint64_t bytes;
@@ -138,7 +140,7 @@ enum session_verdict {
                         get it */
   SESSION_LOST,      /* already applied, but the result is lost */
   SESSION_EXPIRED,   /* there is no such session */
-  SESSION_CONFLICT   /* its key belongs to another command */
+  SESSION_CONFLICT   /* its idempotency key was used for a different command */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -161,8 +163,8 @@ int replica_session_table_reserve (struct session_table *table, size_t sessions,
                                    size_t commands);
 
 /* Advances the table to the time of the next entry, of any kind. Returns the id
-** of a session that has expired, or 0 if none has. Call this function until it
-** returns 0, before the entry is looked up. */
+** of a session that has expired, or 0 if none has. Call this function
+** repeatedly until it returns 0, and only then process the entry. */
 uint64_t replica_session_time (struct session_table *table, raft_time time);
 
 /* Opens a session for the entry with index 'id'. If the table is full, expires
@@ -202,8 +204,9 @@ const struct session_record *replica_session_applied (
 void replica_session_keep (struct session_table *table,
                            struct session_record *record, int status,
                            const uint8_t *data, size_t size);
-/* Like replica_session_keep, for a result in a block of its own. Returns true
-** if the table has taken ownership of the block. */
+/* Like replica_session_keep, but takes over result->separate_block instead of
+** copying the result. Returns false if the result is too large to be stored;
+** the caller then still owns the block. */
 bool replica_session_keep_apart (struct session_table *table,
                                  struct session_record *record,
                                  const struct machine_result *result);
@@ -234,7 +237,9 @@ bool replica_session_is_swept (const struct session_table *table);
 ** used session and returns its id. Call this function until it returns 0. */
 uint64_t replica_session_trim (struct session_table *table);
 
-/* Returns a hash of everything in the table that affects later decisions. */
+/* Returns a hash of the sessions and their records, so that tests can compare
+** tables. It does not cover session owners, idempotency keys or the bytes of
+** results. */
 uint64_t replica_session_table_hash (const struct session_table *table);
 
 RAFT_HIDDEN_END

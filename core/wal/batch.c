@@ -353,7 +353,7 @@ void wal_batch_apply (const struct wal_batch *batch,
         break;
       }
       default:
-        break; /* the log is closed right after a RETIRED record */
+        break; /* RETIRED matters only when the log is opened again */
     }
   }
 }

@@ -25,7 +25,8 @@ struct wal_pending_record {
 struct wal_batch {
   struct raft_memory *memory;
   struct wal_batch *next;
-  /* The ticket of the last write in this batch, or 0 if there is none. */
+  /* The sequence number (ticket) of the last wal_write in this batch, or 0 if
+  ** there is none. */
   uint64_t last_ticket;
   raft_term term;           /* term and vote of its last write */
   raft_id vote;
@@ -34,7 +35,8 @@ struct wal_batch {
   bool is_position;
   struct wal_pending_record *records;
   size_t record_count;
-  /* Number of entries that are merged into the preceding record. */
+  /* Number of entries that need no record head of their own, because they share
+  ** a WAL_ENTRIES record with the preceding entry. */
   size_t joined_count;
   size_t record_capacity;
   uint64_t body_bytes;
@@ -47,7 +49,8 @@ struct wal_batch {
   size_t slice_count;
   size_t slice_capacity;
   /* The configuration entry in the batch's checkpoint. The batch holds its own
-  ** reference, because applying the batch may truncate that entry. */
+  ** reference until it is written, because a truncation in the same batch may
+  ** release the log's reference. */
   struct raft_slice configuration;
   uint64_t sealed_size; /* size on disk, in bytes */
 };
@@ -72,13 +75,13 @@ void wal_batch_free (struct wal_batch *batch);
 /* Removes all records but keeps the memory for reuse. */
 void wal_batch_clear (struct wal_batch *batch);
 
-/* Reserves memory for 'records' more records, and for those that sealing adds:
-** the configuration and up to 'others' records about peers (see
-** wal_batch_others). Errors: RAFT_ENOMEM. */
+/* Reserves memory for 'records' more records, and for the records that
+** wal_batch_seal adds. 'others' is the result of wal_batch_others. Errors:
+** RAFT_ENOMEM. */
 int wal_batch_reserve (struct wal_batch *batch, size_t records,
                        size_t others);
-/* Returns how many records wal_batch_seal may add, assuming that at most 'more'
-** new peers are recorded before that call. */
+/* Returns how many records about peers and process starts wal_batch_seal may
+** add. 'more' is the number of new peers that may be recorded until then. */
 size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 
 /* Adds a record and a reference to its body. Memory must be reserved. For an
@@ -103,8 +106,8 @@ void wal_batch_seal (struct wal_batch *batch,
                      const struct wal_batch_place *place,
                      struct wal_contents *contents);
 
-/* Applies the records of the sealed batch to the contents. Memory must be
-** reserved. */
+/* Updates 'contents', the log's state in memory, with the records of an encoded
+** batch. The caller must have called wal_contents_reserve. */
 void wal_batch_apply (const struct wal_batch *batch,
                       const struct wal_batch_place *place,
                       struct wal_contents *contents);

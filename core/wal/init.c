@@ -2,8 +2,9 @@
 **
 ** init.c - creates a member's directory with the first segment of the log.
 **
-** The first batch is written before the segment gets its name. A directory
-** therefore contains either a log with the first entry or no log.
+** The segment is written under a temporary name, and renamed only when its
+** first batch is durable. A directory therefore contains either a log with the
+** first entry or no log.
 **
 ** The directory must be empty except for "log-new", which an interrupted
 ** attempt may have left. If the directory is created from an existing

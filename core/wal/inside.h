@@ -23,11 +23,12 @@
 #include "wal/wal.h"
 
 /* After this time without writes, an empty batch (a mark) is written to prove
-** that the last batch is durable. The time is longer than the pauses between
-** the writes of a busy member. */
+** that the last batch is durable. A busy member writes more often than this,
+** and so needs no marks. */
 #define WAL_IDLE_US (100 * RAFT_MILLISECOND)
-/* A peer's new log position waits this long for a batch to carry it. After that
-** it is written in a batch of its own. */
+/* A change of a peer's log position is normally written along with the next
+** batch. If there is no batch within this time, the position is written in a
+** batch of its own. */
 #define WAL_NOTE_US RAFT_SECOND
 /* Maximum number of peer position records in a mark (an otherwise empty batch).
 ** Each peer needs two records. */
@@ -58,7 +59,7 @@ struct wal_segment {
 };
 
 struct wal_reader {
-  struct wal_load *first;   /* the load being served */
+  struct wal_load *first;   /* the read request being served */
   struct wal_load *last;
   raft_index next;          /* next entry to read for that load */
   uint64_t bytes_loaded;
@@ -73,7 +74,7 @@ struct wal_reader {
   /* The segment that 'bytes' was read from; 0: none. */
   uint64_t bytes_segment;
   uint64_t bytes_offset;     /* the offset of 'bytes' in that segment */
-  bool is_sequential;        /* the load begins where the last one ended */
+  bool is_sequential;        /* this read continues the previous read */
   struct fs_request request;
 };
 
@@ -91,7 +92,7 @@ struct wal {
   struct wal_segment spare;
   bool spare_is_made;   /* the spare segment is complete */
   uint64_t next_number; /* number of the next batch */
-  bool is_marked;       /* the last batch is a mark (see record.h) */
+  bool is_marked;       /* the last batch is empty (a mark, see record.h) */
   raft_time quiet_since;
   /* The newest durable batch of this process (wal_position); 0: none yet. */
   uint64_t newest_batch;
@@ -113,7 +114,9 @@ struct wal {
   struct fs_request write_request;
   struct fs_request sync_request;
   struct fs_request close_request;
-  uint64_t voted; /* ticket of the vote being written; 0: none */
+  /* Ticket to report to the callback 'voted' when the current write is durable,
+  ** or 0. */
+  uint64_t voted;
   raft_time sync_started;
 
   struct wal_maker maker;
@@ -158,12 +161,14 @@ void wal_format_error (const struct wal *wal, int status, const char *text,
 /* Handles a disk error. 'what' is the failed operation and 'name' the file. */
 void wal_fail (struct wal *wal, int status, const char *what,
                const char *name, uint64_t offset);
-/* Continues to close the log when no operation is pending. */
+/* If wal_close was called and no operation is pending, performs the next step
+** of closing the log. */
 void wal_maybe_close (struct wal *wal);
 
 /* ---- writer.c ---------------------------------------------------------- */
 
-/* Starts all operations that are possible now. */
+/* Starts whatever work is not blocked: writing the next batch, creating the
+** spare segment, removing old segments, or closing the log. */
 void wal_writer_continue (struct wal *wal);
 /* Returns whether the writer can still write a queued batch, or the empty batch
 ** (mark) that ends the log. */
@@ -194,7 +199,7 @@ void wal_close_segment (struct wal *wal, struct wal_segment *segment);
 /* ---- remover.c --------------------------------------------------------- */
 
 void wal_remover_continue (struct wal *wal);
-/* Reserves memory for one more segment size. Errors: RAFT_ENOMEM. */
+/* Reserves space for one more element in 'older_bytes'. Errors: RAFT_ENOMEM. */
 int wal_remover_reserve (struct wal *wal);
 /* Adds the size of the current segment to the list of older segments. Call
 ** wal_remover_reserve first. */

@@ -5,8 +5,8 @@
 ** The file is created as "log-new", allocated, filled with its head and
 ** optional further data, synced and then renamed, and the directory is synced.
 ** A segment with its final name is therefore always complete. After a crash
-** before the rename, "log-new" remains and is ignored. Omitting the sync of the
-** directory caused the bug sofa-jraft#481. */
+** before the rename, "log-new" remains and is ignored. Another Raft library had
+** a bug because it omitted the sync of the directory (sofa-jraft#481). */
 
 #ifndef RAFT_WAL_MAKER_H
 #define RAFT_WAL_MAKER_H

@@ -44,7 +44,7 @@ void wal_load_free (struct wal_load *load) {
   load->loaded = 0;
 }
 
-/* Frees all loads without calling 'done'. */
+/* Frees all pending read requests without calling their 'done' callbacks. */
 void wal_reader_free (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   while (reader->first != NULL) {
@@ -103,8 +103,9 @@ void wal_reader_stop (struct wal *wal) {
 
 /* ---- handling a batch --------------------------------------------------- */
 
-/* Stores the current entry of the walk at position 'at' of the load. Returns
-** false if the entry does not match its record. */
+/* Stores the entry that 'walk' points to as element 'at' of the read request's
+** result. Returns false if the entry is invalid or its index differs from that
+** in its record. */
 static bool store_entry (struct wal_load *load, uint32_t at,
                          struct wal_walk *walk) {
   const struct wire_entry *entry = wal_walk_entry (walk);
@@ -192,8 +193,9 @@ static int copy_entries (struct wal *wal, uint32_t taken, size_t bytes) {
   return RAFT_OK;
 }
 
-/* Adds the entries of the current batch to the load. Returns true if the load
-** needs another batch, and false if the load has ended. */
+/* Verifies the buffered batch and adds its entries to the current read request.
+** Returns true if the request needs another batch, and false if it has
+** completed or failed. */
 static bool take_batch (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   struct wal_load *load = reader->first;
@@ -278,8 +280,8 @@ static void submit (struct wal *wal, enum fs_operation operation,
   wal->fs->submit (wal->fs, &reader->request);
 }
 
-/* Handles the result of a request. Returns false if it failed and the load has
-** ended. */
+/* Returns whether the last disk operation succeeded. If it did not, fails the
+** current read request. */
 static bool is_good (struct wal *wal, const char *what) {
   struct wal_reader *reader = &wal->reader;
   reader->is_busy = false;
@@ -420,7 +422,8 @@ static void on_read_ahead (struct fs_request *request) {
   wal_maybe_close (wal);
 }
 
-/* Reads the next 'count' entries, if their segment is open. */
+/* If the log is being read sequentially, prefetches the batches of the next
+** 'count' entries, provided that their segment is already open. */
 static void maybe_read_ahead (struct wal *wal, uint32_t count) {
   struct wal_reader *reader = &wal->reader;
   const struct wal_segment *segment;
@@ -450,8 +453,8 @@ static void on_nothing (struct fs_request *request) {
   wal_maybe_close (wal);
 }
 
-/* Ends a load that cannot be served. Submits an empty read, so that 'done' is
-** not called from inside wal_read. */
+/* Fails the current read request. The failure is reported after a disk read of
+** zero bytes, so that 'done' is not called from inside wal_read. */
 static void refuse (struct wal *wal, int status, const char *reason) {
   struct wal_load *load = wal->reader.first;
   load->status = raft_fail (&load->detail, status, "%s", reason);

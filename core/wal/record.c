@@ -148,7 +148,7 @@ bool wal_batch_head_decode (const struct wal_bytes *bytes, uint64_t at,
   if (raft_load_u64 (data + 56) != raft_checksum (data, 56, salt)) {
     return false;
   }
-  /* These conditions hold for every batch. They are checked although the
+  /* The writer never violates these conditions. They are checked although the
   ** checksum matches, because the file may have been modified on purpose. */
   return head->number > 0 && head->term <= RAFT_INDEX_MAX
          && head->vote <= RAFT_INDEX_MAX && head->size >= WAL_SECTOR

@@ -118,8 +118,8 @@
 **   segment, the invalid batch was damaged after it had become durable. The
 **   same is true for a segment that is shorter than its head says. The log is
 **   then refused with RAFT_ECORRUPT.
-** - An invalid batch without such a proof was never reported as durable. It
-**   results from a crash and is removed.
+** - An invalid batch without such a proof is assumed to be a write that a crash
+**   interrupted, and is removed.
 **
 ** Sources: LogCabin Storage/SegmentedLog.h; SQLite wal.c; Alagappan et al.,
 ** "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018. */
@@ -141,14 +141,16 @@
 #define WAL_BATCH_HEAD 64  /* in bytes */
 #define WAL_RECORD_HEAD 32 /* in bytes */
 
-/* Highest index at which the entries of a log may start. No log ever reaches
-** it. Half of the index range lies above this limit, so calculations with
-** indexes cannot overflow. */
+/* Highest index at which the entries of a log may start. A real log never gets
+** this far, so a file with a higher index is treated as damaged. Half of the
+** index range lies above this limit, so calculations with indexes cannot
+** overflow. */
 #define WAL_BASE_MAX (RAFT_INDEX_MAX / 2)
 
 #define WAL_NAME_NEW "log-new"
 #define WAL_NAME_UNFINISHED "recovery-unfinished"
-/* Reserved for implementations that use a lock file. */
+/* The file that uv/remote_lock.c locks if the directory is on a network file
+** system. A directory that contains only this file counts as empty. */
 #define WAL_NAME_LOCK "lock"
 #define WAL_NAME_PREFIX "log-"
 #define WAL_NAME_DIGITS 10

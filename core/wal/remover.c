@@ -57,8 +57,9 @@ static bool reader_lets_go (struct wal *wal) {
     return false;
   }
   if (reader->opened.number == wal->oldest) {
-    /* Only one file can be closed at a time. A spare segment that is being
-    ** replaced has priority. */
+    /* Only one file can be closed at a time. If the spare segment is being
+    ** replaced, wait, because spare.c must be able to close the old spare at
+    ** once. */
     bool spare_needs_close = wal->is_making && wal->spare.number != 0;
     if (!wal->is_closing_file && !spare_needs_close) {
       wal_close_segment (wal, &reader->opened);

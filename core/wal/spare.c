@@ -40,8 +40,8 @@ void wal_close_segment (struct wal *wal, struct wal_segment *segment) {
   wal->fs->submit (wal->fs, request);
 }
 
-/* The file of the old segment is closed after all pending requests for it,
-** since the disk performs requests in order. */
+/* The old segment can be closed even while a read of it is pending, because the
+** disk performs requests in order. */
 void wal_spare_use (struct wal *wal) {
   uint64_t fields[1] = { wal->contents.last_index + 1 };
   raft_assert (wal->spare_is_made && wal->writing == NULL);
@@ -124,7 +124,7 @@ static void on_made (struct wal_maker *maker, int status) {
     }
   } else if (status == RAFT_EDISK_FULL) {
     uint64_t fields[2] = { (uint64_t)(int64_t)status, 0 };
-    if (!wal->is_full) { /* only for the first failed attempt */
+    if (!wal->is_full) { /* trace only the first failed attempt */
       wal_trace (wal, RAFT_TRACE_DISK, fields, 2);
     }
     wal_spare_set_full (wal, true);

@@ -41,7 +41,7 @@ void wal_format_error (const struct wal *wal, int status, const char *text,
       place++; /* skip the rest of a UTF-8 character */
     }
   }
-  /* 'text' may be part of 'detail'. */
+  /* Copy 'text' first, because it may point into 'detail'. */
   (void)raft_fail (&said, status, "%s", text);
   (void)raft_fail (detail, status, "%s%s%s%s", is_long ? "..." : "",
                    size == 0 ? "" : place,

@@ -4,12 +4,14 @@
 ** peers.
 **
 ** All operations are asynchronous. Each batch is made durable with one sync,
-** and the next batch is written only after that sync has returned. A failed
-** write or sync is final: 'failed' is called once, and no callback follows.
-** The file format is described in record.h.
+** and the next batch is written only after that sync has returned. Except for a
+** write that finds the disk full, a failed write or sync is final: 'failed' is
+** called once, and no callback follows. The file format is described in
+** record.h.
 **
 ** Invariant: everything that was reported as durable is found again after any
-** crash. If it is damaged, the log does not open and reports the position. */
+**            crash. If durable data is found damaged, opening the log fails
+**            with the file name and offset. */
 
 #ifndef RAFT_WAL_WAL_H
 #define RAFT_WAL_WAL_H
@@ -92,7 +94,7 @@ struct wal_options {
   ** file. The caller removes the file at the end. */
   bool is_unfinished;
   /* A random number that identifies this start of the process. wal_open writes
-  ** it to the log. If it is 0, it is not written, and the log has no
+  ** it to the log. With 0, nothing is written, and wal_position reports no
   ** position. */
   uint64_t start;
   struct raft_limits limits;
@@ -103,7 +105,8 @@ struct wal_options {
   void (*opened) (void *owner, int status,
                   const struct wal_recovered *recovered,
                   const struct raft_detail *detail);
-  /* Called when all writes up to this ticket are durable. */
+  /* Called when all writes up to the one with this sequence number
+  ** (wal_write.ticket) are durable. */
   void (*durable) (void *owner, uint64_t ticket);
   /* Called when a disk operation has failed. Nothing else will become
   ** durable. */
@@ -148,7 +151,8 @@ struct wal_load {
   /* The entries that were read; 'loaded' is their number. The caller owns the
   ** array and its references and frees them with wal_load_free. */
   struct raft_slice *entries;
-  struct raft_entry *described; /* the same entries, as the engine sees them */
+  /* Metadata of each entry, for the Raft engine. */
+  struct raft_entry *described;
   uint32_t loaded;
   void (*done) (struct wal_load *load);
   void *owner;
@@ -191,9 +195,9 @@ int wal_open (struct wal **wal, const struct wal_options *options);
 /* Queues a write. Errors: RAFT_ENOMEM. Nothing is queued then. */
 int wal_persist (struct wal *wal, const struct wal_write *write);
 
-/* Queues the incarnation of a peer. As for a write, the 'durable' callback
-** reports the ticket.
-** Errors: RAFT_ENOMEM. */
+/* Queues a record with the incarnation of a peer, the random id of its
+** directory. The 'durable' callback receives 'ticket' once the record is
+** synced. Errors: RAFT_ENOMEM. */
 int wal_persist_peer (struct wal *wal, uint64_t ticket,
                       const struct wal_peer *peer);
 
@@ -241,7 +245,7 @@ void wal_on_time (struct wal *wal);
 raft_time wal_deadline (const struct wal *wal);
 
 void wal_get_status (const struct wal *wal, struct wal_status *status);
-/* Returns the field 'full' of the status. */
+/* Returns whether the disk is full. */
 bool wal_is_full (const struct wal *wal);
 
 /* Writes all queued batches and a final empty batch (a mark), closes the files

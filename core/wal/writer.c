@@ -47,8 +47,8 @@ void wal_writer_free (struct wal *wal) {
   wal_batch_free (wal->unused);
 }
 
-/* Returns the maximum size of a batch. It is at most half a segment, unless a
-** single write is larger. */
+/* Returns the size up to which writes are combined into one batch. A single
+** write may exceed this size. */
 static uint64_t batch_limit (const struct wal *wal) {
   uint64_t half = wal->options.limits.segment_bytes / 2;
   uint64_t bytes = wal->options.limits.batch_bytes;
@@ -175,7 +175,8 @@ int wal_persist (struct wal *wal, const struct wal_write *write) {
   return RAFT_OK;
 }
 
-/* Copies the term and vote that apply after all queued batches. */
+/* Gives a new batch the latest term and vote, taken from the last queued batch
+** or else from the log. */
 static void copy_latest_vote (const struct wal *wal,
                               struct wal_batch *batch) {
   const struct wal_batch *before = wal->queue_last;
@@ -186,7 +187,8 @@ static void copy_latest_vote (const struct wal *wal,
   batch->vote = before != NULL ? before->vote : wal->contents.vote;
 }
 
-/* Queues a record without a body. 'ticket' is 0 if the record has no ticket. */
+/* Queues a record that consists only of the numbers 'a' and 'b'. 'ticket' is
+** reported to the 'durable' callback, unless it is 0. */
 static int queue_numbers (struct wal *wal, uint64_t ticket,
                           enum wal_record_kind kind, uint64_t a, uint64_t b) {
   struct wal_reservation more = { 0, 0, kind == WAL_PEER, 0 };
@@ -366,11 +368,11 @@ static void on_written (struct fs_request *request) {
 
 /* ---- writes that do not fit --------------------------------------------- */
 
-/* The space of a segment is reserved when it is made, so its writes fit on a
-** full disk. But copy-on-write file systems need new blocks to overwrite old
-** ones, and fallocate does not reserve these blocks on btrfs(5) or ZFS. On such
-** file systems the write fails before it changes anything that was synced, and
-** the same bytes are written again later. Nothing else is written meanwhile. */
+/* A segment is preallocated, so writing to it normally succeeds even on a full
+** disk. But copy-on-write file systems need new blocks to overwrite old ones,
+** and fallocate does not reserve these blocks on btrfs(5) or ZFS. On such file
+** systems the write fails before it changes anything that was synced, and the
+** same bytes are written again later. Nothing else is written meanwhile. */
 static void delay_write (struct wal *wal) {
   uint64_t fields[2] = { (uint64_t)(int64_t)RAFT_EDISK_FULL,
                          wal->current.offset };
@@ -390,8 +392,8 @@ static void repeat_write (struct wal *wal) {
   submit_sync (wal);
 }
 
-/* Gives up the delayed batch and all later batches, because the log is closing.
-** None of these batches was reported as durable. */
+/* Drops the batch that is waiting for disk space, and all later batches,
+** because the log is closing. None of these batches was reported as durable. */
 static void abandon_write (struct wal *wal) {
   struct wal_batch *batch = wal->writing;
   wal->is_delayed = false;
@@ -413,7 +415,9 @@ static void on_synced (struct fs_request *request) {
     fail_write (wal, request->status, "sync");
   } else {
     if (wal->is_delayed && wal->spare_is_made) {
-      /* Without a spare segment, spare.c reports when there is space again. */
+      /* The retried write succeeded, so the disk has space again. If the spare
+      ** segment is still missing, spare.c reports this once it has created that
+      ** segment. */
       wal_spare_set_full (wal, false);
     }
     wal->is_delayed = false;
@@ -479,8 +483,9 @@ static bool vote_is_urgent (const struct wal *wal) {
              || last->vote != wal->contents.vote);
 }
 
-/* Writes term and vote in a batch of their own. The queued batches, which are
-** written later, must not contain an older vote, so they are updated. */
+/* Writes the latest term and vote ahead of the batches that wait for disk
+** space. Those batches get the same term and vote, so that writing them later
+** does not restore an older vote. */
 static void write_vote (struct wal *wal) {
   const struct wal_batch *last = wal->queue_last;
   wal->mark->term = last->term;

@@ -12,8 +12,8 @@
 struct check_level {
   bool is_map;
   uint64_t missing;       /* keys and values still to be read */
-  /* The map's first keys are the integers 1 to 'dense'. A map without any other
-  ** keys must be encoded as an array. */
+  /* The keys 1 to 'dense' have been seen in this map. A map that has only these
+  ** keys is not canonical, because it must be encoded as an array. */
   uint32_t dense;
   uint32_t pairs;         /* number of pairs in the map */
   bool has_key;

@@ -192,7 +192,8 @@ static int read_member (struct configuration_reader *reader, uint32_t i) {
   return read_priority (reader, member, count == 4);
 }
 
-/* Checks that there is a voter and that each set fits the engine's arrays. */
+/* Checks that there is a voter, and that no role has more than RAFT_MEMBERS_MAX
+** members. */
 static int check_sets (const struct wire_configuration *value,
                        struct raft_detail *detail) {
   uint32_t voters = 0, learners = 0, outgoing = 0, i;

@@ -91,7 +91,8 @@ static int cursor_read_real (struct wire_cursor *cursor, size_t width,
   return RAFT_OK;
 }
 
-/* Uint 8 … 64 (0xcc … 0xcf) and int 8 … 64 (0xd0 … 0xd3). */
+/* Reads an integer of 8 to 64 bits, unsigned (0xcc … 0xcf) or signed (0xd0 …
+** 0xd3). */
 static int cursor_read_wide (struct wire_cursor *cursor, uint8_t head,
                              struct wire_value *value) {
   unsigned shift = head & 3u;
@@ -266,7 +267,8 @@ int wire_cursor_boolean (struct wire_cursor *cursor, bool *boolean) {
 int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *view) {
   struct wire_cursor ahead = *cursor;
   unsigned head = cursor_head (&ahead);
-  /* Valid for a fixstr; bin and str have a separate length field. */
+  /* A fixstr has its length in the first byte. For the other string types,
+  ** 'size' is replaced below. */
   uint64_t size = head - 0xa0;
   int status = size <= 0x1f                   ? RAFT_OK
                : head == 0xc6 || head == 0xdb ? cursor_number (&ahead, 4, &size)

@@ -19,7 +19,9 @@ struct wire_envelope {
   raft_id from;
   raft_id to;
   struct wire_view body;
-  uint64_t start; /* with 'batch', the sender's log position; 0: not sent */
+  /* 'start' and 'batch' form the sender's log position (wal/record.h). Both are
+  ** 0 if no position was sent. */
+  uint64_t start;
   uint64_t batch;
 };
 

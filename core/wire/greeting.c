@@ -31,8 +31,8 @@ static int put_text (struct raft_buffer *out, const char *text) {
   return wire_value_string (out, text, strlen (text));
 }
 
-/* The first releases supported a single protocol version and did not send the
-** key "oldest". */
+/* Returns whether the key "oldest" must be sent. Without this key, the receiver
+** assumes that 'protocol' is the only supported version. */
 static bool has_oldest (const struct wire_greeting *greeting) {
   return greeting->oldest != 0 && greeting->oldest != greeting->protocol;
 }
@@ -139,8 +139,8 @@ static int greeting_fail (struct raft_detail *detail, const char *what) {
   return raft_fail (detail, RAFT_EMALFORMED, "hello: %s", what);
 }
 
-/* Reads the id of a cluster as the status shows it: 16 hexadecimal digits. Not
-** every language has numbers of 64 bits. */
+/* Reads a cluster id that is sent as 16 hexadecimal digits. This form exists
+** for clients whose language has no 64-bit integers. */
 static bool read_cluster_text (struct wire_cursor *cursor, uint64_t *cluster) {
   static const char digits[] = "0123456789abcdef";
   struct wire_view view;

@@ -42,12 +42,13 @@ struct wire_greeting {
   /* The random number that identifies this start of the member's process
   ** (wal/record.h), or 0 if its build does not track log positions. */
   uint64_t start;
-  /* In the answer to a greeting, the newest position of the receiver's log that
-  ** the sender knows. 0 if it knows none. */
+  /* Set in the answer to a greeting: the newest log position that the answering
+  ** member has recorded for the other member, or 0. The other member uses it to
+  ** detect that its own directory is an older copy. */
   uint64_t noted_start;
   uint64_t noted_batch;
   char vm[16];           /* such as "Lua 5.4"; empty for a client */
-  bool bulk;             /* a connection of class NET_BULK */
+  bool bulk;             /* the connection is for snapshots (NET_BULK) */
   /* Set by a client that can only display errors that are strings (rpc.h).
   ** Encoded as errors = "text". */
   bool text_errors;

@@ -40,7 +40,8 @@
 #define WIRE_SWITCH_NO 0xc2
 #define WIRE_SWITCH_YES 0xc3
 
-/* The limits that affect the results of commands (base/limit.h). */
+/* The session limits (base/limit.h) that are stored with a machine version,
+** because they affect the results of commands. */
 #define WIRE_SESSION_LIMITS(X) X(sessions) X(session_bytes) X(session_expire_us)
 struct wire_session_limits {
 #define X(name) uint64_t name;
@@ -57,7 +58,8 @@ struct wire_machine_version {
   struct wire_view code;
 };
 
-/* The fields of the code map that a member reads itself. */
+/* The fields of the code map that the C core needs. Only the machine interprets
+** the other fields. */
 struct wire_code {
   uint64_t hash;
   struct wire_view name;
@@ -88,7 +90,7 @@ RAFT_HIDDEN_BEGIN
 /* Appends the payload of a VERSION entry. Errors: RAFT_ENOMEM. */
 int wire_machine_version_encode (struct raft_buffer *out,
                                  const struct wire_machine_version *version);
-/* The views point into the input. Errors: RAFT_EMALFORMED. */
+/* The decoded structs point into the input bytes. Errors: RAFT_EMALFORMED. */
 int wire_machine_version_decode (struct wire_view payload,
                                  struct wire_machine_version *version);
 int wire_code_decode (struct wire_view bytes, struct wire_code *code);
@@ -102,7 +104,8 @@ bool wire_switch_is_yes (struct wire_view payload);
 int wire_versions_encode (struct raft_buffer *out,
                           const struct wire_versions *versions,
                           const struct wire_earlier_version *replaced);
-/* Empty input means that there is no version. Errors: RAFT_EMALFORMED. */
+/* Decodes the machine versions stored in a snapshot. Empty input means that
+** there is no version. Errors: RAFT_EMALFORMED. */
 int wire_versions_decode (struct wire_view bytes,
                           struct wire_versions *versions);
 /* These functions access the list of earlier versions, which is sorted oldest

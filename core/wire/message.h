@@ -21,7 +21,7 @@
 **   RESULT_HASH            index, hash, trail (optional)
 **   SNAPSHOT               index, last_term, time, size, salt, block, data
 **   SNAPSHOT_RESULT        index, salt, next, outcome
-**   SNAPSHOT_WANTED        index
+**   SNAPSHOT_REQUEST       index
 **   POSITION               none
 **   UPGRADE                see upgrade.h
 **   STATE_HASH             see state_hash.h
@@ -139,13 +139,14 @@ struct wire_message {
   struct wire_snapshot snapshot; /* its data points into the received bytes */
   struct wire_snapshot_result snapshot_result;
   struct wire_snapshot_request snapshot_request;
-  /* A message of any other kind. Its entries are stored in a struct
-  ** wire_message_scratch. */
+  /* A message for the Raft engine, valid if none of the is_ flags is set. Its
+  ** entries are stored in a struct wire_message_scratch. */
   struct raft_message message;
   struct wire_result_hash result_hash;
   raft_id from;
   raft_id to;
-  /* With 'batch', the sender's log position; 0: not sent. */
+  /* 'start' and 'batch' form the sender's log position (wal/record.h). Both are
+  ** 0 if no position was sent. */
   uint64_t start;
   uint64_t batch;
   /* AppendEntries: the encoded bytes of each entry, inside the received

@@ -115,7 +115,7 @@ static int read_numbers (struct message_reader *reader,
   return RAFT_OK;
 }
 
-/* 'transfer' was added later and is omitted when false. */
+/* Reads a vote request. Its last field, 'transfer', is omitted when false. */
 static int read_vote (struct message_reader *reader, uint32_t count) {
   struct raft_message *message = &reader->message->message;
   struct raft_message_vote *vote = &message->as.vote;
@@ -209,7 +209,8 @@ static int read_salt (struct message_reader *reader, uint64_t *salt) {
 }
 
 /* Returns whether the data is a complete block of the snapshot. Only the last
-** block may be shorter. An offer has no data. */
+** block may be shorter. A message that only offers the snapshot has no data and
+** block number 0. */
 static bool block_fits (const struct wire_snapshot *snapshot) {
   uint64_t before = snapshot->block * WIRE_SNAPSHOT_BLOCK;
   uint64_t left = snapshot->size - before;
@@ -290,7 +291,8 @@ static int read_snapshot_request (struct message_reader *reader) {
 
 /* ---- entries ---------------------------------------------------------- */
 
-/* What the next entry must look like. */
+/* The index that the next entry must have, and the lowest term that it may
+** have. */
 struct expected_entry {
   raft_index index;
   raft_term term_before;

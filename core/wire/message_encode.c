@@ -15,8 +15,9 @@
 #include "wire/message.h"
 #include "wire/value.h"
 
-/* Upper limit for everything except the entries: 22 numbers and headers of at
-** most 9 bytes each. */
+/* Upper bound for the size of a message without its entries or other data of
+** variable length. It allows for 22 numbers and headers of at most 9 bytes
+** each. */
 #define MESSAGE_FRAME_MAX 256
 
 struct message_frame {

@@ -3,10 +3,10 @@
 ** params.c - encodes and decodes the params of "propose" and "query", the
 ** address of the leader, and numbers.
 **
-** Third-party clients may send the command alone, so that a request is one
-** line in any language with MessagePack. Commands are validated here, before
-** they enter the log: a command that no member can decode would otherwise fail
-** later, on every member. */
+** Third-party clients may send a command without session or checksum, so that
+** any MessagePack-RPC library is enough to write a client. Commands are
+** validated here, before they enter the log: a command that no member can
+** decode would otherwise fail later, on every member. */
 
 #include "wire/rpc.h"
 

@@ -136,8 +136,9 @@ static int rpc_decode_call (struct wire_cursor *cursor,
   return wire_cursor_array (&inside, &count);
 }
 
-/* Returns the error code of a received number. For unknown numbers the outcome
-** of the request is unknown as well: RAFT_EUNKNOWN. */
+/* Converts a received error number to an error code. An unrecognised number
+** becomes RAFT_EUNKNOWN, because the client cannot tell whether the request
+** took effect. */
 static int rpc_error_of_number (uint64_t number) {
   if (number != 0 && number <= INT32_MAX) {
     int code = -(int)number;
@@ -242,8 +243,9 @@ int wire_rpc_decode (const uint8_t *data, size_t size, struct wire_rpc *rpc) {
 
 /* ---- rejected requests -------------------------------------------------- */
 
-/* Looks for a value of an extension type, and sets *type. 'data' is complete
-** (scan.h). Format: MessagePack specification, "ext format family". */
+/* Looks for a value of an extension type, and sets *type. 'data' must be a
+** complete MessagePack object. Format: MessagePack specification, "ext format
+** family". */
 static bool find_extension (const uint8_t *data, size_t size, int *type) {
   size_t at = 0;
   while (at < size) {

@@ -79,8 +79,7 @@ struct wire_query {
 
 RAFT_HIDDEN_BEGIN
 
-/* Decodes one complete message.
-** Errors: RAFT_EMALFORMED, RAFT_ENOMEM. */
+/* Decodes one complete message. Errors: RAFT_EMALFORMED. */
 int wire_rpc_decode (const uint8_t *data, size_t size, struct wire_rpc *rpc);
 
 /* Explains a complete message that wire_rpc_decode has rejected. Returns false
@@ -91,7 +90,8 @@ bool wire_rpc_explain (const uint8_t *data, size_t size, uint32_t *id,
                        struct raft_detail *why);
 
 /* The encoders append one complete message. 'params' and 'result' are encoded
-** values; an empty view stands for [] or nil. Errors: RAFT_ENOMEM. */
+** values; empty 'params' are sent as [], and an empty 'result' as nil. Errors:
+** RAFT_ENOMEM. */
 int wire_rpc_request (struct raft_buffer *out, uint32_t id,
                       const char *method, struct wire_view params);
 /* Appends the part of a request before its params. */

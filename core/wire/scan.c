@@ -16,8 +16,8 @@
 #include "base/panic.h"
 #include "wire/head.h"
 
-/* Prepares for the next object. Elements of 'open' from 'depth' on are
-** unused. */
+/* Resets the scanner for the next object. The stack 'open' need not be cleared,
+** because 'depth' becomes 0. */
 static void scan_begin (struct wire_scan *scan) {
   scan->seen = 0;
   scan->skip = 0;

@@ -2,8 +2,8 @@
 **
 ** skip.c - finds the end of a value, and validates it, without decoding it.
 **
-** The member's loop does this for every command, so the time per element
-** decides how long the largest command holds up the loop. */
+** This code runs on the member's event loop for every command, so it must be
+** fast enough that a large command does not stall the loop. */
 
 #include "wire/head.h"
 #include "wire/value.h"
@@ -11,8 +11,8 @@
 /* Skips the header of one value, and its bytes if it is not a container. Sets
 ** *inside to the number of values that a container has.
 **
-** A command may have a million values of mixed types. Multiplications take the
-** place of branches that the processor could not predict. */
+** The code multiplies by 0 or 1 instead of branching on the type, because such
+** branches are often mispredicted in a large command with mixed types. */
 static inline int cursor_pass (struct wire_cursor *cursor, uint64_t *inside) {
   uint8_t byte = cursor->data[cursor->at];
   const struct wire_head *head = &wire_heads[byte];

@@ -24,7 +24,8 @@ struct wire_state_hash {
   uint64_t code;     /* hash of the machine's code */
   uint64_t evidence; /* enum machine_evidence */
   bool differs;      /* the receiver's state differed when last compared */
-  uint64_t restored; /* restored_hash of port/state.h */
+  /* Hash of the state after a save and restore (see port/state.h). */
+  uint64_t restored;
 };
 
 RAFT_HIDDEN_BEGIN

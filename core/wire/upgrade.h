@@ -30,7 +30,8 @@ enum wire_upgrade_subject {
   WIRE_UPGRADE_ANSWER
 };
 
-/* Hashes that let the leader say what differs between two members. */
+/* Separate hashes of a machine's name, options and session limits, so that the
+** leader can report which of them differs between two members. */
 struct wire_code_parts {
   uint64_t name;
   uint64_t options;

@@ -145,8 +145,9 @@ static uint64_t load_word (const uint8_t *at) {
   return word;
 }
 
-/* Returns the number of leading bytes that are known to be ASCII. The count may
-** be too low, but it is exact for a pure ASCII text of at least eight bytes. */
+/* Returns the number of leading bytes that are known to be ASCII. Bytes are
+** checked eight at a time, so the count may be too low, and the caller checks
+** the rest. */
 static size_t ascii_prefix (const uint8_t *bytes, size_t size) {
   size_t at = 0;
   while (size - at >= 32

@@ -74,7 +74,7 @@ struct wire_value {
   uint64_t number;     /* WIRE_UNSIGNED: above INT64_MAX */
   double real;         /* WIRE_DOUBLE, also for float 32 */
   const uint8_t *data; /* WIRE_STRING */
-  uint32_t count;      /* bytes, elements, or pairs */
+  uint32_t count;      /* length of a string, an array, or a map (in pairs) */
 };
 /* A read position in one MessagePack object. A cursor never reads outside of
 ** the object's bytes, even if they are invalid. */

@@ -58,8 +58,8 @@ struct wal_contents {
   struct wal_configuration *configurations;
   size_t configuration_count;
   size_t configuration_capacity;
-  /* The first entry of kind VERSION, kept only during recovery. 'version_index'
-  ** is 0 if there is no such entry. */
+  /* The first entry that proposes a machine version, kept only during recovery.
+  ** 'version_index' is 0 if there is no such entry. */
   struct raft_slice version;
   raft_index version_index;
   struct wal_peer *peers;
@@ -68,8 +68,9 @@ struct wal_contents {
   /* The most recent process starts, oldest first. */
   struct wal_start starts[WAL_STARTS_MAX];
   size_t start_count;
-  /* A batch that this log has lost, although the member 'retired_by' knows that
-  ** it was durable. Such a log must not be used. */
+  /* The number of a batch that is missing from this log, although the member
+  ** 'retired_by' has reported that it was once durable. The directory is then
+  ** an older copy, and must not be used. */
   uint64_t retired_batch;
   raft_id retired_by; /* 0: the log may be used */
   bool keeps_runs;       /* 'runs' is maintained only during recovery */
@@ -91,7 +92,8 @@ struct wal_new_entry {
   raft_term term;
   raft_time time;
   bool is_configuration;
-  /* Set for a configuration entry. The contents add their own reference. */
+  /* The encoded entry. It is needed only for a configuration, to which
+  ** wal_contents_append keeps a reference. */
   struct raft_slice bytes;
 };
 
@@ -109,10 +111,11 @@ int wal_contents_reserve (struct wal_contents *contents,
 ** 'term' (0: unknown). */
 void wal_contents_reset (struct wal_contents *contents, raft_index index,
                          raft_term term);
-/* Removes all entries and moves the start of the log back: it continues after
-** 'index', which is before base_index. */
+/* Handles a truncation that reaches into segments that were already removed.
+** Drops all entries and lowers base_index to 'index'. */
 void wal_contents_shorten (struct wal_contents *contents, raft_index index);
-/* Removes everything in segments before 'segment'. */
+/* Forgets the entries in all segments before 'segment'. Does not remove any
+** files. */
 void wal_contents_compact (struct wal_contents *contents, uint64_t segment);
 /* Returns the last index in the segments up to 'segment'. */
 raft_index wal_contents_last_in (const struct wal_contents *contents,
@@ -130,7 +133,8 @@ void wal_contents_append (struct wal_contents *contents,
                           const struct wal_new_entry *entry);
 void wal_contents_peer (struct wal_contents *contents,
                         const struct wal_peer *peer);
-/* Returns NULL if the incarnation of the member is not in the log. */
+/* Returns what the log has stored about a peer, or NULL if the peer is
+** unknown. */
 struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
                                          raft_id member);
 
@@ -138,8 +142,9 @@ struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
 ** first batch is inconsistent with the recorded starts. */
 bool wal_contents_start (struct wal_contents *contents,
                          const struct wal_start *start);
-/* Returns whether the batch at 'position' is, or may have been, in this log.
-** 'last' is the number of the last batch. */
+/* Returns false if the batch at 'position' was certainly never part of this
+** log. A position that is too old to be checked is accepted. 'last' is the
+** number of the log's last batch. */
 bool wal_contents_has_batch (const struct wal_contents *contents,
                              const struct wal_position *position,
                              uint64_t last);

@@ -12,9 +12,9 @@
 ** before the log is reported as open:
 ** 1. A last segment without a batch is removed and later created again,
 **    because its name may not be durable either.
-** 2. The sector after the last valid batch, and all data after it that is
-**    not zero, is overwritten with zeros. An incomplete batch that only the
-**    disk contains could otherwise reappear.
+** 2. The sector after the last valid batch, and all data after it that is not
+**    zero, is overwritten with zeros. An incomplete batch that is on the disk
+**    but not in the page cache could otherwise reappear.
 ** 3. The last valid batch is written again, and the segment is synced.
 ** 4. The directory is synced.
 **
@@ -43,7 +43,9 @@ struct wal_recovery {
   uint64_t size;              /* size of that segment's file */
   uint64_t kept_used; /* 'kept' contains only zeros after this offset */
   uint64_t cut;               /* number of bytes overwritten with zeros */
-  uint64_t missing; /* number of a missing segment before the first; 0: none */
+  /* The number of the missing segment if older segments were skipped because of
+  ** a gap, otherwise 0. */
+  uint64_t missing;
   bool has_leftover;
   bool has_empty;             /* the last segment contains no batch */
   char name[WAL_NAME_BYTES];
@@ -484,9 +486,10 @@ static void next_segment (struct wal_recovery *recovery) {
 
 /* ---- the directory ----------------------------------------------------- */
 
-/* Reads the names of the segments, whose numbers must have no gaps. The oldest
-** segments may be missing; the checkpoint of the first one shows later whether
-** a snapshot covers them. Other file names are ignored. */
+/* Finds the range of segment numbers in the directory listing. A gap in the
+** numbers is an error unless there is a snapshot, in which case the log starts
+** after the last gap. wal_replay_end checks later that the snapshot covers all
+** missing entries. */
 static int read_list (struct wal_recovery *recovery) {
   struct wal_replay *replay = &recovery->replay;
   const char *name = (const char *)recovery->list.data;

@@ -136,9 +136,10 @@ static int add_configuration (struct replaying *now) {
 static int replay_configuration (struct replaying *now) {
   const struct wal_configuration *latest
     = wal_contents_configuration (now->replay->contents);
-  /* The first segment may have started with a configuration that was truncated
-  ** immediately afterwards. The previous configuration was in a removed
-  ** segment, so it is first seen in the checkpoint of the next segment. */
+  /* Normally the configuration in a checkpoint is already known, and is only
+  ** compared. It is new in the oldest remaining segment. It can also be new in
+  ** a later segment, if a truncation brought back a configuration whose own
+  ** segment has been removed. */
   if (begins_log (now)
       || (latest == NULL && now->record.a <= now->replay->begins_after)) {
     return add_configuration (now);
@@ -151,8 +152,9 @@ static int replay_configuration (struct replaying *now) {
   return RAFT_OK;
 }
 
-/* MEMBERS is written with a reset, and with each checkpoint as long as the log
-** has no configuration of its own. Repetitions are ignored. */
+/* A MEMBERS record holds a copy of the snapshot's configuration. It is written
+** when a snapshot is installed, and repeated in each checkpoint until the log
+** has a configuration entry. The repetitions are ignored. */
 static int replay_members (struct replaying *now) {
   if (now->record.a < 1
       || now->record.a > now->replay->contents->base_index) {
@@ -469,9 +471,9 @@ static void update_used (struct wal_replay *replay,
   }
 }
 
-/* Searches for valid batches beyond the point where replay stopped. The zeros
-** at the end of the segment can be skipped, so there is usually nothing to
-** search. */
+/* Reports damage if a later batch exists beyond the point where replay stopped,
+** because a crash can leave only the last batch incomplete. The zeros at the
+** end of the segment are not searched. */
 static int find_later_batch (struct wal_replay *replay,
                              struct wal_bytes *bytes) {
   uint64_t used = wal_sectors (replay->used);

@@ -57,8 +57,9 @@ int wal_replay_segment (struct wal_replay *replay, uint64_t number,
 ** entries. Errors, with an explanation in *detail: RAFT_ECORRUPT. */
 int wal_replay_end (struct wal_replay *replay);
 
-/* Reports that the last segment is damaged at 'end'. 'proof' explains why
-** there must have been more batches. Returns RAFT_ECORRUPT. */
+/* Reports that the current segment is damaged at offset replay->end. 'proof' is
+** text for the message, which says why an interrupted write cannot be the
+** cause. Returns RAFT_ECORRUPT. */
 int wal_replay_report_damage (struct wal_replay *replay, const char *proof);
 
 RAFT_HIDDEN_END

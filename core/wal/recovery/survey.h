@@ -34,7 +34,7 @@ struct wal_segment_summary {
   raft_term first_term;
   raft_term last_term;
   uint64_t payload_bytes;
-  uint64_t torn;          /* bytes after 'end' that were never durable */
+  uint64_t torn;          /* bytes of an incomplete write after 'end' */
   /* The first entry whose payload does not match its checksum; 0: none. */
   raft_index broken;
   uint64_t broken_at; /* position of the batch with that entry */

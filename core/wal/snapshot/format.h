@@ -139,9 +139,9 @@ struct wal_snapshot_writer {
 /* Creates the file and replaces an unfinished one. The caller has set 'fs',
 ** 'done', 'owner' and the head except its size. Calls 'done'. */
 void wal_snapshot_begin (struct wal_snapshot_writer *writer);
-/* Adds content. Returns true if this starts the write of a block. The caller
-** must then wait for 'done' before adding more. Returns false if more content
-** can be added immediately. Errors are reported with 'done'. */
+/* Appends bytes to the snapshot. Returns true if this starts the write of a
+** block. The caller must then wait for 'done' before adding more. Returns false
+** if more content can be added immediately. Errors are reported with 'done'. */
 bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
                        size_t size);
 /* Completes the snapshot. Calls 'done'. */

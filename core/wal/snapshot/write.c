@@ -2,9 +2,9 @@
 **
 ** write.c - writes a snapshot file.
 **
-** There is one request at a time, for at most one block. The batches of the
-** log use the same disk queue and therefore never wait for more than one
-** block. */
+** The writer submits one disk request at a time, for at most one block. The
+** batches of the log use the same disk queue and therefore never wait for more
+** than one block. */
 
 #include <string.h>
 
