@@ -32,7 +32,8 @@ enum raft_access {
 
 struct raft_client {
   enum raft_access access;
-  char name[RAFT_CLIENT_NAME_MAX]; /* from its certificate; empty: none */
+  /* the name in the client's certificate, or empty if there is none */
+  char name[RAFT_CLIENT_NAME_MAX];
 };
 
 RAFT_HIDDEN_BEGIN

@@ -25,9 +25,9 @@ RAFT_HIDDEN_BEGIN
 
 void raft_buffer_init (struct raft_buffer *buffer,
                        struct raft_memory *memory);
-/* the buffer stays usable */
+/* Frees the bytes. The buffer is then empty and can be used again. */
 void raft_buffer_free (struct raft_buffer *buffer);
-/* The part of raft_buffer_reserve that allocates. */
+/* The slow path of raft_buffer_reserve, which enlarges the buffer. */
 int raft_buffer_grow (struct raft_buffer *buffer, size_t size);
 /* Makes sure that 'size' more bytes fit without another allocation.
 ** Errors: RAFT_ENOMEM. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** checksum.h - XXH3-64, used for data on disk, on the network and in hashes. */
+** checksum.h - the XXH3-64 checksum, used for stored data, network messages and
+** hash tables. */
 
 #ifndef RAFT_BASE_CHECKSUM_H
 #define RAFT_BASE_CHECKSUM_H

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** error.h - the table of all operating errors.
+** error.h - the codes of all runtime errors, as opposed to failed assertions.
 **
-** C functions return 0 or one of these codes. Lua functions return the name as
-** their third result. The wire protocol carries the number and a text.
+** C functions return 0 or one of these codes. A Lua function that fails returns
+** nil, a message and the name of the code. The wire protocol carries the number
+** and a text.
 **
 ** Numbers are part of the wire protocol: never reuse one for another error. */
 
@@ -73,8 +74,9 @@ const char *raft_error_text (int code);
 
 /* Returns whether a call that ends with this code had no effect and will have
 ** none: the command was refused before it was added to a log, or was never
-** sent. A client reports such a code only if that is true of all its attempts.
-** After any other code, the command may or may not have been applied. */
+** sent. A client that sent a command several times reports such a code only if
+** every attempt was refused. After any other code, the command may or may not
+** have been applied. */
 bool raft_error_is_refusal (int code);
 
 /* Returns the code that has this name ('size' bytes), or 0 if there is none. */

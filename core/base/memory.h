@@ -2,10 +2,11 @@
 **
 ** memory.h - memory allocators.
 **
-** All C code allocates through a struct raft_memory, which is one function,
-** like lua_Alloc in Lua. Each member owns an arena: an allocator that counts
-** its memory, can fail the Nth allocation for tests, and can free everything
-** at once after a failed assertion. An arena is used by one thread only.
+** All C code allocates through a struct raft_memory, which holds a single
+** function that allocates, resizes and frees, like lua_Alloc in Lua. Each
+** member owns an arena: an allocator that counts its memory, can fail the Nth
+** allocation for tests, and can free everything at once after a failed
+** assertion. An arena is used by one thread only.
 **
 ** An arena keeps small freed blocks for reuse, because a batch of commands
 ** frees more blocks at once than malloc's own cache can hold. */
@@ -31,8 +32,9 @@ struct raft_memory {
 struct raft_arena {
   struct raft_memory memory;      /* must be the first field */
   struct raft_arena_head *blocks; /* all allocated blocks, newest first */
-  uint64_t calls;                 /* number of allocations and growths so far */
-  uint64_t fail_at;               /* fail from this call on; 0: never */
+  uint64_t calls;                 /* allocations and resizes so far */
+  /* allocations start to fail when 'calls' reaches this value; 0: never */
+  uint64_t fail_at;
   uint64_t fail_count;            /* number of consecutive calls that fail */
   size_t bytes;                   /* requested bytes not yet freed */
   size_t peak;                    /* maximum of 'bytes' so far */
@@ -42,7 +44,8 @@ struct raft_arena {
 
 RAFT_HIDDEN_BEGIN
 
-/* Calls realloc and free directly. For memory that belongs to no member. */
+/* An allocator that calls malloc, realloc and free directly. It is used for
+** memory that belongs to no member. */
 extern struct raft_memory raft_memory_plain;
 
 void *raft_allocate (struct raft_memory *memory, size_t size);
@@ -58,7 +61,7 @@ void raft_release (struct raft_memory *memory, void *block, size_t size);
 void raft_zero (void *block, size_t size);
 void raft_copy_bytes (void *to, const void *from, size_t size);
 
-/* The part of raft_reserve that allocates. */
+/* The slow path of raft_reserve, which enlarges the array. */
 int raft_grow (struct raft_memory *memory, void **array, size_t *capacity,
                size_t needed, size_t element_size);
 

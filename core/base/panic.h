@@ -3,12 +3,14 @@
 ** panic.h - assertions that stop one member instead of the process.
 **
 ** raft_assert is also active in release builds. The runtime (core/uv or
-** core/sim) enters a guard before each call into a member. A failed assertion
-** jumps back to that guard; without a guard it aborts the process.
+** core/sim) sets up a guard (a setjmp target) before each call into a member. A
+** failed assertion jumps back to that guard; without a guard it aborts the
+** process.
 **
-** Between guard and assertion there must be no Lua call and no held lock,
-** since longjmp would skip them. A member that failed is not called again; its
-** memory is freed as a whole (memory.h). */
+** Code that runs under a guard must not assert from within a Lua call or while
+** it holds a lock, because longjmp would neither unwind Lua nor release the
+** lock. A member that failed is not called again; its memory is freed as a
+** whole (memory.h). */
 
 #ifndef RAFT_BASE_PANIC_H
 #define RAFT_BASE_PANIC_H
@@ -17,8 +19,9 @@
 
 #include "base/types.h"
 
-/* Clang and gcc 12 define __FILE_NAME__ as the file name without its
-** directory. Two checkouts then produce identical object files. */
+/* Clang and gcc 12 define __FILE_NAME__ as the file name without its directory.
+** Using it instead of __FILE__ keeps the path of the checkout out of the object
+** files. */
 #ifndef __FILE_NAME__
 #define __FILE_NAME__ __FILE__
 #endif
@@ -29,7 +32,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* One guarded call. Lives on the stack of the caller. */
+/* The point to which a failed assertion jumps. The struct lives on the stack of
+** the function that calls setjmp. */
 struct raft_guard {
   jmp_buf jump;
   struct raft_guard *outer; /* the enclosing guard, or NULL */

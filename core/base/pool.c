@@ -2,8 +2,8 @@
 **
 ** pool.c - storing byte strings once; see pool.h.
 **
-** The bytes are in blocks, each twice as large as the one before, so that many
-** short strings cost few allocations. */
+** The strings are stored in blocks whose size doubles up to BLOCK_MOST, so that
+** many short strings cost few allocations. */
 
 #include "base/pool.h"
 
@@ -13,7 +13,8 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-#define PLACES_FIRST 64 /* a power of two, like all sizes of the table */
+/* initial number of hash table slots; must be a power of two */
+#define PLACES_FIRST 64
 #define BLOCK_FIRST 512 /* bytes */
 #define BLOCK_MOST ((size_t)1 << 20)
 
@@ -60,7 +61,7 @@ static size_t place_of (const struct raft_pool *pool, const void *data,
   }
 }
 
-/* Keeps the table at most half full. */
+/* Grows the hash table if one more string would make it more than half full. */
 static int reserve_place (struct raft_pool *pool) {
   size_t count = pool->place_count * 2;
   uint32_t *places;

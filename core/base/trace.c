@@ -84,7 +84,7 @@ static const char *message_name (uint64_t kind) {
 
 /* ---- one field ---------------------------------------------------------- */
 
-/* One field of a record, parsed from the table. */
+/* One field of a record, with the name and type that RAFT_TRACES gives it. */
 struct trace_field {
   const char *name;
   int name_size;
@@ -170,7 +170,7 @@ static int put_field_text (struct raft_buffer *out,
   int size = field->name_size;
   const char *name = field->name;
   if (word != NULL && word[0] == '\0') {
-    return RAFT_OK; /* a field without a reason is left out */
+    return RAFT_OK; /* RAFT_REASON_NONE is not printed */
   }
   if (field->type == 's') {
     (void)snprintf (text, sizeof text, " %.*s=", size, name);

@@ -70,11 +70,11 @@ enum raft_trace_level {
   X(UPGRADE_REFUSED, "replica.upgrade_refused", INFO, "index:n why:s") \
   X(STATE_DIFFERS, "replica.state_differs", WARN, "peer:m index:n certain:b")
 
-/* Events of the simulator itself. They are not part of the trace hash, which
-** covers the member events that result from them. All records about one
-** simulated message carry the same message number. Their 'member' field is the
-** sender or the receiver. In fields that name two members, 0 stands for all
-** clients. */
+/* Events of the simulator itself. They are left out of the trace hash, the
+** fingerprint by which two runs are compared. Their effects on members still
+** show in that hash. All records about one simulated message carry the same
+** message number. Their 'member' field is the sender or the receiver. In the
+** fields 'from' and 'to', 0 stands for all clients. */
 #define RAFT_SIM_TRACES(X)                                                  \
   X(SIM_SENT, "sim.sent", WIRE, "message:n to:m")                             \
   X(SIM_LOST, "sim.lost", WIRE, "message:n from:m to:m why:w")                \
@@ -165,7 +165,8 @@ struct raft_trace {
   uint64_t group;
   raft_term term;
   enum raft_trace_kind kind;
-  uint64_t fields[6]; /* in the order of the table; unused: 0 */
+  /* the field values in the order that RAFT_TRACES lists them; unused: 0 */
+  uint64_t fields[6];
   /* The value of the field of type s, or NULL. Valid only during the call of
   ** 'emit': copy it to keep the record. Not part of the trace hash. */
   const char *text;

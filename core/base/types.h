@@ -2,8 +2,8 @@
 **
 ** types.h - the basic number types of Raft, and symbol visibility.
 **
-** Invariant: all values stay below 2^53, so that every Lua version and LuaJIT
-** can represent them exactly. */
+** Invariant: ids, terms, indexes and times stay below 2^53, so that every Lua
+** version and LuaJIT can represent them exactly. */
 
 #ifndef RAFT_BASE_TYPES_H
 #define RAFT_BASE_TYPES_H
@@ -13,9 +13,9 @@
 #include <stdint.h>
 
 /* The Lua module exports only its luaopen_* functions, because another library
-** with the same symbols (Debian's libraft) may be loaded into the process.
-** Each header in core/ therefore encloses its declarations in these two
-** macros. No compiler flag is needed. */
+** with the same symbols (Debian's libraft) may be loaded into the process. Each
+** header in core/ therefore encloses its declarations in these two macros. This
+** works without the compiler flag -fvisibility=hidden. */
 #define RAFT_HIDDEN_BEGIN _Pragma("GCC visibility push(hidden)")
 #define RAFT_HIDDEN_END _Pragma("GCC visibility pop")
 

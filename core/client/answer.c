@@ -4,8 +4,9 @@
 **
 ** The client accepts a successful response to any attempt of a call, since a
 ** command has only one result within its session. It acts on a refusal only if
-** the refusal answers the last attempt. Otherwise late refusals could send the
-** client in circles.
+** the refusal answers the last attempt. Otherwise an outdated "not leader"
+** response could redirect the client away from the leader that it has found
+** since.
 **
 ** Invariant: a call ends with a refusal (raft_error_is_refusal) only if each of
 ** its attempts was refused. */
@@ -50,7 +51,7 @@ static void on_not_leader (struct client *client,
   }
   if (client_accepts_any_member (request)) {
     client_reader_drop (client, endpoint);
-    hint = CLIENT_NO_ENDPOINT; /* this member does not know a leader */
+    hint = CLIENT_NO_ENDPOINT; /* this read does not need the leader */
   } else if (client->target == endpoint) {
     /* Members may redirect the client to each other although none of them is
     ** the leader any more. After CLIENT_HOPS hints the client tries the next
@@ -69,7 +70,9 @@ static void on_not_leader (struct client *client,
   client_retry (client, request, pause);
 }
 
-/* Returns the retry time from the response, { retry_ms = n }, or 0. */
+/* Returns how long the member asks the client to wait before a retry, in
+** microseconds. The error detail carries this as { retry_ms = n }. Returns 0 if
+** there is no valid hint. */
 static raft_time retry_hint (const struct wire_rpc *rpc) {
   struct wire_cursor cursor = { rpc->detail.data, rpc->detail.size, 0 };
   struct wire_value map, key, value;
@@ -152,7 +155,8 @@ static void finish_in_doubt (struct client *client,
   client_finish (client, request, RAFT_EUNKNOWN, why.text);
 }
 
-/* The machine's error message becomes the result, encoded as a string. */
+/* Finishes the call with the error in the response. The error message, encoded
+** as a string, also becomes the call's result. */
 static void finish_failed (struct client *client,
                            struct client_call *request,
                            const struct wire_rpc *rpc) {

@@ -25,8 +25,9 @@ struct client_link {
   struct client_link *previous;
 };
 
-/* One call. The caller sets all fields to zero, fills in what it needs, and
-** keeps the struct valid until 'done' is called. */
+/* One call. The caller sets all fields to zero, sets 'done' and optionally
+** 'owner' and 'deadline_us', and keeps the struct valid until 'done' is
+** called. */
 struct client_call {
   void (*done) (struct client_call *call);
   void *owner;
@@ -38,20 +39,24 @@ struct client_call {
   struct wire_view result; /* one encoded value */
   struct raft_detail detail;
   raft_id leader;          /* the leader, if known, or RAFT_ID_NONE */
-  raft_time retry_us;      /* RAFT_EOVERLOADED: when to retry; 0: unknown */
+  /* with RAFT_EOVERLOADED, how long to wait before a retry; 0: unknown */
+  raft_time retry_us;
   /* Only core/client uses the rest: */
   /* links the call into the list that 'place' names */
   struct client_link link;
-  struct client_link ordered; /* in the session's list, by sequence */
+  /* links the session's unanswered proposals in order of sequence number */
+  struct client_link ordered;
   enum client_kind kind;
   enum client_place place;
   uint32_t id;              /* the request id in MessagePack-RPC */
   struct raft_block *block; /* holds the body; see message.c */
   size_t body_size;
-  char method[CLIENT_METHOD_MAX]; /* CLIENT_INVOKE */
-  struct wire_query query; /* CLIENT_QUERY, without the question */
+  char method[CLIENT_METHOD_MAX]; /* used only by CLIENT_INVOKE */
+  /* the read options of a CLIENT_QUERY; the query itself is in 'block' */
+  struct wire_query query;
   uint64_t checksum;
-  uint64_t session;        /* the session it was first sent in; 0: not sent */
+  /* the session that 'sequence' belongs to; 0: none assigned */
+  uint64_t session;
   uint64_t sequence;
   raft_time deadline;
   raft_time pause_until;   /* a waiting request is not sent before this time */
@@ -63,7 +68,7 @@ struct client_call {
   unsigned endpoint;
   unsigned tries;
   unsigned unresolved_tries; /* attempts neither answered nor refused */
-  int refusal;               /* the last error that allowed a retry */
+  int refusal;               /* error code of the last refused attempt */
 };
 
 #endif

@@ -277,7 +277,8 @@ void client_on_connected (struct client *client, unsigned endpoint) {
   client_leave (client);
 }
 
-/* Handles all requests that wait for a response from a lost connection. */
+/* Retries or fails each request that was awaiting a response on the lost
+** connection to 'endpoint'. */
 static void lose_sent (struct client *client, unsigned endpoint) {
   struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL) {
@@ -397,10 +398,10 @@ static bool may_hang_up (const struct client *client, unsigned endpoint) {
          && client->endpoints[endpoint].state == ENDPOINT_CONNECTED;
 }
 
-/* Raises the silence timeout of the requests sent to this endpoint. Members of
+/* Doubles the silence timeout of the requests sent to this endpoint. Members of
 ** older versions send no keep-alives, so a slow response can only arrive if the
-** next attempt waits longer. A longer attempt wastes more time if the member is
-** dead, so the endpoint is also avoided for longer. */
+** next attempt waits longer. Because that wait is wasted if the member is dead,
+** the client also avoids the endpoint for a while (see CLIENT_AVOID_US). */
 static void be_patient (struct client *client, unsigned endpoint) {
   struct client_call *request = client_first (client, CLIENT_SENT);
   for (; request != NULL; request = client_next (client, request)) {

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** client.h - a client that finds the leader, retries, and reports exactly what
-** it knows about the outcome of each call.
+** client.h - a client that finds the leader and retries calls. Its errors
+** distinguish calls that had no effect from calls with an unknown outcome.
 **
-** The client has no sockets and no threads of its own; it uses a struct
-** port_dial. It runs on one thread.
+** The client has no sockets and no threads of its own; the runtime provides
+** connections through struct port_dial. It runs on one thread.
 **
 ** Invariant: each accepted call completes exactly once, at its deadline at the
 ** latest.
@@ -47,7 +47,9 @@ struct client_options {
   /* The pause before the first retry; 0: 10 ms. Each further pause is twice as
   ** long, up to 32 times the first one. All pauses are partly random. */
   raft_time retry_us;
-  bool no_session;      /* without sessions, proposals are at-least-once */
+  /* If true, no session is opened, so members cannot recognise duplicates. A
+  ** proposal that may have been applied is then not retried. */
+  bool no_session;
   bool starts_at_first; /* start at addresses[0], not at a random one */
 };
 
@@ -56,12 +58,13 @@ RAFT_HIDDEN_BEGIN
 /* Creates a client. Does not connect before the first call.
 ** Errors: RAFT_ENOMEM, RAFT_EINVALID. */
 int client_new (struct client **client, const struct client_options *options);
-/* Completes all calls, with RAFT_EUNKNOWN if they may be applied and with
-** RAFT_ECLOSED otherwise, closes the session, and frees the client. */
+/* Closes the session and frees the client. Pending calls fail first: with
+** RAFT_EUNKNOWN if their command may have been or may still be applied, and
+** with RAFT_ECLOSED otherwise. */
 void client_free (struct client *client);
 
 /* These two functions start a call. 'command' and 'question' are encoded values
-** and are copied. After an error 'done' is not called.
+** and are copied. If the function returns an error, 'done' is never called.
 ** Errors: RAFT_ENOMEM, RAFT_EOVERLOADED, RAFT_ECLOSED, RAFT_ETOO_LARGE. */
 int client_propose (struct client *client, struct client_call *call,
                     struct wire_view command);
@@ -88,8 +91,8 @@ void client_on_disconnected (struct client *client, unsigned endpoint,
 ** the member has read nothing. 'reason' must outlive the client. */
 void client_on_denied (struct client *client, unsigned endpoint,
                        const char *reason);
-/* The connection makes progress: part of a message arrived, or the member's
-** host has accepted part of a request. */
+/* Reports activity on the connection, which restarts its silence timeout: part
+** of a message arrived, or the member's host has accepted part of a request. */
 void client_on_progress (struct client *client, unsigned endpoint);
 /* One complete MessagePack object was received. If it is not a valid response,
 ** the connection is closed. */
@@ -98,9 +101,9 @@ void client_on_message (struct client *client, unsigned endpoint,
 void client_on_time (struct client *client);
 /* Returns when client_on_time has to be called, or RAFT_TIME_MAX. */
 raft_time client_deadline (const struct client *client);
-/* Returns the earlier of client_deadline and 'limit'. An event loop should use
-** this function: it looks at the sent requests only if one of them may be due
-** before 'limit'. */
+/* Returns the earlier of client_deadline and 'limit'. This is cheaper than
+** client_deadline, because it scans the sent requests only if one of them may
+** time out before 'limit'. */
 raft_time client_deadline_until (struct client *client, raft_time limit);
 
 /* Returns the number of calls that have not completed. */

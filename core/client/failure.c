@@ -85,8 +85,9 @@ static bool is_opening_slow (const struct client *client) {
          && client->endpoints[open->endpoint].last_received > open->sent_at;
 }
 
-/* Returns whether the request was still being processed at its deadline. In
-** that case the error should not blame earlier refusals. */
+/* Returns whether a member was still working on the request when its deadline
+** passed. The call then fails with a timeout, not with the error of an earlier,
+** refused attempt. */
 static bool is_slow (const struct client *client,
                      const struct client_call *request) {
   if (request->place == CLIENT_SENT) {

@@ -11,8 +11,8 @@
 ** finished ones. Completion comes last because the caller may do anything in
 ** 'done', including freeing the client.
 **
-** A request is a call of the user, or the client's own call that opens a
-** session.
+** A "request" is either a call that the application has started, or the
+** client's own call that opens a session.
 **
 ** Invariant: a request is in exactly one list until it completes. Each request
 ** gets a new id, so that late responses to an earlier request are
@@ -37,17 +37,21 @@
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
 /* The client avoids a member that stopped responding for about as long as a few
-** elections take. That time is capped at half of the request's remaining time,
-** because the member may be the leader without the other members knowing it. */
+** elections take. It avoids the member for at most half of the request's
+** remaining time, so that the request can still try that member again in case
+** it is the leader. */
 #define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
-/* A request counts as slow if its response takes longer than this. */
+/* If a call expires after its last attempt has been unanswered for this long,
+** it fails with a timeout instead of the error of an earlier attempt. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
 /* The timeout for connecting. TCP, TLS and the greeting need a round trip each,
 ** so the timeout grows if the latency to the cluster is high. */
 #define CLIENT_DIAL_US RAFT_SECOND
 #define CLIENT_DIAL_MAX_US (2 * RAFT_SECOND)
-#define CLIENT_DOUBLINGS 5        /* a pause grows at most 32-fold */
-/* Pauses grow less while there is no leader, because elections are short. */
+/* maximum number of times that the pause between retries is doubled */
+#define CLIENT_DOUBLINGS 5
+/* The same maximum for retries after "not leader". It is lower because
+** elections are short. */
 #define CLIENT_ELECTION_DOUBLINGS 1
 #define CLIENT_HOPS 3 /* maximum number of consecutive redirects */
 #define CLIENT_NO_ENDPOINT CLIENT_ENDPOINTS_MAX
@@ -64,7 +68,7 @@ struct client_endpoint {
   raft_time dial_until;  /* when the connection attempt times out */
   raft_time dialled_at;
   raft_time connect_us;  /* how long connecting took: about one round trip */
-  raft_time last_received; /* connected: when bytes last arrived */
+  raft_time last_received; /* when the connection last showed activity */
   /* A string constant that describes why the last request to this endpoint
   ** failed. NULL if that request succeeded, or if no request was sent yet. */
   const char *reason;
@@ -93,7 +97,8 @@ struct client {
   unsigned target;        /* the probable leader, or CLIENT_NO_ENDPOINT */
   unsigned next_endpoint; /* next one to try if the leader is unknown */
   unsigned hops;          /* leader hints followed to reach the target */
-  unsigned reader;        /* used for requests that any member can answer */
+  /* the endpoint for reads that any member can answer */
+  unsigned reader;
   unsigned next_reader;   /* the endpoint to try next as 'reader' */
   uint64_t session;       /* 0: none */
   uint64_t next_sequence;
@@ -101,7 +106,8 @@ struct client {
   ** session is being opened. */
   struct client_call open;
   raft_time sent_due;     /* no sent request has a timeout before this time */
-  struct raft_buffer envelope; /* see message.c */
+  /* scratch buffer for encoding a request without its body (message.c) */
+  struct raft_buffer envelope;
   struct raft_buffer result;
   unsigned spare_count;
   struct raft_block *spare[CLIENT_SLOTS]; /* blocks of finished requests */
@@ -139,14 +145,15 @@ struct client_call *client_next (const struct client *client,
 /* Returns the request with this id, or NULL if it is finished. */
 struct client_call *client_request_find (const struct client *client,
                                          uint32_t id);
-/* Sets the result of a request. client_leave completes it. 'text' may be NULL
-** to use the description of 'status'. */
+/* Sets the result of a request. Its 'done' callback is called later, by
+** client_leave. 'text' may be NULL to use the description of 'status'. */
 void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text);
 /* Returns the lowest sequence number in the session that has no response
 ** yet. */
 uint64_t client_first_unacknowledged (const struct client *client);
-/* Empties the session's list, because the session no longer exists. */
+/* Empties the list of the session's unanswered proposals. Called when the
+** session has expired. */
 void client_ordered_clear (struct client *client);
 
 /* ---- message.c: the bytes of a request ---------------------------------- */
@@ -164,11 +171,13 @@ void client_message_release (struct client *client,
 
 /* ---- target.c: choice of the endpoint ----------------------------------- */
 /* Returns the endpoint with this address and adds it if necessary. Returns
-** CLIENT_NO_ENDPOINT if there are too many. */
+** CLIENT_NO_ENDPOINT if the address is invalid or the endpoint table is
+** full. */
 unsigned client_endpoint_find (struct client *client, const char *address,
                                size_t size);
 /* Returns the connected endpoint for requests to the leader. Returns
-** CLIENT_NO_ENDPOINT while connecting or pausing. */
+** CLIENT_NO_ENDPOINT while the client is connecting, or waiting to reconnect
+** after a failure. */
 unsigned client_target (struct client *client);
 /* Like client_target, for requests that any member can answer. */
 unsigned client_reader (struct client *client);
@@ -201,7 +210,8 @@ bool client_may_resend (const struct client *client,
                         const struct client_call *request);
 
 /* ---- failure.c -------------------------------------------------------- */
-/* Returns whether the request may be applied, now or later. */
+/* Returns whether the request is a proposal that may have been applied already
+** or may still be applied. */
 bool client_outcome_is_unknown (const struct client_call *request);
 /* Records that a member refused the last attempt, which means that this attempt
 ** was not applied and never will be. */

@@ -101,8 +101,9 @@ static const char *method_of (const struct client_call *request) {
 }
 
 /* Encodes the message without its body into client->envelope, and sets *head to
-** the offset at which the body belongs. A command or a question is the first of
-** the params, so it follows the one byte that begins their array. */
+** the offset at which the body belongs. For a proposal or query, the body is
+** the first element of the params array, so it follows the one-byte array
+** header. */
 static int encode_envelope (struct client *client,
                             const struct client_call *request,
                             size_t *head) {

@@ -29,7 +29,7 @@ void client_retry (struct client *client, struct client_call *request,
 /* ---- one request -------------------------------------------------------- */
 
 /* Assigns the session and the next sequence number, and appends the request to
-** the session's list, which thereby stays sorted. */
+** client->ordered, which is therefore sorted by sequence number. */
 static void take_sequence (struct client *client,
                            struct client_call *request) {
   struct client_link *list = &client->ordered;
@@ -76,8 +76,8 @@ static bool waits_for_session (const struct client *client,
          && request->session == 0 && client->session == 0;
 }
 
-/* Returns the proposal that waits for a session and has the shortest
-** timeout. */
+/* Among the proposals that wait for a session, returns the one with the
+** shortest silence timeout, or NULL if none waits. */
 static const struct client_call *most_urgent (const struct client *client) {
   const struct client_call *request = client_first (client, CLIENT_WAITING);
   const struct client_call *found = NULL;

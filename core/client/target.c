@@ -10,8 +10,9 @@
 
 #include "client/inside.h"
 
-/* Returns the pause before the next attempt. Half of it is random, so that
-** clients that failed together do not retry together. */
+/* Returns the pause before the next attempt. The pause is a random 50 to 100 %
+** of an exponential backoff, so that clients that failed together do not retry
+** together. */
 raft_time client_pause (struct client *client, unsigned tries) {
   unsigned doublings = tries < CLIENT_DOUBLINGS ? tries : CLIENT_DOUBLINGS;
   raft_time pause = client->options.retry_us << doublings;
@@ -151,7 +152,7 @@ void client_endpoint_succeeded (struct client *client, unsigned endpoint) {
   client->endpoints[endpoint].reason = NULL;
 }
 
-/* Gives up connecting after a timeout. */
+/* Aborts the connection attempts that have timed out. */
 void client_endpoints_on_time (struct client *client) {
   unsigned i;
   for (i = 0; i < client->endpoint_count; i++) {

@@ -3,9 +3,10 @@
 ** options.h - the options of a simulated run.
 **
 ** Each option is a number with a name, a default and a unit, so that Lua can
-** set it by name and shrinking can lower it. Probabilities are in permille or
-** in parts per million, because floating point could differ between machines. A
-** weight says how often a fault is chosen, relative to the other faults. */
+** set it by name and lower it while reducing a failed run to a minimal one.
+** Probabilities are in permille or in parts per million, because floating point
+** could differ between machines. A weight says how often a fault is chosen,
+** relative to the other faults. */
 
 #ifndef RAFT_SIM_OPTIONS_H
 #define RAFT_SIM_OPTIONS_H

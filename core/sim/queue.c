@@ -104,7 +104,8 @@ static void put (struct sim_queue *queue, size_t at,
   event->position = (uint32_t)at;
 }
 
-/* Puts 'event' into the gap at index 'at', or above it. */
+/* Inserts 'event' at the vacant heap index 'at', and moves it towards the root
+** until the heap is in order. */
 static inline void sift_up (struct sim_queue *queue, size_t at,
                             struct sim_event *event) {
   while (at > 0) {
@@ -119,8 +120,8 @@ static inline void sift_up (struct sim_queue *queue, size_t at,
 }
 
 /* Fills the gap at index 'at' with 'event'. The gap first moves down to a leaf,
-** because the event usually belongs near the bottom of the heap. This halves
-** the comparisons. */
+** because the event usually belongs near the bottom of the heap. This takes
+** about half as many comparisons as an ordinary sift-down. */
 static void fill_gap (struct sim_queue *queue, size_t at,
                       struct sim_event *event) {
   struct sim_event **heap = queue->heap;

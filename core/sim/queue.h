@@ -22,7 +22,8 @@ enum sim_event_kind {
   SIM_EVENT_REDIAL,          /* a member dials again */
   SIM_EVENT_DISK,            /* the oldest request of a disk completes */
   SIM_EVENT_MACHINE, /* the oldest request of a state machine completes */
-  SIM_EVENT_CONNECT,         /* a client's dial arrives at a member */
+  /* a client's connection attempt reaches a member */
+  SIM_EVENT_CONNECT,
   SIM_EVENT_REQUEST,         /* a client's request arrives at a member */
   SIM_EVENT_HANG_UP, /* a member notices that a client has disconnected */
   SIM_EVENT_CLIENT_TIME,     /* a client's timer fires */
@@ -45,10 +46,13 @@ struct sim_event {
   bool is_owned;         /* embedded in another struct; never recycled */
   uint32_t target;       /* the member or client that handles it, from 1 */
   uint32_t source;       /* the sending member or client, from 1; 0: none */
-  /* For a member, the event is dropped unless this equals sim_member.process or
-  ** is 0. For a client, this is the number of the dial attempt. */
+  /* If the target is a member, this is the process (sim_member.process) that
+  ** the event is meant for, or 0 for any. The event is dropped if that process
+  ** has ended. If the target is a client, this is the number of its connection
+  ** attempt. */
   uint64_t process;
-  /* depending on 'kind': a link's epoch, a connection or an incarnation */
+  /* identifies what the event is about, depending on 'kind': for example a link
+  ** (by its epoch), a client connection or a disk request */
   uint64_t tag;
   uint64_t message;      /* message id, used only for the trace */
   /* for a message, 'start' and 'batch' are the sender's log position */

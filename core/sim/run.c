@@ -23,8 +23,8 @@ struct sim_client *sim_run_client (struct simulation *sim) {
   bool has_session = sim_chance (sim, SIM_DECISION_SESSIONLESS, subject,
                                  sim->options.sessionless, 1)
                      == 0;
-  /* The random workload sets neither 'home' nor 'is_pinned': both are 0 unless
-  ** the schedule has another value. */
+  /* With a bound of 1, sim_decide returns 0. So 'home' and 'is_pinned' are
+  ** nonzero only if a replayed schedule sets them. */
   raft_id home = sim_decide (sim, SIM_DECISION_HOME, subject, 1);
   bool is_pinned = sim_decide (sim, SIM_DECISION_PINNED, subject, 1) != 0;
   return sim_client_new_at (sim, has_session,
@@ -70,9 +70,9 @@ static void end_faults (struct simulation *sim, void *argument) {
   sim_partial_heal_begin (sim);
 }
 
-/* Restarts members that were stopped by a late fault, and checks for
-** convergence. Wiped members stay down: the others refuse them, and calls that
-** reach them would fail. */
+/* Restarts members that have stopped since the fault phase ended, and checks
+** for convergence. Wiped members stay down: the others refuse them, and calls
+** that reach them would fail. */
 static void restart_and_check (struct simulation *sim, void *argument) {
   for (unsigned id = 1; id <= sim->member_count; id++) {
     struct sim_member *member = sim->members[id];
@@ -111,7 +111,7 @@ static bool run_for (struct simulation *sim, raft_time duration) {
   return true;
 }
 
-/* Runs until all healed members have equal logs and nothing is under way. */
+/* Runs until all healed members have equal logs and no request is pending. */
 static bool converge (struct simulation *sim) {
   raft_time end = sim->now + sim->options.settle_us;
   bool is_quiet = false;
@@ -142,8 +142,9 @@ static void read_activity (struct simulation *sim, void *argument) {
   activity->answers = sim->counters.acknowledged + sim->counters.reads_done;
 }
 
-/* Each client of the random workload sends a write and a read. Clients of a
-** scenario send nothing. */
+/* Makes each client of the random workload send a read and, if it has a
+** session, a write. Nothing is sent if the run uses a custom state machine,
+** whose commands the simulator does not know. */
 static void begin_quiet_phase (struct simulation *sim, void *argument) {
   struct activity *activity = argument;
   read_activity (sim, activity);
@@ -199,7 +200,8 @@ static bool run_quiet_phase (struct simulation *sim) {
 
 /* ---- leadership transfer in the quiet phase ---------------------------- */
 
-#define TRANSFER_TRIES 5 /* messages may still be lost */
+/* a transfer is requested up to this many times, since one attempt can fail */
+#define TRANSFER_TRIES 5
 
 struct transfer {
   raft_id from;
@@ -280,7 +282,8 @@ bool sim_run (struct simulation *sim) {
   if (!simulation_run (sim, sim->options.duration_us)) {
     return false;
   }
-  /* A replayed schedule may contain the end of the fault phase. */
+  /* 'is_settling' is already set if a replayed schedule has run the remaining
+  ** phases through SIM_ACTION_SETTLE. */
   return sim->options.settle_us == 0 || sim->options.checks == 0
          || sim->is_settling
          || sim_run_settle (sim);

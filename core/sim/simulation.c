@@ -179,8 +179,9 @@ uint32_t simulation_events_at (const struct simulation *sim, raft_time time) {
   return sim->event_time == time ? sim->events_now : 0;
 }
 
-/* Events of the nemesis and of the workload are left out: a replay performs
-** their actions from the schedule, and must get the same hash. */
+/* Counts and hashes an event, unless it generates a random fault or client
+** operation. A replay has no such events and must still produce the same trace
+** hash. */
 static void count_event (struct simulation *sim,
                          const struct sim_event *event) {
   if (event->kind != SIM_EVENT_NEMESIS && event->kind != SIM_EVENT_WORKLOAD) {

@@ -55,7 +55,8 @@ struct simulation {
   struct sim_decisions decisions;
   struct sim_schedule *record;   /* records the run; NULL: not recorded */
   size_t replayed; /* number of actions of options.replay that were performed */
-  bool has_begun; /* whether actions of options.replay are performed */
+  /* the actions of options.replay are held back while this is false */
+  bool has_begun;
   uint32_t events_now;           /* number of events handled at event_time */
   raft_time event_time;
   raft_time now;
@@ -75,11 +76,11 @@ struct simulation {
   struct sim_violation violation;
   uint64_t trace_hash;
   struct raft_trace *traces;     /* ring buffer of the last records */
-  /* number of records in the ring buffer: options.keep_traces at the start */
+  /* capacity of 'traces', taken from options.keep_traces at creation */
   size_t trace_capacity;
   /* number of all records so far, overwritten ones included */
   size_t trace_count;
-  /* see trace/trace.h; NULL unless traces are kept */
+  /* recent client operations (trace/trace.h); NULL unless traces are kept */
   struct sim_kept_operation *kept;
   size_t kept_count;
   size_t kept_capacity;
@@ -108,9 +109,9 @@ static inline bool simulation_has_ended (const struct simulation *sim) {
 
 /* Whether an event or a replayed action is due at 'end' or earlier. */
 bool simulation_has_next (const struct simulation *sim, raft_time end);
-/* Number of events that were handled at 'time' so far. Events of the nemesis
-** and of the workload do not count, because a replay has none: it performs
-** their actions from the schedule. */
+/* Number of events that were handled at 'time' so far. Events that generate
+** random faults or client operations do not count. A replay has no such events,
+** because it reads faults and operations from the schedule. */
 uint32_t simulation_events_at (const struct simulation *sim, raft_time time);
 
 /* Ends the run with a violation of check 'name'. Later violations are ignored.

@@ -115,7 +115,8 @@ static void check_recovered (struct simulation *sim,
   if (own->installing != 0 && status->base == own->installing) {
     return;
   }
-  /* Entries up to the base are in a snapshot; see sim_check_base. */
+  /* Entries up to status->base are in a snapshot, which sim_check_base
+  ** checks. */
   for (raft_index index = status->base + 1; index <= own->stable; index++) {
     raft_term term = 0;
     if (raft_term_of (raft, index, &term) != RAFT_OK
@@ -164,8 +165,8 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
 }
 
 /* The event in which a member stops is not checked. In that event the member
-** may have completed a sync and acknowledged known entries, or applied an
-** agreement on features. */
+** may have completed a sync or enabled new features. Both are recorded here,
+** because checks of other members depend on them. */
 void sim_check_ended (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   if (own->is_open && member->state == SIM_MEMBER_STOPPED) {
@@ -421,9 +422,9 @@ static void check_engine (struct simulation *sim, struct sim_member *member,
   store_status (sim, own, status);
 }
 
-/* About half of all events do not step the engine. After them, only checks that
-** depend on the time, on other members or on the replica can have a new
-** result. */
+/* About half of all events never reach the Raft engine (core/raft). After such
+** an event the engine's state is unchanged, so only the checks that depend on
+** the time, on other members or on the replica are repeated. */
 void sim_check_member (struct simulation *sim, struct sim_member *member) {
   struct check_member *own = &sim->checks->members[member->id];
   const struct raft_status *status = &own->status;

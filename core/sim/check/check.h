@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** check.h - the checks that run after every event, by name.
+** check.h - the correctness checks that run after every event.
 **
 ** The checks store the history of the run: the leaders and votes of each term,
 ** the contents of all logs, and what was committed, applied and acknowledged.
@@ -77,10 +77,10 @@
 #include "sim/simulation.h"
 #include "wire/message.h"
 
-#define SIM_CHECKS_HARM 2 /* see the note on option 'checks' above */
-/* acknowledgements verified against the disk after a restart or truncation */
+#define SIM_CHECKS_HARM 2 /* skip the checks 'own_term' and 'changes' */
+/* after a restart or truncation, this many acks are verified on the disk */
 #define SIM_INSPECTIONS 4
-/* claims buffered per event; any further claims are checked immediately */
+/* size of the buffer of check_claim; a full buffer is checked at once */
 #define SIM_CLAIMS_MAX 32
 
 /* An entry of a member's log. */
@@ -134,7 +134,7 @@ struct check_configuration {
 
 struct check_member {
   bool has_agreed;          /* has enabled the agreed features */
-  bool is_open;              /* the log of the current process is known */
+  bool is_open;              /* the process has opened its log */
   struct check_entry *log;   /* indexed by log index */
   size_t log_capacity;
   raft_index last;
@@ -147,7 +147,7 @@ struct check_member {
   raft_id leader;
   /* time of the last message from a leader, by the member's clock */
   raft_time leader_heard_at;
-  /* as leader: time of its last event, by the member's clock */
+  /* time of the member's last event as leader, by its own clock */
   raft_time last_leader_event;
   /* duration of the current leadership transfer, without pauses */
   raft_time transferring;
@@ -165,22 +165,22 @@ struct check_member {
   ** are set */
   struct raft_configuration configuration;
   raft_index configuration_index;
-  /* in this event: gave up leadership because it was removed */
+  /* the member stepped down during this event because it was removed */
   bool has_left_leadership;
-  /* in this event: received a message of an earlier term */
+  /* the member received a message of an earlier term during this event */
   bool got_late_message;
   /* term for which 'match', 'next' and 'steps' are valid */
   raft_term match_term;
   raft_index match[SIM_MEMBERS_MAX + 1];
   raft_index next[SIM_MEMBERS_MAX + 1];
-  /* how often 'next' has decreased in succession */
+  /* number of consecutive times that the leader has lowered 'next' */
   unsigned steps[SIM_MEMBERS_MAX + 1];
   /* last command that the current process has applied */
   raft_index machine_index;
   uint64_t machine_chain;
   /* number of upcoming acknowledgements to verify by reading the disk */
   unsigned inspections_left;
-  /* bit i: has stored the incarnation of member i */
+  /* bit i: has stored member i's incarnation (the id of its data directory) */
   uint16_t known_incarnations;
   raft_id *votes;            /* indexed by term */
   size_t vote_capacity;
@@ -188,7 +188,7 @@ struct check_member {
   unsigned claim_count;
 };
 
-/* A version of a key that a client learned. */
+/* Records when a client first saw the write to 'key' at index 'version'. */
 struct check_known_version {
   raft_time time;
   uint64_t key;

@@ -8,12 +8,12 @@
 ** a read must see at least the versions of those operations. No operation may
 ** see a version that does not exist yet.
 **
-** A read that begins at time t with a maximum age must see at least the
-** versions that clients knew at t minus that age. A small tolerance is added,
+** A bounded read that begins at time t with a maximum age A must see at least
+** the versions that clients knew at time t - A. A small tolerance is added,
 ** because the member measures the age with its own clock.
 **
-** Versions are checked with the register machine only. How often a command is
-** applied is checked with every state machine. */
+** These version checks need the built-in register machine. The check that no
+** command is applied too often works with any state machine. */
 
 #include "base/checksum.h"
 #include "sim/check/internal.h"
@@ -185,8 +185,9 @@ static void check_read (struct simulation *sim,
   }
 }
 
-/* A refusal is only checked when the command was sent once. If a message was
-** duplicated, its copy may be applied after the first was refused. */
+/* Checks that a refused command is never applied, provided that it was sent
+** only once. If a message was duplicated, its copy may be applied after the
+** first was refused. */
 static void check_refused (struct simulation *sim,
                            const struct sim_client *client,
                            const struct sim_operation *operation) {

@@ -3,8 +3,8 @@
 ** convergence.c - whether the cluster has converged after the fault phase.
 **
 ** The cluster has converged when there is one leader, all healed members have
-** its log and have applied it, and no request is pending. Then nothing may
-** change by itself, and every call must succeed. */
+** its log and have applied it, and no request is pending. From then on the
+** leader and the term must stay the same, and every call must succeed. */
 
 #include "sim/check/check.h"
 
@@ -28,7 +28,8 @@ static bool has_log (const struct sim_member *member,
          && status.stable == leading->last;
 }
 
-/* The leader's information about a member's disk may be outdated. */
+/* Returns whether the leader believes that the disk of member 'id' is full. It
+** may still believe so after space has been freed. */
 static bool is_reported_full (const struct raft_status *leading, raft_id id) {
   for (uint32_t i = 0; i < leading->member_count; i++) {
     if (leading->members[i].id == id) {
@@ -52,8 +53,8 @@ static bool will_end_term (struct simulation *sim,
   return status.term > leading->term;
 }
 
-/* Queries the network directly, because a leader that has just lost its
-** majority has not noticed the loss yet. */
+/* Asks the simulated network instead of the leader, because the leader notices
+** a new partition only after a timeout. */
 static bool are_connected (const struct simulation *sim, raft_id one,
                            raft_id other) {
   return one == other
@@ -129,8 +130,9 @@ static bool has_pending_change (const struct simulation *sim) {
   return false;
 }
 
-/* A partitioned leader of an older term refuses requests until it steps down
-** (Diss. 6.2). */
+/* Returns false while another running member still considers itself leader.
+** Calls that reach that member cannot succeed until it steps down (Diss.
+** 6.2). */
 static bool is_sole_leader (const struct simulation *sim,
                             const struct sim_member *leader) {
   for (raft_id id = 1; id <= sim->member_count; id++) {

@@ -18,13 +18,15 @@ void *sim_check_grow (void *array, size_t *capacity, size_t needed,
 void sim_check_times (const struct simulation *sim,
                       struct raft_options *engine);
 
-/* The record of a term, whether it had a leader or not. */
+/* Returns the record of which member led 'term', creating an empty record if
+** there is none. */
 struct check_leadership *sim_check_leadership (struct sim_checks *checks,
                                                raft_term term);
 
 void sim_check_log (struct simulation *sim, struct sim_member *member,
                     const struct raft_status *status);
-/* To be called when the log was compacted, or replaced by a snapshot. */
+/* If the log was compacted or replaced by a snapshot, checks that the snapshot
+** covers only committed entries. */
 void sim_check_base (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status);
 /* To be called when the state machine was restored from a snapshot. */
@@ -53,7 +55,8 @@ void sim_check_votes (struct simulation *sim, struct sim_member *member,
 void sim_check_claims (struct simulation *sim, struct sim_member *member,
                        const struct raft_status *status);
 void sim_check_hash (struct simulation *sim, struct sim_member *member);
-/* Reads back what would survive a power loss now. */
+/* Checks that the term, vote and entries that the member reports as durable
+** would survive a power loss at this moment. */
 void sim_check_disk (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status);
 void sim_check_vote (struct simulation *sim, raft_id member, raft_term term,

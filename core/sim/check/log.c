@@ -58,8 +58,9 @@ static void add_variant (struct sim_checks *checks, raft_index index,
   checks->heads[index] = checks->variant_count;
 }
 
-/* Checks the format of a new entry. Until the agreement on features is applied,
-** an older build may receive the entry. */
+/* Checks that no entry is written in format 2 before all members have agreed to
+** use that format. Until then, the entry could reach an older luaraft version
+** that cannot read it. */
 static void check_format (struct simulation *sim,
                           const struct sim_member *member, raft_index index) {
   struct raft_slice bytes = replica_entry (member->replica, index);
@@ -136,8 +137,9 @@ static void take_committed (struct simulation *sim, struct check_member *own,
   own->dirty = 1;
 }
 
-/* A snapshot contains only committed entries. A member whose snapshots are
-** damaged may not know the term of the last entry before its log. */
+/* Checks that the member's snapshot covers only committed entries. A member
+** whose snapshots are damaged may not know the term of the last entry before
+** its log. */
 void sim_check_base (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status) {
   struct sim_checks *checks = sim->checks;
@@ -234,8 +236,9 @@ static bool is_on_quorums (const struct simulation *sim,
                           self, status);
 }
 
-/* The majority may belong to the previous configuration, because the next
-** configuration change can begin in the same event as the commit. */
+/* Checks that a newly committed entry is durable on a majority. The majority
+** may belong to the previous configuration, because the next configuration
+** change can begin in the same event as the commit. */
 static void check_first_commit (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status,
@@ -250,8 +253,8 @@ static void check_first_commit (struct simulation *sim,
   }
 }
 
-/* An id is never used again: a removed member is not in a later committed
-** configuration. */
+/* Checks that a member that stopped because it was removed appears in no later
+** committed configuration. Member ids are never reused. */
 static void check_removed (struct simulation *sim,
                            const struct raft_status *status) {
   for (raft_id id = 1; id <= sim->member_count; id++) {
@@ -310,10 +313,10 @@ void sim_check_commit (struct simulation *sim, struct sim_member *member,
 
 /* ---- leaders ----------------------------------------------------------- */
 
-/* Leader Completeness concerns leaders of later terms than the one in which an
-** entry was committed; a late winner of an earlier term may lack it. By Log
-** Matching, it is enough to check the last entry that was committed in an
-** earlier term. */
+/* Leader Completeness requires an entry committed in term T only of leaders of
+** terms after T. A candidate of an earlier term whose votes arrive late may
+** become leader without that entry. By Log Matching, it is enough to check the
+** last entry that was committed in an earlier term. */
 static void check_completeness (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status) {

@@ -68,8 +68,9 @@ static void add_applied (struct simulation *sim,
   }
 }
 
-/* Hashes cover all earlier commands too. So the first index at which two
-** members differ is the first command with a different result. */
+/* Reports the command whose result differs between members. The compared hash
+** chains all commands and results so far, and it matched before this entry, so
+** the members diverged here. */
 static void report_difference (struct simulation *sim,
                                const struct sim_member *member,
                                const struct machine_entry *entry,

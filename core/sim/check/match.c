@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** match.c - what a leader has stored about the logs of its followers.
+** match.c - checks the match and next indexes that a leader keeps for its
+** followers.
 **
-** A leader must find the last common entry in one step per term, not per entry
-** (Paper 5.3, end). Otherwise it may never bring a follower up to date after a
-** long disconnection.
+** When a leader searches for the last entry that it shares with a follower,
+** each rejection must skip a whole term, not a single entry (Paper 5.3, end).
+** Otherwise it may never bring a follower up to date after a long
+** disconnection.
 **
 **   leader     1 1 1 2 2 5 5 5     probes at 8 (term 5). The follower's last
 **   follower   1 1 1 3 3 3         entry of a term <= 5 is 6, of term 3. So the

@@ -3,10 +3,11 @@
 ** members.c - configuration changes.
 **
 ** Diss. 4.1: a leader appends a configuration only after the previous
-** configuration is committed. It adds or removes one voter, or uses joint
-** consensus. Ongaro, raft-dev, 2015: the leader must also have committed an
-** entry in its term. Diss. 4.2.2: a leader that is not in the new configuration
-** stays leader until that configuration is committed.
+** configuration is committed. Each change adds or removes at most one voter, or
+** else uses joint consensus. The leader must also have committed an entry in
+** its own term (Ongaro's correction on the raft-dev list, 2015). Diss. 4.2.2: a
+** leader that is not in the new configuration stays leader until that
+** configuration is committed.
 **
 ** Once a member's commit index covers a configuration, the member must use that
 ** configuration or a later one. This holds whether it learned the configuration

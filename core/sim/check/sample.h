@@ -28,8 +28,11 @@ struct state_sample {
   uint64_t version;          /* version of the machine's code */
   bool has_hash;
   uint64_t hash;
-  struct raft_buffer state;  /* empty: the machine only has a hash */
-  char apply_place[80];      /* "shop.lua:12: ", or empty */
+  /* the encoded state; empty if only its hash is available */
+  struct raft_buffer state;
+  /* source position that prefixes error messages, like "shop.lua:12: "; may be
+  ** empty */
+  char apply_place[80];
   char snapshot_place[80];
   struct raft_buffer fields;
   struct raft_buffer answers; /* one value for each query */
@@ -38,7 +41,8 @@ struct state_sample {
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds a query, if it is new and there is space. */
+/* Remembers a client query for use in later samples, unless it is already in
+** the list or the list is full. */
 void sim_questions_add (struct sample_questions *questions,
                         const struct machine_entry *query);
 void sim_questions_free (struct sample_questions *questions);

@@ -18,19 +18,22 @@
 #include "sim/check/sample.h"
 #include "sim/trace/value_text.h"
 
-/* every command is sampled until the samples have cost this much */
+/* The state is sampled after every command until the samples add up to this
+** many bytes. */
 #define FIRST_BYTES (16 * RAFT_KIB)
-#define BYTES_PER_COMMAND 16        /* average budget for later samples */
-#define SAMPLE_BYTES 256            /* the cost of an empty sample */
-#define HASH_BYTES 1024             /* the cost of a hash alone */
+/* After that, samples are spaced so that they average this many bytes per
+** command. */
+#define BYTES_PER_COMMAND 16
+#define SAMPLE_BYTES 256            /* overhead counted for each sample */
+#define HASH_BYTES 1024             /* size counted for a hash-only sample */
 /* once the stored samples reach this size, new samples keep only a hash */
 #define KEPT_BYTES (256 * RAFT_MIB)
 
 typedef unsigned long long number;
 
 struct state_member {
-  /* number of the member's process in which the machine is known to hold the
-  ** complete state up to its last command */
+  /* Equals sim_member.process while the machine's state is known to be
+  ** complete, which is not the case during a restore or an upgrade. */
   uint64_t process;
   uint64_t version;     /* version of the code that runs */
   uint64_t prepared;    /* version of the prepared upgrade */

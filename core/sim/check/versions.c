@@ -31,8 +31,8 @@ struct proposal {
 struct running {
   struct machine_version version; /* without its code */
   struct machine_version prepared;
-  /* The hash of the state before the last conversion, with its version and
-  ** index. */
+  /* The hash, machine version and log index of the state just before an upgrade
+  ** converted it. Used to check that a refused upgrade changes nothing. */
   uint64_t state;
   uint64_t state_version; /* 0: none */
   raft_index state_index;
@@ -229,8 +229,9 @@ void sim_check_version_request (struct simulation *sim,
 /* ---- clients ----------------------------------------------------------- */
 
 /* A write returns its log index, which determines the expected machine version.
-** A read must be answered by a committed machine version that is at least as
-** new as the version at the last write that the read must see. */
+** A read must be answered by a committed machine version. That version may not
+** be older than the one that applied the latest write that the read has to
+** see. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation) {
   struct wire_cursor cursor = { operation->bytes, operation->size, 0 };

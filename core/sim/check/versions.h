@@ -31,11 +31,13 @@ void sim_check_versions_free (struct check_versions *versions);
 void sim_check_version_entry (struct simulation *sim,
                               const struct sim_member *member,
                               raft_index index);
-/* To be called after each event of a member that has a state. */
+/* Checks that the member reports the machine version that the log prescribes at
+** its applied index. */
 void sim_check_version_status (struct simulation *sim,
                                const struct sim_member *member,
                                const struct replica_status *status);
-/* The member's machine is about to perform a request. */
+/* To be called before the member's machine performs a request. Checks that
+** commands are applied with the right machine version. */
 void sim_check_version_request (struct simulation *sim,
                                 struct sim_member *member,
                                 const struct machine_request *request);

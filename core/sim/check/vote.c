@@ -144,7 +144,7 @@ enum sim_subject_kind sim_check_sent (struct simulation *sim,
                                       const struct wire_envelope *envelope) {
   uint64_t kind = kind_of (envelope->body);
   struct wire_message message;
-  /* All versions support the kinds up to TIMEOUT_NOW. */
+  /* Every luaraft version supports the message kinds up to TIMEOUT_NOW. */
   if (kind > RAFT_MESSAGE_TIMEOUT_NOW) {
     check_read_by (sim, member, to, kind);
   }

@@ -25,7 +25,8 @@ static raft_time clock_now (struct port_clock *clock) {
 }
 
 /* core/client draws its first random number to select the member that it
-** contacts first. 0 selects the first address, which is 'home'. */
+** contacts first. If the client is to start at the member 'home', this function
+** returns 0 for that draw, because 'home' is first in the address list. */
 static uint64_t clock_random (struct port_clock *clock) {
   if (of_clock (clock)->client == NULL
       && of_clock (clock)->home != RAFT_ID_NONE) {

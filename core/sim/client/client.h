@@ -28,7 +28,9 @@ struct sim_operation {
   struct client_call call;
   uint64_t number;             /* sequence number within the run, from 1 */
   enum sim_operation_kind kind;
-  bool is_random;              /* the result is discarded */
+  /* started by the simulator itself, so the result is not kept for
+  ** sim_client_take */
+  bool is_random;
   bool is_refused;             /* it failed before anything was sent */
   uint64_t key;                /* checksum of the encoded key */
   uint64_t payload;            /* checksum of the encoded command */
@@ -108,8 +110,9 @@ uint64_t sim_client_invoke (struct sim_client *client,
                             enum sim_operation_kind kind,
                             struct wire_view bytes, struct sim_terms terms,
                             int *status);
-/* Returns the oldest completed operation, or NULL. Results of random operations
-** are not kept. The caller releases the operation with sim_client_give_back. */
+/* Returns the oldest completed operation, or NULL. Operations that the
+** simulator started itself (is_random) are never returned. The caller releases
+** the operation with sim_client_give_back. */
 struct sim_operation *sim_client_take (struct sim_client *client);
 void sim_client_give_back (struct sim_client *client,
                            struct sim_operation *operation);

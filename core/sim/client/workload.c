@@ -2,8 +2,8 @@
 **
 ** workload.c - random reads and writes.
 **
-** Each write stores the number of its operation. So a value that is read
-** identifies the write that it came from. */
+** Each write uses its unique operation number as the value. So a value that is
+** read identifies the write that it came from. */
 
 #include <stdio.h>
 #include <string.h>

@@ -4,9 +4,9 @@
 ** port/fs.h.
 **
 ** The disk stores files and names twice: as a process sees them, and as they
-** would be after a power loss. An ordered list of unsynced changes leads from
-** the durable view to the visible view. It contains written sectors, new file
-** sizes, and created, renamed and removed names. The disk has no clock and
+** would be after a power loss. The difference between the two is kept as an
+** ordered list of unsynced changes. That list contains written sectors, new
+** file sizes, and created, renamed and removed names. The disk has no clock and
 ** draws no random numbers. Its owner decides when the oldest request completes
 ** (sim_disk_step), which request fails, and what survives a crash.
 **
@@ -39,8 +39,8 @@ struct sim_keep_policy {
   bool (*keep) (struct sim_keep_policy *policy);
 };
 
-/* Keeps change i if bit i of 'mask' is set; from change 64 on the bits are
-** derived from 'mask' with raft_mix. */
+/* A policy under which unsynced change i survives if bit i of 'mask' is set.
+** For i >= 64 the bits are derived from 'mask' with raft_mix. */
 struct sim_keep_mask {
   struct sim_keep_policy policy; /* must be the first field */
   uint64_t mask;
@@ -76,7 +76,8 @@ void sim_keep_mask_init (struct sim_keep_mask *mask, uint64_t bits);
 struct sim_disk *sim_disk_new (void);
 void sim_disk_free (struct sim_disk *disk); /* NULL is ignored */
 
-/* The interface for the disk's user. Valid until sim_disk_free. */
+/* Returns the file system interface through which requests are submitted. Valid
+** until sim_disk_free. */
 struct port_fs *sim_disk_port (struct sim_disk *disk);
 
 /* ---- performing requests ----------------------------------------------- */
@@ -135,8 +136,9 @@ uint64_t sim_disk_used (const struct sim_disk *disk);
 void sim_disk_set_lying (struct sim_disk *disk, bool lies);
 bool sim_disk_lies (const struct sim_disk *disk);
 
-/* Damages a file; the change is visible and durable at once. Returns RAFT_OK,
-** or RAFT_ENOT_FOUND when there is no such file or it is too short. */
+/* Each of these three functions damages a file. The change is visible and
+** durable at once. Returns RAFT_OK, or RAFT_ENOT_FOUND when there is no such
+** file or it is too short. */
 int sim_disk_flip (struct sim_disk *disk, const char *name, uint64_t offset,
                    unsigned bit);
 int sim_disk_truncate (struct sim_disk *disk, const char *name,
@@ -164,8 +166,8 @@ int sim_disk_contents (const struct sim_disk *disk, const char *name,
 ** are shared. */
 struct sim_disk *sim_disk_copy (const struct sim_disk *disk);
 
-/* A hash of everything that a later process or crash could notice. Planned
-** faults and the capacity do not count. */
+/* Returns a hash of the visible files, the durable files and the unsynced
+** changes. Planned faults and the capacity do not count. */
 uint64_t sim_disk_hash (const struct sim_disk *disk);
 
 void sim_disk_get_counts (const struct sim_disk *disk,

@@ -147,7 +147,8 @@ static void apply_change (struct sim_file *file, size_t number) {
   sim_image_put (&file->stored, change->sector, change->contents);
 }
 
-/* If a new size is lost, the sectors after the old size are lost with it. */
+/* If 'keeps_size' is false, the durable file keeps its old size, so data
+** written beyond that size is lost. */
 static void finish_sync (struct sim_file *file, bool keeps_size) {
   sim_image_resize (&file->stored,
                     keeps_size ? file->seen.size : file->stored.size);

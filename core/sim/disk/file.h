@@ -55,7 +55,8 @@ void sim_file_sync (struct sim_file *file);
 ** durable. */
 void sim_file_sync_failed (struct sim_file *file,
                            struct sim_keep_policy *policy);
-/* Power loss: only changes that 'policy' keeps are left. */
+/* Simulates a power loss. Unsynced changes are lost unless 'policy' keeps
+** them. */
 void sim_file_crash (struct sim_file *file, struct sim_keep_policy *policy);
 uint32_t sim_file_unsynced (const struct sim_file *file);
 

@@ -2,8 +2,8 @@
 **
 ** image.h - the contents of a simulated file.
 **
-** Images share their sectors, and also their tables of sectors. Both are copied
-** before they are changed, so copying an image takes constant time. Sectors
+** Copies of an image share their sectors and their table of sector pointers.
+** Both are copied on write, so copying an image takes constant time. Sectors
 ** that were never written are NULL, and read as zeros. */
 
 #ifndef RAFT_SIM_DISK_IMAGE_H

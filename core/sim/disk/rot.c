@@ -2,17 +2,18 @@
 **
 ** rot.c - damaging a file of a member that is not running.
 **
-** The disk must have no unsynced changes. Otherwise a crash could discard the
-** data by which recovery detects the damage.
+** The disk must have no unsynced changes. Otherwise a later crash could discard
+** the last batch, and recovery would mistake damage before that batch for an
+** interrupted write.
 **
 ** A segment of the log is only damaged in ways that the log can distinguish
 ** from the effects of a crash. Bits are flipped only before the last durable
 ** batch, because that batch proves that all earlier data was written
-** completely. A file is truncated below the size in its header. A file is
-** removed only if a later segment exists. The first segment is removed only if
-** a later segment contains a batch (the last two segments may be empty). So a
-** member with such damage must refuse to start (faults/loss_limit.h), unless a
-** snapshot may have the same entries.
+** completely. Truncation is always detectable, because the header of a segment
+** states its size. A file is removed only if a later segment exists. The first
+** segment is removed only if a later segment contains a batch (the last two
+** segments may be empty). So a member with such damage must refuse to start
+** (faults/loss_limit.h), unless a snapshot may have the same entries.
 **
 ** Other files may be damaged at any position. A member fetches a lost snapshot
 ** from other members, provided that the damaged file's name is still there to
@@ -101,8 +102,9 @@ static uint64_t place_in (const struct raft_buffer *bytes, uint64_t place) {
   return batch * 8 + (place - batch * 8) % (content * 8);
 }
 
-/* Never damages the last batch: only a valid later batch shows that damage
-** before it is not the effect of a crash. */
+/* Removes or truncates a segment, or flips one of its bits. A bit is never
+** flipped in the last batch, because recovery could not tell that from a write
+** that a crash interrupted. */
 static bool damage_segment (struct sim_disk *disk, const struct files *files,
                             size_t which, const struct raft_buffer *bytes,
                             const struct sim_action *action) {
@@ -173,7 +175,8 @@ static bool damage (struct sim_member *member, const struct files *files,
   return is_done;
 }
 
-/* A member deletes unfinished files when it starts. */
+/* Returns false for the lock file and for unfinished files. Damage to them is
+** harmless, because a starting member does not use their contents. */
 static bool is_needed (const char *name) {
   return strcmp (name, WAL_NAME_NEW) != 0
          && strcmp (name, WAL_NAME_LOCK) != 0

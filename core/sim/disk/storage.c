@@ -83,7 +83,8 @@ static bool storage_keep (struct sim_keep_policy *policy) {
          == 1;
 }
 
-/* Begins a crash or failure, in which unsynced changes are lost or kept. */
+/* Starts a new series of random decisions about which unsynced changes survive.
+** Called for each crash and each failed write or sync. */
 static void begin_loss (struct sim_storage *storage) {
   storage->losses++;
   storage->decided = 0;
@@ -137,7 +138,8 @@ bool sim_storage_keeps_older (const struct simulation *sim) {
   return sim->options.set_back > 0 || sim->options.replay != NULL;
 }
 
-/* Called after a sync. */
+/* Called after each sync. Every 'older_pause' syncs, saves a copy of the
+** durable disk contents for the rollback fault. */
 static void maybe_copy (struct sim_storage *storage) {
   const struct sim_member *member = storage->member;
   struct sim_keep_mask nothing;

@@ -32,7 +32,9 @@ enum sim_keep {
 /* What a disk durably contained at an earlier time. */
 struct sim_older {
   struct sim_disk *disk;
-  uint64_t batch; /* the last batch of the log that other members could know */
+  /* number of the last log batch that the member could have reported to others
+  ** when the copy was taken */
+  uint64_t batch;
 };
 
 struct sim_storage {
@@ -66,7 +68,8 @@ RAFT_HIDDEN_BEGIN
 int sim_storage_init (struct sim_storage *storage,
                       struct sim_member *member);
 void sim_storage_free (struct sim_storage *storage);
-/* Performs the oldest request. 'number' is the tag of its event. */
+/* Performs the oldest request. 'number' is the request's sim_subject code,
+** which keys the random decision whether the request fails. */
 void sim_storage_step (struct sim_storage *storage, uint64_t number);
 /* Performs all pending requests immediately. Used while a member's data
 ** directory is initialised. */

@@ -19,11 +19,12 @@ struct sim_member;
 
 RAFT_HIDDEN_BEGIN
 
-/* Whether the log of the member may be damaged. */
+/* Returns whether a fault is allowed to damage this member's files, given that
+** a majority must keep its data. */
 bool sim_loss_may_damage (const struct simulation *sim, raft_id member);
 /* Whether the member's directory may be replaced by an empty one. Every other
-** member must have stored the incarnation of the old directory; otherwise it
-** could not detect the replacement. */
+** member must have stored the incarnation (unique id) of the old directory;
+** otherwise it could not detect the replacement. */
 bool sim_loss_may_wipe (const struct simulation *sim, raft_id member);
 /* Counts a member that was wiped or damaged. */
 void sim_loss_count (struct simulation *sim);

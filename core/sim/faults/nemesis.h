@@ -23,7 +23,8 @@
   X(upgrade) X(short_memory)
 
 enum sim_fault {
-  SIM_FAULT_NEXT = 0, /* selects the next fault */
+  /* not a fault, but the event that chooses and starts the next fault */
+  SIM_FAULT_NEXT = 0,
 #define X(name) SIM_FAULT_##name,
   SIM_FAULTS (X)
 #undef X

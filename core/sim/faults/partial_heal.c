@@ -7,7 +7,8 @@
 #include "sim/check/check.h"
 #include "sim/member/member.h"
 
-/* the scope of this file's random numbers; the nemesis uses scope 0 */
+/* Keeps this file's random numbers independent of those in nemesis.c, which
+** uses scope 0 (see schedule/decision.h). */
 #define SCOPE_PARTIAL_HEAL 1
 #define FLAP_ONE_IN 8
 /* mean time between two link changes of a flapping member: 8 steps of 50 ms
@@ -83,7 +84,9 @@ static uint32_t settled_voters (const struct simulation *sim) {
   return voters;
 }
 
-/* Selects all voters except a random majority of the undamaged ones. */
+/* Returns the voters that stay faulty, as a bit set. The remaining voters are
+** chosen at random among the undamaged ones and form a bare majority of all
+** voters. */
 static uint32_t draw_members (struct simulation *sim) {
   uint32_t unhealed = sim->partial_heal.voters;
   unsigned missing = 0;

@@ -7,8 +7,9 @@
 ** progress. See Howard and Abraham, "Raft does not guarantee liveness in the
 ** face of network faults", 2020.
 **
-** The selection depends on the seed alone and not on earlier random faults, so
-** that a replayed schedule ends in the same way. */
+** The unhealed members are chosen with random numbers that do not depend on how
+** many faults were generated before. A replay, which generates no faults,
+** therefore chooses the same members. */
 
 #ifndef RAFT_SIM_FAULTS_PARTIAL_HEAL_H
 #define RAFT_SIM_FAULTS_PARTIAL_HEAL_H
@@ -50,12 +51,13 @@ RAFT_HIDDEN_BEGIN
 /* Selects the members that are not healed, and applies their fault. All other
 ** faults must have ended. */
 void sim_partial_heal_begin (struct simulation *sim);
-/* To be called regularly: changes the links of flapping members. */
+/* To be called regularly: randomly disconnects and reconnects flapping
+** members. */
 void sim_partial_heal_step (struct simulation *sim);
 
 bool sim_is_unhealed (const struct simulation *sim, raft_id member);
-/* Whether an unhealed member may stay leader, so that some healed members
-** cannot reach the leader. */
+/* Returns whether the permanent fault leaves an unhealed member enough links to
+** be leader. Some healed members may then be unable to reach the leader. */
 bool sim_unhealed_may_lead (const struct simulation *sim);
 
 const char *sim_heal_name (enum sim_heal heal);

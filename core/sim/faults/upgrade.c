@@ -19,10 +19,11 @@ bool sim_has_editions (const struct simulation *sim) {
 }
 
 /* Once machine version 1 is committed, members take the code from the log. To
-** verify that, the local machine file is changed at each start. A member
-** without the file may stop if its snapshot is older than version 1. A member
-** with a renamed file may stop too, if it is removed and then still receives
-** version 1. */
+** verify that, the local machine file is changed at each start. Two cases still
+** need the original file, so the member is allowed to stop in them. In the
+** first, the file is missing and the member's snapshot predates version 1. In
+** the second, the file was renamed, and the member receives version 1 after its
+** removal from the cluster. */
 enum sim_edition sim_upgrade_file (struct sim_member *member) {
   struct simulation *sim = member->sim;
   uint64_t turn = (member->process + member->id) % 3;

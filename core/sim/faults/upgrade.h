@@ -26,10 +26,11 @@ enum sim_edition sim_upgrade_file (struct sim_member *member);
 /* Asks the leader for a random upgrade. */
 void sim_upgrade_draw (struct simulation *sim);
 /* Makes the member's state conversions run out of memory. If 'is_on' is false,
-** ends that fault and restarts the member. */
+** ends that fault and restarts the member if it is down. */
 void sim_shortage_set (struct sim_member *member, bool is_on);
 
-/* Whether the machine is still busy with this request. */
+/* Returns whether the request is a state conversion that never ends
+** (SIM_EDITION_ENDLESS) and has not been cancelled yet. */
 bool sim_upgrade_goes_on (const struct sim_member *member,
                           const struct machine_request *request);
 /* Whether this is a conversion that the member lacks memory for. If the

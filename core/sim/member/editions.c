@@ -15,7 +15,8 @@
 #include "wire/machine_version.h"
 #include "wire/value.h"
 
-#define LINEAGE_BYTES 8 /* at the start of a snapshot */
+/* a snapshot begins with the lineage (editions.h), in this many bytes */
+#define LINEAGE_BYTES 8
 
 struct instance {
   uint64_t version; /* 0: closed */
@@ -197,7 +198,8 @@ static void perform_running (struct editions *self,
                              struct machine_request *request) {
   enum machine_operation operation = request->operation;
   if (self->running.version == 0) {
-    raft_assert (operation == MACHINE_DIGEST); /* requested by a check */
+    /* Only the simulator's checks may query a closed machine. */
+    raft_assert (operation == MACHINE_DIGEST);
     request->status = RAFT_EMACHINE;
     return;
   }

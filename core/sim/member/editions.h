@@ -38,7 +38,8 @@ RAFT_HIDDEN_BEGIN
 struct machine *sim_editions_new (raft_id member, enum sim_edition file);
 
 const char *sim_edition_name (enum sim_edition edition);
-/* Appends the code with this name. Errors: RAFT_ENOMEM. */
+/* Appends the encoded "code" of the edition called 'name' to 'out'. Errors:
+** RAFT_ENOMEM. */
 int sim_edition_encode (struct raft_buffer *out, struct wire_view name);
 enum sim_edition sim_edition_of (struct wire_view code);
 

@@ -101,7 +101,8 @@ static bool runs_out_of_memory (struct sim_machine *machine,
   return dies;
 }
 
-/* Queues the event again, so that there is one event per pending request. */
+/* Looks at an unfinished request again in 10 ms. Every pending request needs a
+** queued event, or it would never complete. */
 static void step_later (struct sim_member *member, uint64_t number) {
   struct simulation *sim = member->sim;
   struct sim_event *event = sim_event_new (&sim->queue, SIM_EVENT_MACHINE);

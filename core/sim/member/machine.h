@@ -26,7 +26,9 @@ struct sim_machine {
   raft_time busy_until;
   uint64_t dies_in; /* the Nth request from now on fails; 0: none */
   unsigned shortage; /* enum sim_shortage; survives restarts */
-  bool lacks_file;   /* version 1's file is missing: the process may stop */
+  /* the local file with machine version 1 is missing or renamed, so stopping
+  ** with RAFT_EMACHINE is not a violation */
+  bool lacks_file;
   /* The answer to the last request for an upgrade (admin_request.c). */
   uint32_t upgrade_id;
   bool has_upgrade_answer;
@@ -49,7 +51,8 @@ void sim_machine_init (struct sim_machine *machine,
 int sim_machine_start (struct sim_machine *machine);
 /* Frees the state machine and drops pending requests. */
 void sim_machine_end (struct sim_machine *machine);
-/* Performs the oldest request. 'number' is the tag of its event. */
+/* Performs the oldest request. 'number' is the request's sim_subject code,
+** which keys the random decision whether the request fails. */
 void sim_machine_step (struct sim_machine *machine, uint64_t number);
 
 /* Makes a register machine. Returns NULL when out of memory. */

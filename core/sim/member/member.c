@@ -39,8 +39,9 @@ static raft_time clock_wall (struct port_clock *clock) {
 }
 
 /* With option bits_by_time a random number depends on the time and not on how
-** many were drawn before. So leaving an event out while shrinking does not
-** change the later numbers. Several draws in one microsecond still differ. */
+** many were drawn before. So removing an event while minimising a failed run
+** does not change the later numbers. Several draws in one microsecond still
+** differ. */
 static uint64_t bits_by_time (struct sim_member *member, uint32_t scope) {
   struct simulation *sim = member->sim;
   struct sim_subject subject = sim_subject_of (SIM_SUBJECT_PROCESS, scope,

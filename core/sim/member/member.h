@@ -31,8 +31,10 @@ enum sim_member_state {
 /* What a member is expected to remember about another member's log position
 ** (faults/set_back.c). */
 struct sim_known {
-  uint64_t batch;   /* the newest batch that a message has reported */
-  uint64_t durable; /* the batch that is still known after a restart */
+  /* the other member's newest log batch, as reported in its messages */
+  uint64_t batch;
+  /* the newest such batch that must be remembered across a restart */
+  uint64_t durable;
   raft_time since;  /* when 'batch' arrived */
   uint64_t process; /* the other member's process at the last greeting */
 };
@@ -43,22 +45,26 @@ struct sim_member {
   char address[SIM_ADDRESS_MAX];
   enum sim_member_state state;
   bool is_paused;
-  /* its directory was replaced by an empty one; other members refuse it */
+  /* the member's data directory was emptied or rolled back, so it must not take
+  ** part again */
   bool is_wiped;
   /* a file was damaged while it was down; it may refuse to open */
   bool is_damaged;
-  bool must_halt;       /* damaged so that it must refuse to open */
-  /* damaged so that it must open and repair itself from others */
+  /* the damage has destroyed needed data, so the member must refuse to start */
+  bool must_halt;
+  /* the damage is repairable, so the member must start in spite of it */
   bool must_start;
   char damaged_file[SIM_FILE_NAME_MAX];
   bool has_left;        /* it has stopped because it was removed */
-  bool is_excused;      /* a fault explains why it stops or fails to open */
+  /* a fault was injected, so stopping or failing to open is not a violation */
+  bool is_excused;
   /* the replica has accepted the message that was delivered last */
   bool has_taken;
   bool has_opened;      /* the replica has opened in this event */
   /* number of the process, from 1: each start makes a new one */
   uint64_t process;
-  /* incarnation of its directory, from its greetings; 0: none sent yet */
+  /* the unique id of the member's data directory, as sent in its greetings; 0:
+  ** none sent yet */
   uint64_t incarnation;
   uint64_t first_incarnation; /* its incarnation before it was wiped */
   raft_time wall_offset; /* added to its wall clock */
@@ -74,7 +80,8 @@ struct sim_member {
   /* its disk was rolled back, and other members are expected to know that */
   bool is_set_back;
   struct sim_known known[SIM_MEMBERS_MAX + 1]; /* by member */
-  /* By member: the incarnation that this process has accepted; 0: none. */
+  /* Indexed by member id: the incarnation in the greeting that this process has
+  ** accepted from that member; 0: none. */
   uint64_t greeted[SIM_MEMBERS_MAX + 1];
   struct sim_event *backlog; /* events that wait until the process resumes */
   struct sim_event *backlog_last;
@@ -96,7 +103,7 @@ void sim_member_free (struct sim_member *member);
 /* Starts the process, which begins by reading its log. Does nothing if the
 ** process is already running. */
 void sim_member_start (struct sim_member *member);
-/* Power loss: the disk keeps any subset of the unsynced changes. */
+/* Simulates a power loss. Each unsynced change may or may not survive. */
 void sim_member_crash (struct sim_member *member);
 /* Kills the process. Unsynced changes stay in the page cache. */
 void sim_member_kill (struct sim_member *member);

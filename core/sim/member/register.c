@@ -236,7 +236,8 @@ static int take_image (struct registers *all) {
   return status;
 }
 
-/* Pieces are small, so that even small snapshots have several. */
+/* Hands out the next piece of the snapshot. Pieces are small, so that even a
+** small snapshot tests the transfer of several pieces. */
 static void pull_piece (struct registers *all,
                         struct machine_request *request) {
   size_t left = all->image.size - all->image_at;

@@ -17,10 +17,13 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* The version that the member runs, or will run at its next start. */
+/* Returns the protocol version and features of the member's current or most
+** recent process. */
 struct wire_version sim_member_build (const struct sim_member *member);
 
-/* Whether the member could lack a feature that the others have switched on. */
+/* Returns whether the member is a spare, that is, not in the first
+** configuration. Only a spare can lack a feature that the others have switched
+** on. */
 bool sim_member_may_lack_features (const struct simulation *sim,
                                    raft_id member);
 /* Returns whether the member currently lacks a feature that the others have

@@ -172,7 +172,8 @@ static struct replica_origin origin_of (const struct sim_event *event,
   return origin;
 }
 
-/* Whether a refusal is correct because the member was removed, or will be. */
+/* Returns whether a membership change can explain why a greeting was refused
+** with 'status'. */
 static bool is_removed (const struct simulation *sim, int status) {
   return sim->counters.configurations > 0
          && (status == RAFT_EREMOVED || status == RAFT_ENOT_FOUND);
@@ -263,7 +264,8 @@ void sim_link_on_dial (struct sim_net *net, struct sim_member *member,
   }
 }
 
-/* Handles the answer if it is a refusal. Returns whether it was one. */
+/* If the reply to a greeting is a refusal, passes it to the replica and returns
+** true. */
 static bool handle_refusal (struct sim_member *member,
                             const struct sim_event *event) {
   char address[ADDRESS_TEXT];

@@ -17,12 +17,13 @@ RAFT_HIDDEN_BEGIN
 /* Records whether the replica needs a link to member 'to'. */
 void sim_link_set_wanted (struct sim_net *net, struct sim_member *from,
                           raft_id to, bool is_wanted);
-/* Dials all members that the replica needs, after its process has opened. */
+/* Dials all members that the replica needs, once the replica has opened its
+** log. */
 void sim_link_dial_all (struct sim_net *net, struct sim_member *from);
 /* Notifies the dialler that the dialled process has ended. */
 void sim_link_refuse (struct sim_net *net, const struct sim_event *event);
-/* After a partition: ends the link unless the partition heals within
-** silent_us. */
+/* To be called when a partition begins. Ends the link unless the partition
+** heals within silent_us. */
 void sim_link_give_up_later (struct sim_net *net, raft_id from, raft_id to);
 
 void sim_link_on_dial (struct sim_net *net, struct sim_member *member,

@@ -305,7 +305,8 @@ static int check_format (const struct sim_event *event) {
   return status;
 }
 
-/* Delivers a copy as if a third member had sent it in the sender's name. */
+/* For every Nth message (option forge_every), delivers a copy over the link of
+** a third member, and checks that the receiver rejects this forgery. */
 static void maybe_forge (struct simulation *sim, struct sim_member *member,
                          const struct sim_event *event) {
   raft_id third = event->source % sim->member_count + 1;

@@ -69,7 +69,8 @@ struct sim_net {
   uint64_t next_connection;
   /* number of messages sent between members; provides their ids in the trace */
   uint64_t messages;
-  uint64_t sending;      /* number of the current message; 0: not recorded */
+  /* trace id of the message being sent; 0 if that message is not traced */
+  uint64_t sending;
   struct wire_envelope envelope; /* envelope of the current message */
 };
 
@@ -78,11 +79,11 @@ RAFT_HIDDEN_BEGIN
 struct sim_net *sim_net_new (struct simulation *sim);
 void sim_net_free (struct sim_net *net);
 
-/* Fills in the interface that a member uses. */
+/* Sets the callbacks of 'port' to those of the simulated network. */
 void sim_net_port (struct port_net *port);
 
-/* Blocks one direction, or removes one such block. 0 stands for all
-** clients. */
+/* These functions add and remove one block on the messages from 'from' to 'to'.
+** The id 0 stands for all clients. */
 void sim_net_block (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_unblock (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_heal (struct sim_net *net); /* removes all blocks and delays */
@@ -92,8 +93,9 @@ bool sim_net_is_blocked (const struct sim_net *net, raft_id from, raft_id to);
 void sim_net_slow (struct sim_net *net, raft_id from, raft_id to,
                    raft_time by);
 
-/* Ends a link as a TCP reset does, and notifies both ends. If one id is 0:
-** ends all client connections of the other member. */
+/* Ends a link as a TCP reset does, and notifies the sending member 'from'. If
+** either id is 0, ends all client connections of the member with the other id
+** instead. */
 void sim_net_reset (struct sim_net *net, raft_id from, raft_id to);
 
 /* Ends the links and connections of a process, and notifies the other ends. */

@@ -3,8 +3,9 @@
 ** action.h - actions on a simulation from outside: faults, and requests of
 ** operators and clients.
 **
-** The nemesis, scenarios and replayed schedules all act through sim_act or
-** sim_client_invoke. So every action is recorded and can be replayed. */
+** The random fault generator (nemesis), scenarios and replayed schedules all
+** act through sim_act or sim_client_invoke. So every action is recorded and can
+** be replayed. */
 
 #ifndef RAFT_SIM_SCHEDULE_ACTION_H
 #define RAFT_SIM_SCHEDULE_ACTION_H
@@ -16,13 +17,13 @@ RAFT_HIDDEN_BEGIN
 
 /* Performs an action and records it with the current time; 'time' and 'after'
 ** of the argument are ignored. It may call into members, so it must run inside
-** simulation_step or sim_guarded. Not for SIM_ACTION_INVOKE and
-** SIM_ACTION_SETTLE. */
+** simulation_step or sim_guarded. For SIM_ACTION_INVOKE and SIM_ACTION_SETTLE,
+** call sim_client_invoke and sim_run_settle instead. */
 void sim_act (struct simulation *sim, const struct sim_action *action);
 /* Performs an action that needs nothing but the id of a member. */
 void sim_act_on (struct simulation *sim, enum sim_action_kind kind,
                  raft_id member);
-/* Damages a random position in a random log file of a member. */
+/* Flips a bit in, truncates or removes a random file of a member. */
 void sim_act_rot (struct simulation *sim, raft_id member);
 /* Records an action that the caller performs itself. */
 void sim_act_record (struct simulation *sim,

@@ -139,8 +139,9 @@ static inline uint64_t sim_decisions_bits (
   return raft_mix (raft_mix (subject.code ^ decisions->salt) + kind);
 }
 
-/* Returns a new subject of this kind and scope. Make at most one decision of
-** each kind per subject. */
+/* Returns a new subject of this kind and scope. Two decisions of the same kind
+** about one subject would get the same random bits, so callers make at most
+** one. */
 struct sim_subject sim_next_subject (struct simulation *sim,
                                      enum sim_subject_kind kind,
                                      uint32_t scope);
@@ -154,8 +155,8 @@ uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
 ** much longer delays. */
 raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
                      raft_time bound);
-/* Returns 0, or with the given probability a number in [1, bound]. Always 0
-** after the fault phase. */
+/* Returns a number in [1, bound] with a probability of permille / 1000, and
+** otherwise 0. After the fault phase it always returns 0. */
 uint64_t sim_chance (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t permille,
                      uint64_t bound);
@@ -163,10 +164,12 @@ uint64_t sim_chance (struct simulation *sim, enum sim_decision_kind kind,
 ** */
 bool sim_happens (struct simulation *sim, enum sim_decision_kind kind,
                   struct sim_subject subject, uint64_t per_million);
-/* 64 random bits for a member. They are never recorded. */
+/* Returns 64 random bits for a member or client. They are not recorded in the
+** schedule; a replay derives them from the seed again. */
 uint64_t sim_bits (struct simulation *sim, enum sim_subject_kind kind,
                    uint32_t scope);
-/* Records an outcome that the caller determined in another way. */
+/* Adds a decision with the given value to the recorded schedule. Does nothing
+** if the value is 0 or the run is not recorded. */
 void sim_record_decision (struct simulation *sim, enum sim_decision_kind kind,
                           struct sim_subject subject, uint64_t value);
 /* Returns a random number in [0, bound) without recording it. It is used to

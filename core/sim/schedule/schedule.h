@@ -76,7 +76,9 @@ struct sim_schedule {
   struct sim_recorded_decision *decisions;
   size_t decision_count;
   size_t decision_capacity;
-  struct sim_map by_key;  /* values, filled by the first sim_schedule_find */
+  /* maps each decision's key to its value; built by the first
+  ** sim_schedule_find */
+  struct sim_map by_key;
   bool is_mapped;
 };
 

@@ -18,8 +18,8 @@ struct walk {
   struct wire_value head;
   uint32_t done;
   struct wire_value key;
-  struct wire_view key_bytes; /* in a map */
-  struct wire_view value;     /* empty: the end */
+  struct wire_view key_bytes; /* the encoded key; set only for a map */
+  struct wire_view value;     /* empty after the last item */
 };
 
 static const struct wire_view missing = { NULL, 0 };
@@ -84,7 +84,8 @@ static bool is_name (const struct wire_value *key) {
   return key->count > 0 && key->count <= NAME_BYTES;
 }
 
-/* A path that is too long keeps its beginning and ends in "...". */
+/* Appends the current key to 'path'. If the key does not fit, appends "..."
+** instead and ignores further keys. */
 static void add_key (char path[PATH_BYTES], const struct walk *walk) {
   char text[SIM_VALUE_TEXT_BYTES];
   struct raft_detail word;

@@ -3,10 +3,11 @@
 ** trace.h - the record of a run: what members report, messages, faults, and
 ** operations of clients.
 **
-** Records of members and all handled events go into the trace hash. Records of
-** the simulator itself (sim_trace_event, sim_trace_fields) and the kept
-** operations are not hashed, so keeping them does not change the hash. They are
-** kept only if option keep_traces is above 0. */
+** The trace hash is a fingerprint of the run. It covers the trace records that
+** members emit and the events that members and clients handle. Records of the
+** simulator itself (sim_trace_event, sim_trace_fields) and the kept operations
+** are not hashed, so keeping them does not change the hash. Records and
+** operations are kept only if option keep_traces is above 0. */
 
 #ifndef RAFT_SIM_TRACE_TRACE_H
 #define RAFT_SIM_TRACE_TRACE_H
@@ -31,7 +32,7 @@ struct sim_kept_operation {
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds a number, or a record of a member, to the trace hash. */
+/* Mixes a number into the trace hash. */
 static inline void sim_hash (struct simulation *sim, uint64_t value) {
   sim->trace_hash = raft_mix (sim->trace_hash ^ value);
 }
