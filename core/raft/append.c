@@ -8,12 +8,12 @@
 **
 ** 'verified' is the index up to which this log is known to match the current
 ** leader's log. A follower acknowledges entries that are verified and durable.
-** It never acknowledges its own last index (CCF#6016), since later entries may
-** come from another leader.
+** It must not simply acknowledge its last index (CCF#6016), since the entries
+** after 'verified' may come from another leader.
 **
-** There is one acknowledgement per sync. A message is answered immediately
-** only if all its entries are already durable or if it starts a new heartbeat
-** round.
+** A follower acknowledges new entries once per disk sync, not once per message.
+** An accepted message is answered immediately only if all its entries are
+** already durable or if it starts a new heartbeat round.
 **
 **   index         1   2   3   4   5   6   7
 **   leader        1   1   4   4   5   5   6
@@ -120,9 +120,10 @@ static uint32_t append_count_known (const struct raft *raft,
   return known;
 }
 
-/* Returns how many of the entries this log can accept. With a full disk it
-** accepts only no-ops beyond the entries that it already has. A no-op needs as
-** little space as a vote, and without one a new leader cannot serve reads. */
+/* Returns how many of the message's entries this member accepts. With a full
+** disk, the only new entries it accepts are no-ops. A no-op is about as small
+** as a vote, and a new leader cannot serve reads until its no-op is
+** committed. */
 static uint32_t append_acceptable (const struct raft *raft,
                                    const struct raft_message_append *append,
                                    uint32_t known) {
@@ -224,7 +225,7 @@ void raft_on_append (struct raft *raft, const struct raft_message *m) {
   bool starts_round;
   bool legal;
   if (raft->role == RAFT_LEADER) {
-    return; /* a second leader in this term: not a valid Raft member */
+    return; /* ignored: a term cannot have two leaders */
   }
   raft_on_leader_contact (raft, m->from);
   raft_lease_acknowledge (raft, append->lease_us);

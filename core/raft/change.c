@@ -20,8 +20,9 @@
 ** without counting itself, until that configuration is committed (Diss.
 ** 4.2.2).
 **
-** The engine does not leave a joint configuration by itself: the member
-** proposes that step like any other. */
+** The engine does not leave a joint configuration by itself. Its caller
+** (replica/members/change.c) proposes the final configuration with another
+** CONFIGURE event. */
 
 #include "raft/state.h"
 
@@ -87,7 +88,7 @@ int raft_on_configure (struct raft *raft, const struct raft_event *event) {
   change_trace (raft);
   raft_update_followers (raft);
   raft_replicate (raft);
-  raft_maybe_confirm_reads (raft); /* a removed member no longer counts */
+  raft_maybe_confirm_reads (raft); /* the majority may have changed */
   return RAFT_OK;
 }
 

@@ -139,7 +139,7 @@ void raft_set_applied (struct raft *raft, raft_index index) {
   }
   raft->applied = index;
   if (raft->log.first_cached <= index + 1) {
-    raft->evicted_bytes = 0; /* also counts entries that were truncated */
+    raft->evicted_bytes = 0; /* it may still include truncated entries */
   }
 }
 
@@ -167,8 +167,9 @@ static bool loaded_is_right (const struct raft *raft,
   return true;
 }
 
-/* Entries written before this process started were never added to the byte
-** counter, so the subtraction has to stop at zero. */
+/* Subtracts the loaded entries from 'evicted_bytes'. Entries written before
+** this process started were never added to it, so the subtraction has to stop
+** at zero. */
 static void apply_is_loaded (struct raft *raft,
                              const struct raft_event *event) {
   for (uint32_t i = 0; i < event->as.loaded.count; i++) {

@@ -2,13 +2,14 @@
 **
 ** entry_time.c - the times that a leader gives to new entries.
 **
-** Times increase along the log, so a step into the future cannot be undone,
-** and it expires sessions. Two rules limit the harm of wrong clocks:
+** Entry times never decrease, so a jump into the future cannot be undone. Such
+** a jump also expires client sessions early. Two rules limit the harm of wrong
+** clocks:
 **
 ** - An entry advances the time by at most the elapsed monotonic time plus
 **   clock_step_us, unless the clocks of a majority confirm a larger step.
-** - If the log is ahead of the clocks by more than clock_step_us, its time does
-**   not stand still. It runs at 15/16 of the speed until the clocks catch
+** - If the latest entry time is more than clock_step_us ahead of the wall
+**   clocks, entry times advance at 15/16 of real time until the clocks catch
 **   up. */
 
 #include "raft/state.h"
@@ -19,8 +20,8 @@ static bool differ (const struct raft *raft, raft_time a, raft_time b) {
   return (a > b ? a - b : b - a) > raft->options.limits.clock_step_us;
 }
 
-/* Returns the latest time that a majority of the voters' known clocks have
-** reached. A delayed report can only make the result earlier. */
+/* Returns the median wall clock of the voters, leaving out voters that have
+** never reported theirs. A delayed report can only make the result earlier. */
 static raft_time majority_clock (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint64_t clocks[RAFT_MEMBERS_MAX];

@@ -25,8 +25,8 @@ enum raft_event_kind {
   RAFT_EVENT_DISK_FULL, /* the disk became full, or has space again */
   /* The disk or the state machine is too slow, or has recovered. */
   RAFT_EVENT_STALLED,
-  /* Give up leadership, after a failure of the state machine or diverged
-  ** results. */
+  /* Give up leadership, because an operator asks for it or this member has
+  ** diverged from the majority. */
   RAFT_EVENT_STEP_DOWN,
   RAFT_EVENT_CONFIGURE, /* change the configuration (Diss. 4) */
   RAFT_EVENT_TRANSFER,  /* transfer leadership (Diss. 3.10) */
@@ -36,7 +36,7 @@ enum raft_event_kind {
   RAFT_EVENT_SENT,      /* the result of a SNAPSHOT effect */
   /* A new timing measurement is available. The event produces no effects. */
   RAFT_EVENT_MEASURED,
-  RAFT_EVENT_WAKE       /* a client looks for the leader at this follower */
+  RAFT_EVENT_WAKE       /* an idle follower must check on its leader */
 };
 
 enum raft_read_kind {
@@ -63,11 +63,11 @@ struct raft_snapshot {
 #define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
 #define RAFT_IDLE_PROBE_US (5 * RAFT_SECOND) /* while raft_is_idle */
 
-/* What a member measures about itself and tells the others. */
+/* The measurements that a member sends to the voters in its probes. */
 struct raft_report {
   raft_time sync_us;       /* duration of its latest syncs */
   raft_time backlog_us;    /* estimated time to apply its log */
-  raft_time round_trip_us; /* from the member to a majority */
+  raft_time round_trip_us; /* time to get answers from a majority */
   raft_time wall;          /* its wall clock */
 };
 
@@ -85,8 +85,8 @@ struct raft_event {
     } propose;
     struct {
       uint64_t ticket;
-      /* Only term and vote are durable. Entries of this write, or of earlier
-      ** ones, wait for free disk space. */
+      /* If set, only the term and vote are durable. The entries of this write
+      ** or of earlier writes still wait for free disk space. */
       bool is_vote;
     } persisted;
     struct {
@@ -124,7 +124,7 @@ struct raft_event {
       raft_term term;     /* the leader's term when it sent the snapshot */
       const struct raft_snapshot *value; /* valid during raft_step */
     } install;
-    /* 0, or an error: then nothing was changed. */
+    /* 0, or an error code if the installation failed and changed nothing. */
     struct { int status; } installed;
     struct {
       raft_id member;

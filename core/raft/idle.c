@@ -14,9 +14,10 @@
 ** pauses, the leader keeps the usual heartbeat rate.
 **
 ** A follower that suspects that the leader is down, for example because a
-** client is waiting, returns to the usual timeout. It sends a result without
-** the confirmation to all voters, which wakes them: the leader sends heartbeats
-** if it is alive, and the others are ready to vote if it is not. */
+** client is waiting, returns to the usual timeout. It also wakes all voters, by
+** sending them an AppendEntries result without the 'idle' flag. A live leader
+** then resumes its heartbeats. If the leader is dead, the other voters are now
+** ready to vote. */
 
 #include "raft/idle.h"
 
@@ -39,9 +40,10 @@ void raft_idle_reset (struct raft *raft) {
   raft->idle = (struct raft_idle){ .ended = ended };
 }
 
-/* Returns how long a leader waits before it repeats the first heartbeat after a
-** pause. The delay is longer than a round trip, but allows several attempts
-** before the leader would have to step down. */
+/* Returns how long a leader waits for answers to the first heartbeat after a
+** pause, before it sends another heartbeat. The delay is longer than a round
+** trip, but allows several attempts before the leader would have to step
+** down. */
 static raft_time repeat_us (const struct raft *raft) {
   raft_time repeat = raft_election_us (raft);
   limit_to (&repeat, raft_check_quorum_us (raft) / 2);
@@ -141,7 +143,9 @@ static bool is_message (const struct raft_event *event,
   return event->kind == RAFT_EVENT_MESSAGE && event->as.message.kind == kind;
 }
 
-/* Failed attempts to reach a member that is down do not count. */
+/* Returns whether the event reports a lost link to a follower that has
+** confirmed the current pause. Failed attempts to reconnect to a follower that
+** was already down must not wake the leader. */
 static bool loses_follower (struct raft *raft, const struct raft_event *event) {
   const struct raft_progress *progress
     = event->kind == RAFT_EVENT_LINK_DOWN

@@ -3,8 +3,8 @@
 ** idle.h - one heartbeat per second while a cluster has no work.
 **
 ** Idleness only moves deadlines. Votes, reads and leases follow the same rules
-** as before, so a member that is wrong about being idle can cause a delay, but
-** cannot violate safety. */
+** as in a busy cluster, so a member that is wrong about being idle can cause a
+** delay, but cannot violate safety. */
 
 #ifndef RAFT_RAFT_IDLE_H
 #define RAFT_RAFT_IDLE_H
@@ -18,8 +18,9 @@ struct raft_idle {
   raft_time ended; /* when 'is_idle' last became false; 0: never */
   /* On a leader: */
   bool is_pausing;
-  raft_time worked; /* when it last had work */
-  /* The heartbeat rounds that announce the next pause; 0: none. */
+  raft_time worked; /* when the leader last had work */
+  /* The heartbeats of rounds 'first_round' to 'last_round' announce the next
+  ** pause. Both are 0 while no pause is announced. */
   uint64_t first_round;
   uint64_t last_round;
 };
@@ -33,7 +34,7 @@ void raft_idle_reset (struct raft *raft);
 
 /* On a leader: sends the heartbeat that is due. */
 void raft_idle_send_heartbeat (struct raft *raft);
-/* On a follower: the leader has announced a pause. */
+/* Called on a follower when the leader announces a pause of heartbeats. */
 void raft_idle_on_announcement (struct raft *raft);
 /* Returns how much longer than usual a follower waits for its leader. */
 raft_time raft_idle_grace_us (const struct raft *raft);

@@ -118,8 +118,8 @@ int raft_copy (const struct raft *raft, struct raft_memory *memory,
 
 /* ---- hash ------------------------------------------------------------- */
 
-/* Adds each field separately, so that padding and unused capacity do not
-** matter. */
+/* The engine is hashed field by field, so that padding and unused capacity do
+** not affect the hash. */
 struct hash {
   uint64_t value;
 };

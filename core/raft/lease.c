@@ -8,21 +8,23 @@
 ** reads without contacting any member.
 **
 ** The leader's lease starts with the heartbeat round that was acknowledged,
-** because no voter can have acknowledged it earlier. Clocks need not be
-** correct, but their speed must stay within the configured drift. The leader
-** therefore uses a shorter time than the voters:
+** counted from the time of sending, because no voter can have received that
+** heartbeat earlier. Clocks need not be correct, but their speed must stay
+** within the configured drift. The leader therefore uses a shorter time than
+** the voters:
 **
 **   leader    │◄── lease * (1 - drift) / (1 + drift) ──►│ serves reads
 **     round ──┴──────┐                            then needs a majority
 **   voter            └──│◄──────── lease, by its own clock ────────►│ votes
 **
-** A voter that restarts no longer knows which leases it has acknowledged. It
-** waits for the longest lease that its log allows. A leader therefore grants
-** leases only to followers that have durably stored the configuration with
-** that lease.
+** A voter that restarts no longer knows which leases it has acknowledged. So it
+** refuses to vote for the longer of the lease durations in its last two
+** configurations. A leader therefore grants leases only to followers that have
+** durably stored the configuration with that lease.
 **
 ** Once a leader has told another member to start an election, it has no lease
-** for the rest of its term: that message may arrive late, and voters obey it.
+** for the rest of its term. That election may start at any later time, and
+** voters ignore the lease in it.
 **
 ** Difference from Diss. 6.4.1: the duration is not the election timeout but
 ** part of the configuration, so that all members use the same value. */
@@ -59,8 +61,9 @@ static bool lease_is_offered (const struct raft *raft) {
          && raft->transferee == RAFT_ID_NONE;
 }
 
-/* Called at the start of a round, so that all its messages grant the same
-** lease. */
+/* Decides which lease the leader's messages to this follower carry. Called at
+** the start of a heartbeat round, so that the lease is the same throughout the
+** round. */
 void raft_lease_grant (struct raft *raft, struct raft_progress *progress) {
   raft_time lease_us = 0;
   if (lease_is_offered (raft)

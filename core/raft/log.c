@@ -82,7 +82,8 @@ static size_t log_cached_count (const struct raft_log *log) {
   return (size_t)(log->last + 1 - log->first_cached);
 }
 
-/* Copies the whole ring buffer, since the slot of an entry depends on the
+/* Makes room for 'entries' more entries in the cache. When the ring buffer
+** grows, each entry is copied separately, since its slot depends on the
 ** capacity. */
 static int log_reserve_ring (struct raft_log *log, size_t entries) {
   size_t capacity = log->cache_capacity < 8 ? 8 : log->cache_capacity;

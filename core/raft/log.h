@@ -20,7 +20,8 @@
 ** Several writes may be pending at once (Diss. 10.2.1). If an entry is
 ** truncated and replaced while its write is pending, the new entry becomes
 ** durable with its own write and not with the first one (the "append aba race"
-** of etcd/raft). Truncating therefore also shortens pending writes. */
+** of etcd/raft). Truncating therefore also lowers the index that each pending
+** write will make durable. */
 
 #ifndef RAFT_RAFT_LOG_H
 #define RAFT_RAFT_LOG_H
@@ -29,7 +30,7 @@
 
 struct raft_log_write {
   uint64_t ticket;
-  raft_index last; /* this index becomes durable, unless truncated */
+  raft_index last; /* last index that this write makes durable */
   raft_term term;  /* the term and vote that are written */
   raft_id vote;
 };
@@ -114,8 +115,8 @@ bool raft_log_write_covers (const struct raft_log *log, uint64_t ticket,
 ** of them to *done. Returns false if that was already known. */
 bool raft_log_write_end (struct raft_log *log, uint64_t ticket,
                          struct raft_log_write *done);
-/* Removes the oldest entries up to 'limit' from the cache until it has at most
-** 'bytes' bytes. */
+/* Evicts the oldest cached entries until at most 'bytes' bytes remain. Entries
+** that come after index 'limit' or are not durable are never evicted. */
 void raft_log_evict (struct raft_log *log, raft_index limit, uint64_t bytes);
 
 /* Removes all entries up to 'index', which must be durable, because a snapshot

@@ -33,8 +33,8 @@ enum raft_entry_kind {
 struct raft_entry {
   raft_term term;
   uint64_t checksum; /* checksum of the payload */
-  raft_time time;    /* as in the envelope; unused in proposals */
-  uint32_t size;     /* in bytes, including the envelope */
+  raft_time time;    /* the entry's timestamp; unused in proposals */
+  uint32_t size;     /* in bytes, including the entry's header */
   uint8_t kind;      /* enum raft_entry_kind */
 };
 
@@ -59,7 +59,7 @@ struct raft_priority {
 
 struct raft_configuration {
   struct raft_id_set voters;
-  /* Voters before a change; empty: not joint (Diss. 4.3). */
+  /* The old voters of a joint configuration (Diss. 4.3); otherwise empty. */
   struct raft_id_set outgoing;
   struct raft_id_set learners; /* receive entries but do not vote */
   /* The priorities that differ from the default, sorted by voter id. */
@@ -109,8 +109,9 @@ struct raft_message_append {
   uint64_t lease_us;    /* duration of the granted lease; 0: none */
   uint32_t entry_count; /* number of entries, from previous_index + 1 on */
   bool idle;            /* announces a pause of heartbeats (idle.c) */
-  /* Received messages: valid during raft_step. Sent messages: NULL, the member
-  ** adds the encoded entries. */
+  /* In a received message, this array is valid during raft_step. In a message
+  ** to be sent it is NULL, and the engine's caller attaches the encoded
+  ** entries. */
   const struct raft_entry *entries;
   /* The contents of the configuration entries, in log order. */
   const struct raft_configuration *configurations;
@@ -133,8 +134,9 @@ struct raft_message_append_result {
 };
 
 struct raft_message_read { /* for READ and READ_RESULT */
-  /* Chosen by the follower. A random number below 2^53, so that results for an
-  ** earlier run of the process are recognised. */
+  /* Matches a result to its request. The follower chooses a random number below
+  ** 2^53, so that it does not accept the result of a request from before a
+  ** restart. */
   uint64_t context;
   raft_index index; /* READ_RESULT: apply this index before reading */
 };

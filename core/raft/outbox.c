@@ -12,9 +12,10 @@ static size_t sets_count (const struct raft_configuration *value) {
   return value->voters.count + value->outgoing.count + value->learners.count;
 }
 
-/* Computes an upper limit for the effects of one step. Each member may need a
-** full window of messages, a heartbeat, a load and its withheld messages, each
-** with a trace record. A few slots are added for other effects. */
+/* Reserves space for the largest number of effects that one step can produce.
+** Each member may need a full window of messages, a heartbeat, a load and its
+** withheld messages, each with a trace record. A few slots are added for other
+** effects. */
 int raft_outbox_reserve (struct raft *raft, size_t reads) {
   struct raft_outbox *outbox = &raft->outbox;
   size_t members = sets_count (&raft->membership.latest)
@@ -91,7 +92,8 @@ static void outbox_emit (struct raft *raft, const struct raft_message *m) {
   }
 }
 
-/* Replaces the withheld message of the same kind to the same member. */
+/* Withholds a message until the write 'ticket' is durable. It replaces any
+** withheld message of the same kind to the same member. */
 static void outbox_withhold (struct raft *raft, const struct raft_message *m,
                              uint64_t ticket, bool is_vote) {
   struct raft_outbox *outbox = &raft->outbox;

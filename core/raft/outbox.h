@@ -6,15 +6,16 @@
 ** with that data has finished (Paper Fig. 2: "updated on stable storage before
 ** responding"; Diss. 10.2.1).
 **
-** For each receiver, at most one message of each kind is withheld. A newer one
-** replaces it, because it contains everything that the older one did. */
+** For each receiver, at most one message of each kind is withheld. A newer
+** message supersedes the older message and takes its slot. */
 
 #ifndef RAFT_RAFT_OUTBOX_H
 #define RAFT_RAFT_OUTBOX_H
 
 #include "raft/raft.h"
 
-/* One message of each of four kinds for each member. */
+/* Four messages can be withheld per member: a vote request, and the results of
+** a pre-vote, a vote and an AppendEntries. */
 #define RAFT_WITHHELD_MAX (RAFT_MEMBERS_MAX * 3 * 4)
 
 struct raft_withheld {
@@ -29,7 +30,7 @@ struct raft_outbox {
   size_t effect_capacity;
   struct raft_withheld *withheld; /* array of RAFT_WITHHELD_MAX */
   size_t withheld_count;
-  uint64_t steps; /* calls of raft_step so far, each with its own effects */
+  uint64_t steps; /* number of calls of raft_step so far */
 };
 
 /* What must be durable before a message may be sent. */

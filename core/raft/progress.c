@@ -80,8 +80,9 @@ void raft_progress_sent (struct raft_progress *progress, raft_index last,
   window_add (progress, last, bytes);
 }
 
-/* Marks the pending load as outdated. The next load waits until this one has
-** finished, or else each late acknowledgement could start another load. */
+/* Marks the pending disk read for this follower as outdated, so that its
+** entries are discarded. No new read starts until it has finished. Otherwise
+** each late acknowledgement could start another read. */
 static void load_mark_outdated (struct raft_progress *progress) {
   progress->load_is_outdated = progress->load_ticket != 0;
 }

@@ -42,15 +42,17 @@ struct raft_progress {
   bool stalled;       /* as reported by the follower */
   bool disk_full;     /* as reported by the follower */
   raft_time heard;    /* when the last result arrived, or start of the term */
-  raft_time paused_until; /* end of the last pause that it has confirmed */
-  /* Since when the follower has been able to lead; 0: it is not able. */
+  raft_time paused_until; /* end of its last confirmed heartbeat pause */
+  /* The time since which the follower has been fit to take over leadership
+  ** (priority.c), or 0 if it is unfit. */
   raft_time healthy_since;
   /* Start of the current series of rejections; 0 if there is none. */
   raft_time rejects_since;
   uint64_t round;     /* last heartbeat round that the follower has answered */
   raft_time lease_us; /* lease granted in the current round; 0: none */
   uint64_t lease_round; /* first round that granted this lease */
-  /* Start of the last answered round with a lease; 0: none. */
+  /* Start time of the latest heartbeat round whose lease the follower has
+  ** acknowledged, or 0. */
   raft_time leased;
   /* Ticket of the LOAD effect for this follower; 0: none. There is at most one
   ** at a time, regardless of how many results arrive in the meantime. */
@@ -90,7 +92,7 @@ bool raft_progress_on_reject (struct raft_progress *progress,
 /* Records that a snapshot up to 'index' is being sent. */
 void raft_progress_become_snapshot (struct raft_progress *progress,
                                     raft_index index);
-/* Starts again at 'next', because messages may have been lost. */
+/* Returns to PROBE mode with nextIndex 'next', but never below match + 1. */
 void raft_progress_become_probe (struct raft_progress *progress,
                                  raft_index next);
 

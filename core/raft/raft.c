@@ -287,8 +287,10 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
   return RAFT_OK;
 }
 
-/* Removes durable entries from the cache, since they can be read again. They
-** still count as unapplied until they are applied. */
+/* Evicts the oldest durable entries while the cache exceeds its limit. The
+** sizes of entries that the state machine still needs move from
+** 'unapplied_bytes' to 'evicted_bytes', so that they still count towards the
+** limit on proposals. */
 static void step_evict (struct raft *raft) {
   struct raft_log *log = &raft->log;
   uint64_t bytes = raft->options.limits.cached_bytes;
@@ -323,8 +325,8 @@ int raft_step (struct raft *raft, const struct raft_event *event) {
   if (raft->options.idle_after_us != 0) {
     raft_idle_after_event (raft, event);
   }
-  /* The configuration may have been replaced by another one at the same
-  ** index. */
+  /* Force a CONFIGURATION effect if this step wrote the latest configuration,
+  ** which may have replaced a different one at the same index. */
   if (raft->written_from != 0
       && raft->membership.latest_index >= raft->written_from) {
     configuration = 0;

@@ -80,9 +80,9 @@ struct raft_effect {
       uint64_t random;
       uint8_t kind; /* NOOP, CONFIGURATION, or 0: as proposed */
     } append;
-    /* Make durable, in the order of the PERSIST effects: term and vote. If
-    ** first > 0, also remove all entries from 'first' on, and append the
-    ** cached entries [first, first + count). */
+    /* Write the term and vote durably, after all earlier PERSIST effects. If
+    ** first > 0, also remove all entries from 'first' on, and append the cached
+    ** entries [first, first + count). */
     struct {
       uint64_t ticket; /* increases by 1 each time */
       raft_term term;
@@ -132,8 +132,10 @@ struct raft_effect {
       const struct raft_configuration *value; /* valid until the next step */
     } configuration;
     struct { raft_index index; } commit;
-    /* A leadership transfer has ended. 0: the leader has stepped down for
-    ** 'member'. RAFT_ETIMEOUT: it failed, and the leader continues. */
+    /* A leadership transfer has ended. Status 0 means that this member no
+    ** longer leads, normally because 'member' has started an election.
+    ** RAFT_ETIMEOUT means that the transfer failed and this member still
+    ** leads. */
     struct {
       raft_id member;
       int status;
@@ -143,16 +145,16 @@ struct raft_effect {
     ** covers them. */
     struct { raft_index index; } compact;
     /* Send the newest snapshot, which covers at least 'index', to a member.
-    ** Answer with SENT when it is installed or has failed. There is one at a
-    ** time for each member. */
+    ** Answer with SENT when it is installed or has failed. At most one SNAPSHOT
+    ** effect per member is pending. */
     struct {
       raft_id to;
       raft_index index;
     } snapshot;
-    /* Install the received snapshot. Each of these steps must be durable
-    ** before the next one starts: make it the newest snapshot; remove the log
-    ** up to 'index' (keeps_log), or else the whole log, which then continues
-    ** after 'index'; restore the state machine. Then send INSTALLED. Unless
+    /* Install the received snapshot. First make it the newest snapshot. Next
+    ** remove the log up to 'index' if keeps_log is set, or else the whole log,
+    ** which then continues after 'index'. Last, restore the state machine. Each
+    ** step must be durable before the next starts. Then send INSTALLED. Unless
     ** keeps_log is set, no entries are written until then. */
     struct {
       raft_index index;
@@ -174,8 +176,8 @@ struct raft_options {
   /* A leader steps down if no majority responds for this long, default: 500
   ** ms. */
   raft_time check_quorum_us;
-  /* False: the three timeouts above grow with measured round trips and syncs
-  ** (timing.c). */
+  /* Unless this is set, the three timeouts above grow with measured round trips
+  ** and syncs (timing.c). */
   bool has_fixed_timeouts;
   /* A leader that has had no work for this long sends fewer heartbeats
   ** (idle.c). With the default, 0, this member neither pauses heartbeats as a
@@ -200,11 +202,11 @@ struct raft_recovered {
   /* The log starts after this entry. The state machine has applied this entry
   ** and all entries before it. 0: the log starts at 1. */
   raft_index base_index;
-  /* 0: unknown, which is only allowed if the log has entries and
-  ** 'awaits_snapshot' is set. */
+  /* The term of the entry at 'base_index'. It may be unknown (0) only if the
+  ** log has entries and 'awaits_snapshot' is set. */
   raft_term base_term;
-  /* All snapshots are damaged, so the state machine does not have the entries
-  ** before the log. The member waits for a snapshot from the leader that
+  /* Set if the member has no usable snapshot, so that its state machine lacks
+  ** the compacted entries. The member waits for a snapshot from the leader that
   ** covers at least base_index (snapshot.c). */
   bool awaits_snapshot;
   uint32_t run_count;
@@ -241,7 +243,7 @@ void raft_free (struct raft *raft);
 **   RAFT_ETOO_LARGE; RAFT_EDISK_FULL (on this member or on a majority);
 **   RAFT_EBUSY (leadership is being transferred)
 ** - READ: RAFT_ENOT_LEADER; RAFT_EOVERLOADED (limit reads); RAFT_EBUSY (the
-**   leader has no state)
+**   leader has lost its snapshots)
 ** - CONFIGURE: RAFT_ENOT_LEADER; RAFT_EDISK_FULL; RAFT_ECONFLICT (based on
 **   another configuration); RAFT_EBUSY (the last change or the first entry of
 **   this term is not committed, or leadership is being transferred);
@@ -268,7 +270,7 @@ struct raft_member_status {
   raft_id id;
   raft_index match;
   raft_index next;
-  raft_time heard;   /* when the last result arrived; 0: never in this term */
+  raft_time heard;   /* time of the last result, or when tracking began */
   raft_time rejecting_us; /* for how long it has rejected every message */
   uint64_t inflight_bytes;
   uint32_t inflight_messages;
@@ -277,7 +279,7 @@ struct raft_member_status {
   bool stalled;
   bool disk_full;    /* the member cannot write entries */
   bool silent;       /* no result for check_quorum_us */
-  raft_time silent_since; /* 'heard', or the end of an idle leader's pause */
+  raft_time silent_since; /* see raft_silent_since in idle.h */
 };
 
 struct raft_status {
@@ -303,7 +305,7 @@ struct raft_status {
   raft_index configuration_index;
   raft_id transferee;    /* target of a leadership transfer, or RAFT_ID_NONE */
   uint32_t member_count; /* on a leader: number of other members; else 0 */
-  /* member_count elements. */
+  /* Only the first 'member_count' elements are set. */
   struct raft_member_status members[RAFT_MEMBERS_MAX * 3];
 };
 
@@ -311,7 +313,8 @@ void raft_get_status (const struct raft *raft, struct raft_status *status);
 /* Returns how often raft_step was called. Nothing else changes the engine. */
 uint64_t raft_step_count (const struct raft *raft);
 
-/* Returns whether this member sends or expects one heartbeat per second. */
+/* Returns whether this member is idle, which means that it sends or expects
+** only one heartbeat per second (idle.c). */
 bool raft_is_idle (const struct raft *raft);
 
 struct raft_timing_status {

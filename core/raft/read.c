@@ -18,10 +18,10 @@
 **   answers      7 7 ▼      8 8 ▼       serves a b; then c d e
 **
 ** A follower requests the index from the leader, with one message for all
-** waiting reads, and then serves them itself. The result also proves how
-** recent the follower's state is: everything that was committed when the
-** request was sent is included up to that index. Stale reads within their age
-** limit need no request. */
+** waiting reads, and then serves them itself. That index covers everything that
+** was committed when the request was sent. The follower remembers the index and
+** that time. Later stale reads reuse the index while that time is within their
+** age limit. */
 
 #include "raft/state.h"
 

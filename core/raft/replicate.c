@@ -23,8 +23,8 @@ struct raft_progress *raft_find_progress (struct raft *raft, raft_id id) {
 
 /* ---- new entries -------------------------------------------------------- */
 
-/* Announces new entries and sets their times, which increase along the log
-** even if the wall clock goes back. */
+/* Emits the APPEND effect for the last 'count' entries and chooses their times,
+** which increase along the log even if the wall clock goes back. */
 static void replicate_announce (struct raft *raft, uint32_t count,
                                 uint8_t kind) {
   struct raft_effect *effect = raft_outbox_add (raft, RAFT_EFFECT_APPEND);
@@ -42,7 +42,7 @@ static void replicate_announce (struct raft *raft, uint32_t count,
   raft_trace_event (raft, APPEND, effect->as.append.first, count);
 }
 
-#define NOOP_SIZE 80 /* in bytes: an envelope without payload (wire/entry.h) */
+#define NOOP_SIZE 80 /* bytes of an entry without payload (wire/entry.h) */
 
 void raft_append_own (struct raft *raft, const struct raft_entry *given) {
   struct raft_entry entry = *given;
@@ -58,8 +58,8 @@ void raft_append_noop (struct raft *raft) {
   raft->term_start = raft->log.last;
 }
 
-/* Returns the time of the last result plus 1, or 0 if the member cannot write
-** entries. */
+/* Returns 0 if the follower's disk is full. Otherwise returns the time since
+** which it has been silent, plus 1 so that the result is never 0. */
 static uint64_t progress_can_write (const struct raft_progress *progress) {
   return progress->disk_full ? 0 : raft_silent_since (progress) + 1;
 }
@@ -73,9 +73,9 @@ static bool any_is_full (const struct raft *raft) {
   return false;
 }
 
-/* Returns whether a majority has disk space and responds. Members with a full
-** disk and members without contact count together, since neither can help to
-** commit. */
+/* Returns whether a majority has disk space and responds. A member that does
+** not respond is treated like a member with a full disk, since neither can help
+** to commit. */
 static bool majority_can_write (const struct raft *raft) {
   uint64_t since;
   if (!any_is_full (raft)) {
@@ -210,7 +210,7 @@ void raft_replicate_to (struct raft *raft, struct raft_progress *progress) {
     count = raft_log_page (&raft->log, next, raft->log.last,
                            limits->append_entries, &bytes);
     if (bytes > free_bytes) {
-      return; /* a single entry may exceed the window: wait */
+      return; /* wait until the next entry fits into the window */
     }
     replicate_send (raft, progress, count, 0);
     raft_progress_sent (progress, next + count - 1, bytes);
@@ -308,7 +308,8 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
   }
 }
 
-/* Starts again with probing, since sent messages are probably lost. */
+/* Returns to PROBE mode after a reconnect, since messages sent on the old
+** connection are probably lost. */
 void raft_on_link_up (struct raft *raft, raft_id member) {
   struct raft_progress *progress = raft_find_progress (raft, member);
   if (progress != NULL && progress->mode != RAFT_SNAPSHOT) {

@@ -146,7 +146,8 @@ int raft_on_install (struct raft *raft, const struct raft_event *event) {
   return RAFT_OK;
 }
 
-/* Keeps the entries after the snapshot. The state machine continues there. */
+/* Installs a snapshot that ends within the log. The later entries stay, and are
+** applied next. */
 static void install_beside_log (struct raft *raft,
                                 const struct raft_snapshot *value) {
   raft_set_applied (raft, value->index);

@@ -2,10 +2,10 @@
 **
 ** state.h - the state of the engine, and its internal functions.
 **
-** Each part of the state is changed in one place only: role, term and vote in
+** Each part of the state is managed in one place: role, term and vote in
 ** role.c, the mode of a follower in progress.c, the indexes of the log in
-** log.c, and the commit and applied index in commit.c. invariant.c lists the
-** invariants. */
+** log.c, and the commit and applied index in commit.c (and in snapshot.c, when
+** a snapshot is installed). invariant.c lists the invariants. */
 
 #ifndef RAFT_RAFT_STATE_H
 #define RAFT_RAFT_STATE_H
@@ -26,8 +26,8 @@
 ** for the leader's read index. */
 struct raft_read {
   uint64_t id;
-  /* The follower that requested it, with 'id' as its context. RAFT_ID_NONE: a
-  ** read of this member. */
+  /* The follower that requested this read, or RAFT_ID_NONE for a local read.
+  ** For a follower's read, 'id' is the context of its READ message. */
   raft_id origin;
   /* The heartbeat round that must be confirmed; 0: not assigned yet. On a
   ** follower, 1 means that the request was sent to the leader. */
@@ -69,8 +69,8 @@ struct raft {
   /* The leader's process has ended: a connection to it was refused. */
   bool leader_has_ended;
   raft_time election_deadline; /* unused by a leader */
-  /* When the current term began; 0: before this process started, or the term
-  ** has had a leader. */
+  /* When this member entered the current term. It is 0 if that was before this
+  ** process started, or once the term has a known leader. */
   raft_time term_began;
   /* True if this member has already delayed its election for a better candidate
   ** since it last had a leader. */
@@ -86,8 +86,8 @@ struct raft {
   raft_index applying;         /* last entry passed to the state machine */
   /* Ticket of the LOAD for the state machine; 0: none. */
   uint64_t apply_ticket;
-  uint64_t unapplied_bytes;    /* unapplied entries in the cache */
-  uint64_t evicted_bytes;      /* unapplied entries that must be loaded again */
+  uint64_t unapplied_bytes;    /* size of cached, unapplied entries */
+  uint64_t evicted_bytes;      /* size of evicted, unapplied entries */
   uint64_t load_ticket;        /* ticket of the newest LOAD */
   raft_time time_floor;        /* latest time of any entry so far */
   raft_time time_floor_at;     /* when that entry was seen */
@@ -108,7 +108,8 @@ struct raft {
   raft_time read_sent;   /* when it was last sent */
 
   /* Everything that was committed at time 'fresh' has an index up to
-  ** 'fresh_index'. 0: unknown. Stays true when the leader changes. */
+  ** 'fresh_index'. This remains true when the leader changes. 'fresh' is 0
+  ** until a read has been confirmed. */
   raft_time fresh;
   raft_index fresh_index;
 
@@ -124,10 +125,10 @@ struct raft {
   size_t progress_capacity;
   raft_index term_start; /* index of the no-op that started the term */
   uint64_t round;        /* number of the current heartbeat round */
-  /* Start times, indexed by round % RAFT_ROUNDS. */
+  /* Start times of the latest heartbeat rounds, indexed by round %
+  ** RAFT_ROUNDS. */
   raft_time round_began[RAFT_ROUNDS];
-  /* No leases for the rest of this term, because another member was told to
-  ** start an election. */
+  /* This leader has sent TIMEOUT_NOW, so it uses no more leases this term. */
   bool lease_is_over;
   raft_time heartbeat_deadline;
   raft_time quorum_deadline;
@@ -183,7 +184,7 @@ void raft_maybe_acknowledge (struct raft *raft);
 /* ---- replicate.c: on a leader ------------------------------------------- */
 void raft_append_noop (struct raft *raft);
 int raft_on_propose (struct raft *raft, const struct raft_event *event);
-/* Appends one entry of the leader itself. */
+/* Appends a no-op or a configuration entry to the leader's log. */
 void raft_append_own (struct raft *raft, const struct raft_entry *entry);
 void raft_replicate_to (struct raft *raft, struct raft_progress *progress);
 void raft_on_append_result (struct raft *raft, const struct raft_message *m);
@@ -243,10 +244,10 @@ bool raft_is_preferred (const struct raft *raft,
                         const struct raft_progress *one,
                         const struct raft_progress *other);
 bool raft_is_replaying (const struct raft *raft, raft_id member);
-/* Returns whether a member's disk and machine are about as slow as ours. */
+/* Returns whether a member is slow too, and not clearly faster than we are. */
 bool raft_is_as_slow (const struct raft *raft, raft_id member);
 bool raft_knows_better_candidate (const struct raft *raft);
-/* Returns whether granting this pre-vote ends the member's own pre-vote. */
+/* Returns whether this pre-candidate should yield to the sender of 'm'. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m);
 
 /* ---- entry_time.c ----------------------------------------------------- */
@@ -282,8 +283,8 @@ void raft_maybe_resend_read (struct raft *raft);
 /* ---- lease.c ---------------------------------------------------------- */
 /* Called on a voter that acknowledges a lease. */
 void raft_lease_acknowledge (struct raft *raft, raft_time lease_us);
-/* Called when a member starts, since it may have acknowledged a lease
-** before. */
+/* Blocks voting for one lease duration. Called when a member starts, since it
+** may have acknowledged a lease before it stopped. */
 void raft_lease_assume (struct raft *raft);
 /* Returns whether a lease prevents this member from voting. */
 bool raft_lease_blocks_vote (const struct raft *raft);

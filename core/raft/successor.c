@@ -23,7 +23,9 @@ bool raft_is_replaying (const struct raft *raft, raft_id member) {
   return report != NULL && report->backlog_us >= REPLAYING_US;
 }
 
-/* The election and the first command need a sync and a round trip each. */
+/* Estimates how soon a member could answer a command as the new leader. It has
+** to apply its backlog, and both the election and the command take one sync and
+** one round trip. */
 static raft_time time_to_serve (const struct raft_report *report) {
   return report->backlog_us + 2 * (report->sync_us + report->round_trip_us);
 }
@@ -86,8 +88,9 @@ bool raft_knows_better_candidate (const struct raft *raft) {
   return false;
 }
 
-/* Returns whether split votes are expensive, or frequent because a round trip
-** is more than a tenth of the random part of the timeout. */
+/* Returns whether split votes are worth avoiding. They are expensive if slow
+** disks or links have lengthened the vote timeout. They are frequent if a round
+** trip exceeds a tenth of the random part of the election timeout. */
 static bool are_elections_slow (const struct raft *raft) {
   return raft_vote_us (raft) > raft->options.election_us
          || (!raft->options.has_fixed_timeouts

@@ -9,8 +9,8 @@
 **   election timeout   silence of the leader   3 round trips
 **   vote timeout       one election            that, plus 4 syncs
 **
-** Candidate and voter sync one after the other, and each may have to finish
-** another sync first. */
+** Four syncs are allowed because the candidate and then the voter sync their
+** votes, and each may have to finish another sync first. */
 
 #include "raft/timing.h"
 
@@ -112,7 +112,7 @@ static void ranking_add (struct ranking *ranking, raft_time value) {
   ranking->values[at] = value;
 }
 
-/* Returns the longest of the 'count' shortest durations. */
+/* Returns the count-th shortest duration, or the longest if there are fewer. */
 static raft_time ranking_get (const struct ranking *ranking, uint32_t count) {
   return ranking->values[shorter (count, ranking->count) - 1];
 }
@@ -145,8 +145,9 @@ static void update (struct raft *raft) {
         ? election : 0;
 }
 
-/* A single late answer, for example from a briefly suspended process, does not
-** raise the estimated round trip. */
+/* The estimate is the shorter of the last two samples. So a single late answer,
+** for example from a briefly suspended process, does not raise the estimated
+** round trip. */
 static void add_sample (struct raft_measured *other, raft_time sample_us,
                         raft_time now) {
   other->round_trip_us
@@ -196,8 +197,8 @@ raft_time raft_check_quorum_us (const struct raft *raft) {
 }
 
 /* A leader ignores its own sync time here, because its successor can be elected
-** without it. Syncs that fit into half of the election timeout do not lengthen
-** the result. */
+** without it. The time for the syncs is added only if it exceeds half of the
+** election timeout. */
 raft_time raft_vote_us (const struct raft *raft) {
   raft_time own = raft->role == RAFT_LEADER ? 0 : raft->timing.own.sync_us;
   raft_time syncs = SYNCS * longer (own, raft->timing.sync_us);

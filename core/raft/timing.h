@@ -27,8 +27,9 @@ struct raft_measured {
 /* Has 64-bit fields only, so that it can be hashed as a whole. */
 struct raft_timing {
   struct raft_report own;
-  raft_time stretched_us; /* the election timeout; 0: as in the options */
-  raft_time sync_us;      /* the sync time that a majority achieves */
+  /* The election timeout if slow links have lengthened it, and otherwise 0. */
+  raft_time stretched_us;
+  raft_time sync_us;      /* a majority of voters syncs within this time */
   struct raft_measured others[RAFT_MEASURED_MAX];
 };
 
@@ -42,11 +43,13 @@ void raft_timing_forget (struct raft *raft, raft_id member);
 ** NULL. */
 const struct raft_measured *raft_measured_of (const struct raft *raft,
                                               raft_id member);
-/* Returns the report of this member, or of a voter that responds; or NULL. */
+/* Returns the latest report of 'member', which may be this member itself.
+** Returns NULL if that member does not respond or has sent no report. */
 const struct raft_report *raft_report_of (const struct raft *raft,
                                           raft_id member);
 
-/* The current values of the options with these names. */
+/* These return the timeouts of struct raft_options with the same names,
+** lengthened if the links are slow. */
 raft_time raft_election_us (const struct raft *raft);
 raft_time raft_election_spread_us (const struct raft *raft);
 raft_time raft_check_quorum_us (const struct raft *raft);

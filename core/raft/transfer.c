@@ -10,10 +10,10 @@
 **
 ** A leader with a full disk, or with a stalled disk or state machine,
 ** transfers leadership by itself to a member without these problems. If there
-** is none, it stays leader and reports that. It first waits for an election
-** timeout: if one command stalls the state machine of every member, the others
-** report it within that time. The same holds for a new leader that still
-** replays its log.
+** is none, it stays leader and reports that. Before a transfer it waits one
+** election timeout, so that the followers can report whether the same command
+** has stalled them too. A new leader that is still replaying its log counts as
+** stalled.
 **
 ** A member that got leadership by a transfer keeps it for transfer_interval_us,
 ** unless an operator asks for another transfer. */
@@ -71,8 +71,9 @@ static raft_time transfer_patience_us (const struct raft *raft) {
                                          : raft_election_us (raft);
 }
 
-/* Transfers leadership because this member is impaired. After a failed
-** attempt, commands are accepted for check_quorum_us before the next one. */
+/* Transfers leadership if this member is stalled or its disk is full. A
+** transfer blocks commands, so the leader waits check_quorum_us after a failed
+** attempt. */
 static void transfer_when_unfit (struct raft *raft) {
   bool is_replaying = raft->applied < raft->term_start
                       && raft_is_replaying (raft, raft->options.id);
@@ -124,8 +125,9 @@ void raft_send_timeout_now (struct raft *raft, raft_id member) {
   raft_outbox_send (raft, &m, RAFT_NEED_NOTHING);
 }
 
-/* Called with each heartbeat. Repeats the message TIMEOUT_NOW, which may have
-** been lost. */
+/* Starts, continues or times out a leadership transfer. Called after each
+** heartbeat and each AppendEntries result. Once the target has all entries,
+** each call sends TIMEOUT_NOW again, in case it was lost. */
 void raft_maybe_transfer (struct raft *raft) {
   const struct raft_progress *progress;
   if (raft->transferee == RAFT_ID_NONE) {

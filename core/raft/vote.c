@@ -11,9 +11,9 @@
 ** - A member that has received a message from a leader within the minimum
 **   election timeout does not vote and ignores the candidate's term (Diss.
 **   4.2.3).
-** - A member does not vote or start an election during a lease that it has
-**   acknowledged, or after a restart for as long as a lease may last, unless
-**   the leader transfers its leadership (Diss. 6.4.1).
+** - A member neither votes nor starts an election during a lease that it has
+**   acknowledged (Diss. 6.4.1). After a restart it assumes that it has just
+**   acknowledged a lease. Leadership transfers are exempt from this rule.
 ** - If the connection to the leader closes and reconnecting is refused, the
 **   leader's process has ended. The member then requests and grants pre-votes
 **   immediately. A leader that merely does not respond may still be running,
@@ -117,7 +117,8 @@ static void vote_await_lease (struct raft *raft) {
     = raft->no_vote_until + raft_next_random (raft) % spread;
 }
 
-/* Returns whether votes of the current term may still wait for slow disks. */
+/* Returns whether the current term's election may still be in progress, because
+** slow disks delay the votes. */
 static bool vote_is_under_way (const struct raft *raft) {
   return raft->term_began != 0 && raft_vote_us (raft) > raft_election_us (raft)
          && raft->now - raft->term_began < raft_vote_us (raft);

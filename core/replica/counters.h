@@ -16,7 +16,7 @@ struct replica_trouble {
   enum raft_trace_kind kind; /* NONE: there was none */
   uint64_t fields[3];
   raft_time time;
-  struct raft_detail text;   /* "": there is none */
+  struct raft_detail text;   /* the trace record's text; may be empty */
 };
 
 /* Counted since the process started. */

@@ -11,8 +11,8 @@
 **       event, it is passed to the engine later, and nothing is lost.
 ** Rule: raft_step is never called while the engine's effects are being
 **       performed.
-** Invariant: between two calls of the runtime, every effect of the last step
-**            is performed or recorded. */
+** Invariant: when control returns to the runtime, every effect of the last step
+**            has been performed or queued. */
 
 #ifndef RAFT_REPLICA_INSIDE_H
 #define RAFT_REPLICA_INSIDE_H
@@ -35,8 +35,9 @@
 
 /* Delay of the next attempt after running out of memory. */
 #define REPLICA_RETRY_US (10 * RAFT_MILLISECOND)
-#define REPLICA_LEAVE_US (500 * RAFT_MILLISECOND) /* from removal until the
-                                                     member stops */
+/* How long a removed member keeps running, so that its last messages are
+** sent. */
+#define REPLICA_LEAVE_US (500 * RAFT_MILLISECOND)
 /* Maximum number of bytes of a reason that is quoted in another message. */
 #define REPLICA_REASON_SHOWN 120
 #define REPLICA_RETRY_HINT_MS 50 /* sent to clients with the error
@@ -55,16 +56,16 @@ struct replica {
   struct replica_options options;
   struct raft_memory *memory;
   enum replica_state state;
-  unsigned depth;        /* nested calls of the runtime */
+  unsigned depth;        /* nesting depth of replica_enter */
   raft_time now;         /* time of the current call */
   /* When to retry after running out of memory; RAFT_TIME_MAX: never. */
   raft_time retry_at;
 
-  /* Reported to the runtime at the end of the outermost call. */
+  /* Which callbacks to invoke when the outermost call from the runtime ends. */
   bool report_opened;
   bool report_stopped;
   bool report_closed;
-  bool *gone;            /* set if the runtime frees the member meanwhile */
+  bool *gone;            /* replica_free sets *gone during a callback */
   int status;            /* for 'opened' or 'stopped' */
   struct raft_detail detail;
   void (*closed) (void *owner);
@@ -82,7 +83,7 @@ struct replica {
   raft_term term;
   raft_id leader;
   raft_index commit;
-  struct raft_entry *entries;    /* for events; reused */
+  struct raft_entry *entries;    /* scratch array, see replica_entries */
   size_t entry_capacity;
   struct raft_buffer scratch;    /* the message being encoded */
   struct raft_chunk chunk;
@@ -151,8 +152,9 @@ struct raft_buffer *replica_message_begin (struct replica *replica);
 ** had lost it. */
 void replica_message_send (struct replica *replica, raft_id to,
                            enum net_class class_, int status);
-/* Copies bytes, or the contents of the buffer, into a block that small
-** messages share. The caller owns the reference. Errors: RAFT_ENOMEM. */
+/* Both functions copy bytes into a memory block shared by many small messages.
+** replica_message_copy copies the message buffer. The caller owns the
+** reference. Errors: RAFT_ENOMEM. */
 int replica_copy (struct replica *replica, const void *data, size_t size,
                   struct raft_slice *copy);
 int replica_message_copy (struct replica *replica, struct raft_slice *copy);
@@ -162,8 +164,9 @@ void replica_perform (struct replica *replica);
 /* Returns an array of 'count' entries, valid until the next call. Returns NULL
 ** if memory runs out. */
 struct raft_entry *replica_entries (struct replica *replica, size_t count);
-/* Sets the fields that all entries of an APPEND effect share. 'i' is the
-** entry's position within the effect, starting at 0. */
+/* Initialises an entry with its group, and with the term, index, time and
+** random number that an APPEND effect assigns to it. 'i' is the entry's
+** position within the effect, starting at 0. */
 void replica_fill_entry (const struct replica *replica,
                          const struct raft_effect *effect, uint32_t i,
                          struct wire_entry *entry);
@@ -175,8 +178,8 @@ bool replica_process_stall (struct replica *replica);
 raft_time replica_stall_deadline (const struct replica *replica);
 
 /* ---- status.c --------------------------------------------------------- */
-/* Appends the status page as a map. If 'state' is NULL, the state hash is left
-** out. */
+/* replica_status_encode appends the status page to 'out' as a map. If 'state'
+** is NULL, the state hash is left out. */
 struct replica_state_hash { raft_index index; uint64_t hash; };
 int replica_status_encode (struct replica *replica, struct raft_buffer *out,
                            const struct replica_state_hash *state);

@@ -11,8 +11,9 @@
 
 #include "replica/inside.h"
 
-/* If the start of the log is missing, the real cause is an unusable snapshot,
-** so the snapshot's error is reported first. */
+/* Stops a member that failed to open. If the log is reported as corrupt and a
+** snapshot was unusable, the message names the snapshot first, because it is
+** the likely reason for missing entries. */
 static void stop_opening (struct replica *replica, int status,
                           const struct raft_detail *detail) {
   const char *refused = replica_opening_error (replica);

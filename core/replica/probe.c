@@ -18,14 +18,16 @@
 
 /* The assumed time to apply one entry, typical of a small Lua state machine. */
 #define APPLY_ENTRY_US 10
-/* A clock warning needs several probes in a row, because the first reports
-** after the process was suspended are outdated. */
+/* A wrong clock is reported only after this many consecutive rounds of probes.
+** A single round can mislead, because a process that was suspended first reads
+** outdated reports. */
 #define WARN_AFTER_PROBES 2
 
 /* ---- measuring ---------------------------------------------------------- */
 
-/* The event has no effects and needs no random number. Without memory it is
-** dropped; the next measurement replaces it. */
+/* Passes a measurement to the engine. It bypasses replica_step because the
+** event has no effects and needs no random number. If memory runs out, the
+** measurement is dropped. */
 static void step_measured (struct replica *replica, struct raft_event *event) {
   struct port_clock *clock = replica->options.clock;
   event->kind = RAFT_EVENT_MEASURED;
@@ -53,8 +55,9 @@ static raft_time measure_sync (struct replica *replica) {
   return probes->sync_us;
 }
 
-/* Estimates the time needed to apply the log. The number of unapplied entries
-** is considered too, because the commit index is unknown after a start. */
+/* Estimates the time needed to apply the rest of the log. The age of the oldest
+** unapplied commit is not enough, because the commit index is unknown after a
+** start. So the result is at least APPLY_ENTRY_US per unapplied entry. */
 static raft_time measure_backlog (const struct replica *replica) {
   struct raft_status raft;
   raft_time assumed, waited;
@@ -111,8 +114,8 @@ void replica_on_round_trip (struct replica *replica, raft_id member,
   replica_leave (replica);
 }
 
-/* An answer may belong to a probe sent before this process started, so its
-** timestamp cannot be trusted. */
+/* An answer echoes the time at which the probe was sent. That time is checked
+** before use, because the probe may date from before this process started. */
 void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe) {
   struct raft_event event = { .as.measured.member = from };

@@ -13,9 +13,9 @@ struct status_map;
 struct replica_probes {
   raft_time due;         /* when to send probes; 0: no link was up yet */
   raft_time since;       /* when the first probe was sent */
-  uint64_t syncs;        /* counters of the log when they were last read */
+  uint64_t syncs;        /* the log's sync count at the last measurement */
   raft_time synced_us;
-  raft_time sync_us;     /* mean of the syncs that had finished by then */
+  raft_time sync_us;     /* mean duration of the most recent syncs */
   unsigned wrong_clocks; /* consecutive probes at which a clock was wrong */
   bool has_to_wake;      /* see replica_wake_soon */
 };

@@ -68,10 +68,12 @@ struct replica_options {
                                    result hash; 0: 256 */
   /* If 'protocol' is 0, the version of this build is used. */
   struct wire_version version;
-  bool replaces_state;          /* start from a leader's snapshot */
+  /* Ignore the local state and wait for the leader's snapshot
+  ** (--replace-state). */
+  bool replaces_state;
   /* Set if no member can be running an older build, either because TLS is
-  ** required or because the operator says so. A new cluster then does not wait
-  ** for the greetings of absent members. */
+  ** required or because the operator says so. A new cluster then enables stored
+  ** format 2 without waiting for absent members to announce support for it. */
   bool assumes_format_2;
   bool mixed_vm;                /* accept members with another Lua VM */
   const struct replica_extra *extras; /* must outlive the member */
@@ -92,7 +94,7 @@ struct replica_status {
   const char *name;              /* name of the cluster */
   uint64_t result_hash;          /* hash of all results up to 'applied' */
   raft_index applied;
-  raft_index hash_index;         /* up to here the hash equals a majority's */
+  raft_index hash_index;         /* last index where a majority had our hash */
   raft_index snapshot;           /* index of the newest snapshot; 0: none */
   raft_time snapshot_time;       /* wall time of that snapshot's last entry */
   uint64_t snapshots_taken;      /* since the process started */
@@ -136,8 +138,9 @@ struct replica_origin {
 ** Errors: RAFT_EWRONG_CLUSTER, RAFT_EWIPED, RAFT_EUNSUPPORTED (protocol, VM),
 ** RAFT_EREMOVED (by a committed configuration), RAFT_ENOT_FOUND (not in the
 ** configuration, or not the member we connected to), RAFT_ECLOSED (this member
-** is not open, or stops because its directory is an older copy). A refusal
-** with a code is sent back if the other member connected to us. */
+** is not open, or stops because its directory is an older copy). If
+** refusal->code is set and the other member opened the connection, the runtime
+** sends it *refusal. */
 int replica_check_greeting (struct replica *replica,
                             const struct wire_greeting *greeting,
                             const struct replica_origin *origin,
@@ -197,9 +200,8 @@ int replica_on_client (struct replica *replica, uint64_t connection,
 /* Like replica_on_client, for a client of a member without TLS. */
 int replica_on_request (struct replica *replica, uint64_t connection,
                         const uint8_t *data, size_t size);
-/* Like replica_on_client, for an operator, who connects from the same host or
-** through the socket in the member's directory. Clients and operators share the
-** connection numbers. */
+/* Like replica_on_client, for an operator, who has the role admin without a
+** certificate. Clients and operators share the connection numbers. */
 int replica_on_admin (struct replica *replica, uint64_t connection,
                       const uint8_t *data, size_t size);
 /* Called when a connection has closed. Its requests are no longer answered. */

@@ -8,7 +8,7 @@
 ** transfers leadership.
 **
 ** Each commit is recorded with its time. Commits within a short time share a
-** record, so that REPLICA_MARKS records cover the whole limit. */
+** record, so that REPLICA_MARKS records span the time limit apply_stall_us. */
 
 #include <string.h>
 

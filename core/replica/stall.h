@@ -7,7 +7,7 @@
 
 #include "base/types.h"
 
-#define REPLICA_MARKS 64 /* recorded commits */
+#define REPLICA_MARKS 64 /* maximum number of commit times kept */
 
 /* The time at which an index was committed. */
 struct replica_mark {

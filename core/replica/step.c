@@ -4,9 +4,10 @@
 **
 ** Rule: memory that an event's effects will need is reserved before the step,
 **       so that an effect never fails halfway. This covers a leader's no-op,
-**       cache slots and the block of a batch. If an effect still fails, for
-**       example because the log has no memory for a write, the member stops.
-**       Otherwise it would acknowledge data that it has not stored. */
+**       cache slots and the memory for a batch of encoded entries. If an effect
+**       still fails, for example because the log has no memory for a write, the
+**       member stops. Otherwise it would acknowledge data that it has not
+**       stored. */
 
 #include <string.h>
 
@@ -52,7 +53,7 @@ static bool process_time (struct replica *replica) {
   raft_zero (&event, sizeof event);
   event.kind = RAFT_EVENT_TIME;
   (void)replica_step_or_retry (replica, &event);
-  return false; /* no second round, even if the next deadline has passed */
+  return false; /* one TIME event per call, even if another is due */
 }
 
 /* One pass over all kinds of pending work. Each part may stop the member. */
@@ -225,8 +226,9 @@ raft_time replica_deadline (const struct replica *replica) {
   return deadline;
 }
 
-/* The engine drops its oldest entries when there are too many. The cache drops
-** the same entries, except those that the machine has not received yet. */
+/* The engine evicts the metadata of its oldest entries at the limit
+** cached_bytes. This function evicts the bytes of the same entries, except
+** those that the machine has not received yet. */
 static void flush_cache (struct replica *replica) {
   struct raft_status status;
   raft_index next = replica_apply_next (replica);
@@ -242,9 +244,10 @@ static void flush_cache (struct replica *replica) {
   replica_log_evict (replica, below);
 }
 
-/* Most loop iterations have nothing to flush: pending work was done at the end
-** of the last call, unless time has passed since. But a configuration change
-** that the engine was too busy for is tried again in each iteration. */
+/* Returns whether replica_flush has work. Every call into the member ends by
+** processing pending work, so this is repeated only if the clock has advanced
+** since. A configuration change is the exception: the engine may have refused
+** its next step as busy, so it is retried in each loop iteration. */
 static bool has_to_flush (const struct replica *replica) {
   struct port_clock *clock = replica->options.clock;
   return replica_has_requests (replica) || replica_log_is_cache_full (replica)

@@ -77,8 +77,8 @@ void replica_cache_truncate (struct replica_cache *cache, raft_index from) {
     raft_slice_release (slot);
   }
   if (cache->count == 0) {
-    /* After recovery the cache is empty, and truncating the log moves its
-    ** start. */
+    /* The log may be truncated below the first cached index, for example after
+    ** a restart. The cache then has to start at 'from'. */
     cache->first = from;
   }
 }

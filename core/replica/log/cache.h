@@ -21,7 +21,7 @@ struct replica_cache {
   struct raft_memory *memory;
   struct raft_slice *slots;
   size_t capacity;   /* a power of two, or 0 */
-  raft_index first;  /* index of the oldest entry; if empty, of the next */
+  raft_index first;  /* oldest cached index; if empty, the next index */
   size_t count;      /* number of entries */
   uint64_t bytes;    /* size of all entries */
 };

@@ -5,7 +5,8 @@
 **
 **   read_log  [index]  -> encoded entries from that index on, at least one
 **
-** Rule: only applied entries are sent, because others may be replaced. */
+** Rule: only applied entries are sent, because later entries might still be
+**       truncated. */
 
 #include "replica/inside.h"
 #include "replica/log/inside.h"

@@ -2,8 +2,9 @@
 **
 ** inside.h - the state of the log.
 **
-** Writes have consecutive tickets: writes of the engine, incarnations of
-** peers, and restarts of the log (members/members.h has a drawing).
+** Each log write has a sequence number, its ticket. Besides the writes that the
+** engine requests, these include writes that record a peer's incarnation or
+** reset the log after a snapshot (see members/members.h).
 **
 **   stepped <= durable <= ticket */
 
@@ -14,8 +15,9 @@
 #include "replica/log/log.h"
 #include "replica/requests/requests.h"
 
-#define REPLICA_LOADS (RAFT_MEMBERS_MAX * 3 + 1) /* one per follower, and one
-                                                    for the machine */
+/* Maximum number of pending log reads: one per follower, and one for the state
+** machine. */
+#define REPLICA_LOADS (RAFT_MEMBERS_MAX * 3 + 1)
 
 /* export.c: entries that are read for an operator. */
 struct replica_export {
@@ -54,7 +56,7 @@ struct replica_log {
   struct raft_block *incoming;
   raft_index incoming_first;
   uint32_t incoming_count;
-  struct raft_slice *slices;      /* for writes and messages; reused */
+  struct raft_slice *slices;      /* scratch array for writes and messages */
   size_t slice_capacity;
   struct replica_load loads[REPLICA_LOADS];
   uint32_t load_count;     /* number of loads in use */

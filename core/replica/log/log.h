@@ -52,13 +52,14 @@ bool replica_log_goes_on (const struct replica *replica, raft_index index,
 void replica_log_begin_after (struct replica *replica,
                               const struct wal_snapshot_head *head,
                               bool is_kept);
-/* Records that the log ends at 'last', and nothing is cached. */
+/* Empties the cache, and records that the log ends at index 'last'. */
 void replica_log_restart (struct replica *replica, raft_index last);
 
 /* ---- write.c: writes -------------------------------------------------- */
 /* Starts a log write and sets write->ticket. Errors: RAFT_ENOMEM. */
 int replica_log_write (struct replica *replica, struct wal_write *write);
-/* Writes the incarnation of a peer. Errors: RAFT_ENOMEM. */
+/* Logs a peer's incarnation, the random number that identifies its data
+** directory. Errors: RAFT_ENOMEM. */
 int replica_log_write_peer (struct replica *replica,
                             const struct wal_peer *peer, uint64_t *ticket);
 /* Reports to the engine which writes are durable, and whether the disk is full.
@@ -68,7 +69,8 @@ bool replica_process_log (struct replica *replica);
 ** it. */
 bool replica_log_has_stepped (const struct replica *replica,
                               uint64_t ticket);
-/* Returns whether a write is pending, and since when. */
+/* These return whether a log write is pending, and when the wait for it
+** began. */
 bool replica_log_is_writing (const struct replica *replica);
 raft_time replica_log_write_since (const struct replica *replica);
 /* Returns whether the disk is full, and the engine knows it. */

@@ -74,7 +74,8 @@ static void load_start (struct replica *replica, struct replica_load *load) {
   wal_read (replica->log->wal, &load->wal);
 }
 
-/* Describes the entries to the engine. */
+/* Copies the metadata of the loaded entries to replica->entries, for the LOADED
+** event. */
 static int load_describe (struct replica *replica,
                           const struct replica_load *load) {
   struct raft_entry *entries = replica_entries (replica, load->wal.loaded);
@@ -125,7 +126,7 @@ bool replica_process_loads (struct replica *replica) {
   bool moved = false;
   size_t i;
   if (replica->log->load_count == 0 || replica_is_installing (replica)) {
-    return false; /* the entries are being replaced by a snapshot */
+    return false; /* nothing to read, or a snapshot is being installed */
   }
   for (i = 0; i < replica->log->load_end && replica_is_running (replica); i++) {
     struct replica_load *load = &replica->log->loads[i];

@@ -14,8 +14,9 @@
 **   results   r0   id    r1   r0   nil   r2
 **
 ** Rule: only the session table decides whether a command is applied, and the
-**       table depends only on the log. A batch ends at each index at which
-**       sessions are trimmed (session/session.h). */
+**       table depends only on the log. The table is trimmed to its limits every
+**       SESSION_TRIM_ENTRIES entries, and no batch extends past such an index
+**       (session/session.h). */
 
 #include <string.h>
 
@@ -23,16 +24,18 @@
 #include "replica/machine/inside.h"
 #include "session/keys.h"
 
-/* Size up to which a result buffer is kept for the next request. */
+/* A result buffer larger than this is freed after use instead of being
+** reused. */
 #define RESULTS_KEPT_BYTES (256 * RAFT_KIB)
-/* Limits the bytes of entries that one loop iteration prepares for the state
-** machine or processes the results of. */
+/* Approximate limit for the size of a batch of entries, and for the size of the
+** results handled in one iteration of the event loop. */
 #define APPLY_PART_BYTES RAFT_MIB
 
 static const uint8_t apply_nil[1] = { 0xc0 };
 
 /* Returns whether an entry is applied as a batch of its own, because it may
-** change the code and the limits. */
+** change the state machine's code and the session limits, or start a
+** snapshot. */
 static bool is_own_batch (struct raft_slice entry) {
   uint8_t kind = wire_entry_kind (entry.data);
   return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH
@@ -94,7 +97,8 @@ static int plan_reserve (struct replica *replica, raft_index end) {
   return replica_session_table_reserve (table, sessions, commands);
 }
 
-/* Expires sessions before the entry is looked up. */
+/* Expires the sessions that have been idle for too long at an entry's time.
+** Called before the entry's own session is looked up. */
 static void plan_time (struct replica *replica, raft_time time) {
   uint64_t expired;
   while ((expired = replica_session_time (&replica->machine->sessions, time))
@@ -200,7 +204,7 @@ static bool apply_start (struct replica *replica) {
 
 struct apply_outcome {
   int status;
-  const uint8_t *data; /* one value; NULL: only the status */
+  const uint8_t *data; /* an encoded value, or NULL if there is none */
   size_t size;
   struct raft_slice kept; /* a large result in a block of its own; or empty */
 };
@@ -218,8 +222,9 @@ static void result_of_record (const struct session_record *record,
   }
 }
 
-/* Stores a result in its session: by reference, if it has a block of its
-** own. */
+/* Stores a result under its session or idempotency key, so that a retry gets
+** the same answer. A session takes over the separate memory block of a large
+** result instead of copying it. */
 static void keep_result (struct replica *replica,
                          const struct replica_plan *plan,
                          struct machine_result *result,
@@ -265,7 +270,8 @@ static void result_of_machine (struct replica *replica, raft_index index,
   }
 }
 
-/* Releases a result in a block of its own that no session stores. */
+/* Releases the separate memory block of a large result, unless a session has
+** taken it over. */
 static void release_result (struct machine_result *result) {
   raft_block_release (result->separate_block);
   result->separate_block = NULL;
@@ -394,8 +400,8 @@ void replica_request_done (struct machine_request *request) {
   }
 }
 
-/* Returns whether the next result is handled in this iteration, after 'bytes'
-** bytes. */
+/* Returns whether the next result still fits into this loop iteration, which
+** has already handled 'bytes' bytes of results. */
 static bool is_in_part (const struct replica_apply *apply, size_t bytes) {
   const struct replica_plan *plan = &apply->plans[apply->done - apply->next];
   size_t size = plan->kind == PLAN_MACHINE ? apply->results[plan->slot].size

@@ -3,10 +3,10 @@
 ** committed.c - the committed entries that wait to be applied.
 **
 ** These entries were either read from disk or are in the cache. While the cache
-** keeps an entry, it has to keep all later entries too. A new member may not
-** get the code of its state machine until it has received a long log. So
-** entries that wait for code are pinned by separate references, which lets the
-** cache drop them. */
+** keeps an entry, it has to keep all later entries too. That is a problem for a
+** new member, which may have to receive a long log before it gets the state
+** machine's code and can apply anything. So this file takes its own references
+** to the waiting entries ("pins" them), and the cache can evict as usual. */
 
 #include <string.h>
 

@@ -86,9 +86,10 @@ static void accept_verdict (struct replica *replica,
   }
 }
 
-/* Sends the decision to all members that have reported, and later to those
-** that report late. A member with a different hash also gets the majority's
-** preceding hashes, so that it can find the first entry that differs. */
+/* Sends the majority's hash to all members that have reported theirs. Later
+** calls send it only to 'newest', the member that has just reported. A member
+** with a different hash also gets the majority's preceding hashes, so that it
+** can find the first entry that differs. */
 static void report_verdict (struct replica *replica, struct digest_poll *poll,
                             raft_id newest) {
   struct digest_point verdict = { poll->index, poll->hash };
@@ -111,7 +112,7 @@ static void note_undecidable (struct replica *replica,
                               const struct digest_trail *newest) {
   struct digest_difference difference = replica_digest_difference (
     &replica->machine->digest, newest);
-  if (difference.own == difference.other) { /* the last report is our own */
+  if (difference.own == difference.other) { /* the newest report matches ours */
     difference = replica_digest_difference (&replica->machine->digest,
                                             &poll->trail);
   }

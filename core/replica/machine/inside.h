@@ -16,8 +16,8 @@
 /* What happens with one entry of the batch. */
 enum replica_plan_kind {
   PLAN_SKIP,      /* not a command: the result is nil */
-  PLAN_MACHINE,   /* result number 'slot' of the machine */
-  PLAN_DUPLICATE, /* the stored result in 'record' */
+  PLAN_MACHINE,   /* the machine applies it; see results[slot] */
+  PLAN_DUPLICATE, /* a retry: its result is stored in 'record' */
   PLAN_NUMBER,    /* a session was opened: the result is its id */
   PLAN_REFUSED    /* refused, with 'status' */
 };
@@ -40,7 +40,8 @@ struct replica_apply {
                            end: there are none */
   /* The load that holds the entries, or NULL if they are in the cache. */
   struct replica_load *load;
-  /* References to the last entries before 'end'; NULL: none is pinned. */
+  /* References that keep the waiting entries alive after the cache has evicted
+  ** them (committed.c), or NULL. */
   struct raft_slice *pinned;
   size_t pinned_count;
   raft_index batch_end; /* end (exclusive) of the batch; 0: no batch is
@@ -51,7 +52,7 @@ struct replica_apply {
   raft_index done;      /* results up to here (exclusive) are handled */
   bool has_part;        /* this loop iteration may handle results */
   bool may_continue;    /* this loop iteration may free sessions */
-  uint32_t count;       /* entries that the machine gets */
+  uint32_t count;       /* number of entries passed to the machine */
   struct machine_request request;
   struct replica_plan plans[REPLICA_APPLY_ENTRIES];
   struct machine_entry entries[REPLICA_APPLY_ENTRIES];
@@ -60,19 +61,21 @@ struct replica_apply {
 
 /* All state of this directory. */
 struct replica_machine {
-  struct machine_request life; /* OPEN and CLOSE; owner NULL: not pending */
+  /* The request that opens or closes the machine. Its 'owner' is NULL unless it
+  ** is pending. */
+  struct machine_request life;
   void (*opened) (struct replica *replica, struct wire_view code);
   bool is_open;
   bool is_closing;
   bool is_closed;
   uint64_t hash;             /* hash of the machine's sources */
-  char vm[16];               /* the Lua that runs the machine */
+  char vm[16];               /* name of the Lua VM that runs the machine */
   /* The last index that the machine's own persistent state includes; 0 if the
   ** machine keeps no state on disk. */
   raft_index held_index;
   uint64_t held_version;     /* code version of that state */
   uint64_t version;          /* version of the code that runs, from 1 */
-  raft_index last_command;   /* no later command was applied */
+  raft_index last_command;   /* no command after this index was applied */
   raft_index applied;        /* all results up to here are handled */
   raft_time applied_time;    /* time of that entry */
   struct session_table sessions;

@@ -45,9 +45,9 @@ static raft_index last_known (const struct replica *replica) {
 }
 
 /* Returns whether the machine's own database is newer than the restored backup.
-** A restored log is a snapshot and one configuration entry. A database that has
-** reached the index of that entry has applied a command of the old cluster
-** there. */
+** Restoring a backup creates a snapshot followed by one new configuration
+** entry. If the database already includes that entry's index, it got there by
+** applying a different entry, in the old cluster. */
 static bool is_past_backup (const struct replica *replica, raft_index held) {
   return replica_configuration (replica)->recovered != 0
          && held == replica_opening_chosen (replica) + 1

@@ -52,11 +52,11 @@ void replica_machine_map (const struct replica *replica,
                           struct status_map *map);
 
 /* ---- machine.c: versions ---------------------------------------------- */
-/* Returns an index after which no command was applied; 0: the log has had no
-** command so far. */
+/* Returns the index of the last applied command, or of the restored snapshot if
+** that is later. Returns 0 if there is neither. */
 raft_index replica_last_command (const struct replica *replica);
-/* Returns whether the machine's own files belong to a later version than its
-** code. */
+/* Returns whether the state that the machine keeps on disk was written by a
+** later code version than the one now running. */
 bool replica_machine_is_ahead (const struct replica *replica);
 void replica_machine_switched (struct replica *replica, uint64_t version,
                                uint64_t hash);
@@ -82,8 +82,9 @@ void replica_machine_continue (struct replica *replica, raft_index index,
 void replica_machine_adopt (struct replica *replica,
                             const struct replica_meta *meta,
                             struct session_table *old);
-/* Results up to 'index' are in the result hash. If the machine has a later
-** state, the results in between are missing, and the hash is not compared. */
+/* Called when the result hash continues from a snapshot at 'index'. A machine
+** whose own stored state is newer does not apply the entries in between again.
+** The hash then lacks their results, and is excluded from comparisons. */
 void replica_machine_hash_from (struct replica *replica, raft_index index);
 /* Fills in the result hash and the versions for a snapshot. */
 void replica_machine_describe (const struct replica *replica,
@@ -100,8 +101,8 @@ bool replica_apply_skip (struct replica *replica);
 bool replica_process_apply (struct replica *replica);
 /* Frees expired sessions, some in each loop iteration. */
 bool replica_process_sessions (struct replica *replica);
-/* Lets long-running work do its next part, in a new iteration of the event
-** loop. */
+/* Allows the next portion of results to be handled and of expired sessions to
+** be freed. Called in a new iteration of the event loop. */
 void replica_apply_on_time (struct replica *replica);
 raft_time replica_apply_deadline (const struct replica *replica);
 /* Returns whether the machine is applying a batch of entries. */

@@ -17,8 +17,9 @@ static void plan_machine (struct replica *replica,
         ? replica_session_owner (&replica->machine->sessions, entry->session)
         : entry->client;
   if (entry->index <= replica->machine->held_index) {
-    plan->kind = PLAN_REFUSED; /* the machine has applied it; its result was
-                                  not stored */
+    /* The state that the machine keeps on disk already includes this command,
+    ** but its result was not stored. */
+    plan->kind = PLAN_REFUSED;
     plan->status = RAFT_ERESULT_LOST;
     return;
   }

@@ -37,8 +37,8 @@ struct digest_trail {
 struct digest_difference {
   raft_index lo;
   raft_index hi;
-  /* This member's hash at 'hi'. Both hashes are 0 if the trail lacks that
-  ** index. */
+  /* This member's hash at 'hi'. 'own' and 'other' are both 0 if no difference
+  ** was found among the hashes that are still kept. */
   uint64_t own;
   uint64_t other;
 };
@@ -69,19 +69,19 @@ struct digest_poll {
 
 struct replica_digest {
   uint64_t interval;   /* entries between two points */
-  uint64_t hash;       /* over all results so far */
-  bool is_partial;     /* some results are missing, because the machine
-                          started with a later state: the hash is not
-                          compared */
+  uint64_t hash;       /* running hash of all results so far */
+  /* Set if the hash lacks some results, because the machine's own stored state
+  ** already included their commands. Such a hash is not compared. */
+  bool is_partial;
   /* The last index at which this member's hash matched the majority's. */
   raft_index compared;
   /* No hash has had a majority since this index, or possibly earlier. */
   raft_index diverged;
-  struct digest_point points[DIGEST_POINTS]; /* own points, by slot */
+  struct digest_point points[DIGEST_POINTS]; /* this member's latest points */
   struct digest_poll polls[DIGEST_POINTS];   /* reports received as leader */
   raft_index kept_from;  /* hashes of [kept_from, kept_end) are kept */
   raft_index kept_end;
-  uint64_t kept[DIGEST_KEPT];                /* by slot */
+  uint64_t kept[DIGEST_KEPT];                /* at index % DIGEST_KEPT */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -95,8 +95,8 @@ void replica_digest_result (struct replica_digest *digest, raft_index index,
 /* Records that all results up to 'index' were added. Returns whether members
 ** compare their hashes at this index. */
 bool replica_digest_reached (struct replica_digest *digest, raft_index index);
-/* Returns this member's point at an index. Returns NULL if there is none, or it
-** is too old. */
+/* Returns this member's hash at a comparison index, or NULL if that hash is not
+** known yet or no longer kept. */
 const struct digest_point *replica_digest_point_at (
   const struct replica_digest *digest, raft_index index);
 /* Copies this member's latest result hashes up to index 'last' into *trail. The
@@ -108,11 +108,12 @@ void replica_digest_trail (const struct replica_digest *digest,
 struct digest_difference
 replica_digest_difference (const struct replica_digest *digest,
                            const struct digest_trail *trail);
-/* Stores the trail that came with a report. */
+/* Keeps the trail that came with a report if the poll has none yet, or if it is
+** the first trail that ends with the majority's hash. */
 void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
                                  const struct digest_trail *trail);
 
-/* Removes the reports of all members, when this member becomes leader. */
+/* Removes the reports of all members, whenever a new leader is known. */
 void replica_digest_polls_clear (struct replica_digest *digest);
 /* Records the hash that a member has reported. Returns NULL if the index is too
 ** old or the member is not a voter. */

@@ -9,10 +9,11 @@
 **   transfer     [] or [id]             -> { leader = id }
 **   step_down    []                     -> true
 **
-** A member m is [id, "host:port"], or the id of an existing member. 'expected'
-** is the index of the configuration to be changed. A request without voters and
-** learners leaves the members as they are. lease_us 0 turns leases off;
-** drift_ppm 0 is the default. Members without a new priority p keep theirs.
+** A member m is [id, "host:port"], or the id of an existing member. If
+** 'expected' is given, the request fails unless the latest configuration has
+** that log index. A request that sets only the lease, the drift or priorities
+** leaves the members as they are. lease_us 0 turns leases off; drift_ppm 0
+** selects the default drift. Members without a new priority p keep theirs.
 **
 ** Rule: a request is checked completely before anything changes. */
 
@@ -82,7 +83,8 @@ static int read_address (struct set_reader *reader,
   return RAFT_OK;
 }
 
-/* An existing member keeps its address. */
+/* Fills in the current address of a member that the request names by id
+** only. */
 static int keep_address (struct set_reader *reader,
                          struct wire_member *member) {
   const char *address = replica_address_of (reader->replica, member->id);

@@ -11,9 +11,10 @@
 **
 ** Rule (Diss. 4.2.1): a new voter is ready when a round took less than an
 **            election timeout. A round replicates the entries that existed
-**            when it began. So the new voter delays commits no longer than an
-**            election would.
-** Rule (Diss. 4.3): each leader ends a joint configuration that it finds.
+**            when it began. A voter that is this close to the leader cannot
+**            delay commits for long.
+** Rule (Diss. 4.3): a leader whose latest configuration is joint performs step
+**            4, even without a request.
 ** Rule: the request is not stored. After a change of leader the configuration
 **       stays as it is, and the next request continues from there. */
 
@@ -58,7 +59,7 @@ static int step_encoded (struct replica *replica,
   return replica_step (replica, &event);
 }
 
-/* Errors: those of the engine, RAFT_ENOMEM. */
+/* Proposes 'value' as the next configuration. Errors: those of raft_step. */
 static int change_step (struct replica *replica,
                         const struct wire_configuration *value) {
   struct replica_admin *admin = &replica->members->admin;
@@ -178,7 +179,7 @@ static void enter (const struct wire_configuration *now,
   }
 }
 
-/* Step 4: removes the old voters. */
+/* Step 4: builds the final configuration, without the old set of voters. */
 static void new_half (const struct wire_configuration *now,
                       struct wire_configuration *next) {
   *next = *now;
@@ -236,7 +237,9 @@ static struct admin_round *round_of (struct replica *replica, raft_id id,
   return round;
 }
 
-/* Checks a learner's progress. Returns true if it is not going to catch up. */
+/* Checks a learner's progress. Returns true if the leader should give up,
+** because the learner has made no progress for catch_up_us or has used all its
+** rounds. */
 static bool round_step (struct replica *replica, struct admin_round *round,
                         const struct raft_status *raft) {
   raft_index match = match_of (raft, round->member);

@@ -7,7 +7,8 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* For a joint configuration, takes the new voters. */
+/* Caches the voters of the latest configuration. If it is joint, these are the
+** new voters. */
 static void take_voters (struct replica *replica) {
   struct raft_configuration sets;
   wire_configuration_to_engine (&replica->members->configuration, &sets);
@@ -148,7 +149,8 @@ bool replica_is_member (const struct replica *replica, raft_id id) {
          != NULL;
 }
 
-/* An uncommitted configuration may still be truncated. */
+/* A removal counts only once it is committed, because an uncommitted
+** configuration may still be truncated. */
 bool replica_is_removed (const struct replica *replica, raft_id id) {
   return replica->commit >= replica->members->configuration_index
          && id <= replica->members->configuration.used
@@ -174,7 +176,7 @@ static void know (struct replica *replica, raft_id id, const char *address) {
   }
   if (!replica_is_connecting (replica, id)) {
     if (dialled->count == REPLICA_PEERS_MAX) {
-      return; /* until the next configuration is committed */
+      return; /* the table is full until a committed removal frees a slot */
     }
     dialled->ids[dialled->count++] = id;
   }

@@ -2,12 +2,12 @@
 **
 ** features.c - protocol features that are used once every member has them.
 **
-** Each greeting announces the features of its build. When all members of the
-** latest configuration have announced a feature, the leader proposes an entry
-** of kind AGREED that names it. From that entry on the feature is in use on
-** every member, permanently; snapshots contain it. Members without the feature
-** are then refused, and a member that has to apply the entry without knowing
-** the feature stops.
+** When members connect, they exchange greetings that list the features of their
+** builds. When all members of the latest configuration have announced a
+** feature, the leader proposes an entry of kind AGREED that names it. From that
+** entry on the feature is in use on every member, permanently; snapshots
+** contain it. Members without the feature are then refused, and a member that
+** has to apply the entry without knowing the feature stops.
 **
 **   member 1   announces a b      a b      a b
 **   member 2   announces a        a b      a b     (a newer build)
@@ -28,8 +28,8 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* When to repeat a proposal that was refused because of a limit or a
-** transfer. */
+/* Delay before an AGREED entry is proposed again, in case the leader refused it
+** because of overload or a leadership transfer. */
 #define AGREE_AGAIN_US RAFT_SECOND
 
 bool replica_has_applied_own_term (const struct replica *replica) {
@@ -39,10 +39,11 @@ bool replica_has_applied_own_term (const struct replica *replica) {
          && term == replica->term;
 }
 
-/* Returns the features assumed for a member that has not greeted. Every build
-** with TLS has format 2, which stores the names of clients. If the log has
-** commands, nothing is assumed: the absent member may run with --format 1 to
-** keep a downgrade possible. */
+/* Returns the features assumed for a member that has not sent a greeting. With
+** the option 'assumes_format_2' (replica.h), a new cluster assumes support for
+** stored format 2, so that it can store client names from the start. If the log
+** has commands, nothing is assumed, because the absent member may run with
+** --format 1 to keep a downgrade possible. */
 static uint64_t assumed_features (const struct replica *replica) {
   return replica->options.assumes_format_2
              && replica_last_command (replica) == 0
@@ -120,8 +121,9 @@ static int propose (struct replica *replica, uint64_t features) {
   if (status != RAFT_OK) {
     return status;
   }
-  /* Commands may be held back until version 1 of the machine's code is in the
-  ** log, which requires format 2. */
+  /* The entry that enables format 2 bypasses the queue of proposals. That queue
+  ** may be blocked until version 1 of the machine's code is logged, which
+  ** itself requires format 2. */
   return (features & ~replica_features (replica) & WIRE_FEATURE_FORMAT_2) != 0
            ? replica_propose_now (replica, RAFT_ENTRY_AGREED, payload->data,
                                   payload->size)

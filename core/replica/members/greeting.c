@@ -5,8 +5,8 @@
 ** Rule: a peer's incarnation, which identifies its data directory, is durable
 **       in the local log before the engine gets the first message of that peer.
 **       So if a member returns with a new directory and its old id, all members
-**       that relied on its votes and entries recognise it, even after they
-**       restarted. */
+**       that relied on its votes and entries detect the data loss, even after
+**       they restarted. */
 
 #include <string.h>
 
@@ -59,10 +59,10 @@ static int check_cluster (const struct replica *replica,
   return RAFT_OK;
 }
 
-/* A member with an unknown, higher id may have been added recently. An
-** uncommitted configuration is no reason to refuse a member, because that
-** configuration may still be replaced. A member that it removes may become
-** leader and truncate it, and the replacing entry may add other members. */
+/* Returns whether 'id' may belong to the cluster. An id above all ids used so
+** far may have been added by an entry that this member lacks. A member whose
+** removal is uncommitted is also accepted, because it may still become leader
+** and truncate that removal. */
 static bool may_be_member (const struct replica *replica, raft_id id) {
   bool is_sure = replica->members->previous_index == 0
                  || replica->commit >= replica->members->configuration_index;
@@ -156,9 +156,10 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
                                           incarnation, PEER_MET);
 }
 
-/* Members may run different state machine code while that code is being
-** replaced. If results differ, the result hashes show it. Once the log has a
-** version, that version determines the code. */
+/* Traces that a peer runs different state machine code. The peer is not
+** refused, because members may be restarted with new code one by one, and the
+** result hashes reveal any divergence. Nothing is traced once the log contains
+** a code version, which all members then follow. */
 static void compare_machine (struct replica *replica,
                              struct replica_peer *peer, uint64_t theirs) {
   if (peer != NULL && theirs != 0 && replica_machine_hash (replica) != 0
@@ -267,9 +268,10 @@ static bool is_shut_out (struct replica *replica) {
   return voters->count - refusing < voters->count / 2 + 1;
 }
 
-/* Rule: a refusal counts only if it comes from a member at its configured
-** address. If that member accepted this process earlier, then the refusing
-** member has changed, not this one. */
+/* Stops this member if the refusals show that it can never take part. Only
+** refusals on connections that this member opened are considered. The caller
+** also ignores a peer that accepted this process earlier, since then it is the
+** peer that has changed. */
 static void maybe_give_up (struct replica *replica,
                            const struct replica_origin *origin,
                            const struct wire_refusal *refusal) {
@@ -371,8 +373,9 @@ static enum raft_reason reason_of (enum net_down why) {
   return RAFT_REASON_NO_RESPONSE;
 }
 
-/* Each refused connection is reported again, because the engine may have
-** received a late message in between. */
+/* Updates the state of a link that is down. After the peer's process has ended,
+** each refused reconnect is reported to the engine again, because a delayed
+** message may have made the peer appear alive. */
 static void note_down (struct replica_peer *peer, enum net_down why) {
   bool was_up = peer->link == LINK_UP;
   bool has_ended = peer->link == LINK_ENDED || peer->link == LINK_GONE;

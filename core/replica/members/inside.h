@@ -18,7 +18,7 @@
 #include "wire/greeting.h"
 
 #define ADMIN_LEASE_MAX (60 * RAFT_SECOND)
-#define ADMIN_ROUNDS_MAX 10 /* for one new voter (Diss. 4.2.1) */
+#define ADMIN_ROUNDS_MAX 10 /* catch-up rounds per new voter (Diss. 4.2.1) */
 
 /* A learner that is to become a voter. Each round replicates the entries that
 ** existed when it began. */
@@ -35,7 +35,8 @@ struct admin_round {
 
 struct replica_admin {
   bool is_changing;
-  /* Its connection is 0 if no operator is waiting. */
+  /* The operator that requested the change. Valid while 'is_changing' is
+  ** set. */
   struct replica_caller caller;
   raft_term term;                    /* the term in which the request arrived */
   struct wire_configuration wanted;
@@ -43,7 +44,7 @@ struct replica_admin {
   uint32_t round_count;
   /* The encoded configuration that is being proposed to the engine. */
   struct raft_buffer *payload;
-  struct raft_block *entry;          /* reserved for its entry */
+  struct raft_block *entry;          /* memory for the new log entry */
   bool is_transferring;
   bool is_handed_over;               /* waiting for the next leader */
   struct replica_caller transfer_caller;
@@ -102,11 +103,13 @@ void replica_connect_newer (struct replica *replica,
 /* Called when a member has answered the greeting of this one, or refused the
 ** connection. */
 void replica_positions_heard (struct replica *replica, raft_id member);
-/* Fills in the positions of a greeting that replies to member 'answered'. */
+/* Adds this process's start number to a greeting, and the last log position
+** that this member has received from member 'answered'. */
 void replica_positions_greet (const struct replica *replica, raft_id answered,
                               struct wire_greeting *greeting);
-/* Sends the log's position to a member once after its link comes up. No other
-** message may carry it for a long time, for example between two followers. */
+/* Sends the log's position to a member once after its link comes up. Other
+** messages also carry the position, but two followers may exchange no Raft
+** messages for a long time. */
 void replica_positions_tell (struct replica *replica,
                              struct replica_peer *peer);
 /* Checks the answer to our greeting. If the peer has seen a write that the

@@ -20,8 +20,8 @@ void replica_members_free (struct replica *replica) {
 
 /* ---- from the log ------------------------------------------------------ */
 
-/* The previous configuration applies again if the latest is truncated. After a
-** start from a snapshot the log may contain neither. */
+/* Loads the last two configurations of the recovered log. The older one is
+** needed if the latest is truncated. A compacted log may contain neither. */
 static int keep_configurations (struct replica *replica,
                                 const struct wal_recovered *recovered,
                                 struct raft_detail *detail) {

@@ -58,8 +58,8 @@ raft_time replica_election_us (const struct replica *replica);
 ** Returns NULL if only later configurations are stored. */
 const struct wire_configuration *replica_configuration_at (
   const struct replica *replica, raft_index index, raft_index *own);
-/* Returns whether it is certain which configuration applies at 'index', even if
-** the log is truncated there. */
+/* Returns whether this member would still know a configuration if all entries
+** after 'index' were truncated. */
 bool replica_configuration_is_known (const struct replica *replica,
                                      raft_index index);
 /* Returns the voters of the latest configuration. If it is joint, the new
@@ -106,7 +106,8 @@ bool replica_peer_can_read (const struct replica *replica, raft_id member,
                             uint64_t kind);
 bool replica_peer_has_feature (const struct replica *replica, raft_id member,
                                enum wire_feature feature);
-/* Records new incarnations, and reports links to the engine. */
+/* Logs the incarnations of new peers, and reports links that went up or down to
+** the engine. */
 bool replica_process_peers (struct replica *replica);
 
 /* Writes of the log have consecutive tickets. The engine counts only its own:
@@ -126,8 +127,9 @@ void replica_peers_on_reset (struct replica *replica, uint64_t wal_ticket);
 bool replica_peers_await_reset (const struct replica *replica);
 
 /* ---- position.c ------------------------------------------------------- */
-/* Called when the member has opened. Messages are then ignored until the other
-** members have answered its greeting. */
+/* Called when the member has opened. It then ignores Raft messages until the
+** other members have had a chance to report that its directory is an outdated
+** copy. */
 void replica_positions_start (struct replica *replica);
 /* Returns whether this member may handle messages from other members. */
 bool replica_takes_part (struct replica *replica);

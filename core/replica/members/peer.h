@@ -2,8 +2,9 @@
 **
 ** peer.h - the other members that have greeted, with their incarnations.
 **
-** Invariant: a member has one incarnation until it is removed. Its messages
-**            are ignored until its incarnation is durable here. */
+** Invariant: a member's incarnation, the random number that identifies its data
+**            directory, never changes. Its messages are ignored until its
+**            incarnation is durable here. */
 
 #ifndef RAFT_REPLICA_MEMBERS_PEER_H
 #define RAFT_REPLICA_MEMBERS_PEER_H
@@ -27,18 +28,19 @@ struct replica_peer {
   uint64_t incarnation;
   uint64_t wal_ticket;   /* ticket of the write, if PEER_WRITING */
   enum replica_peer_state state;
-  enum replica_link link; /* as the runtime reported */
+  enum replica_link link; /* the last state that the runtime reported */
   enum replica_link reported; /* the last state that the engine got */
   bool has_accepted;     /* the peer accepted this process's greeting */
-  /* From the peer's greeting; 0: it has not greeted this process. */
+  /* The peer's protocol and features. All 0 until it has greeted this
+  ** process. */
   struct wire_version version;
-  uint64_t semantics;    /* from the peer's greeting */
+  uint64_t semantics;    /* newest machine semantics that the peer supports */
   /* The random number that identifies the peer's most recently connected
   ** process; 0: unknown. */
   uint64_t start;
   bool has_position;     /* our position was sent since the link came up */
-  /* The peer's machine hash, once it was traced as differing from ours; else
-  ** 0. */
+  /* The hash of the peer's machine code that was last traced as differing from
+  ** ours, or 0. It prevents repeated traces. */
   uint64_t machine_hash;
 };
 
@@ -48,7 +50,7 @@ struct replica_peers {
   /* Set when a peer is added or its link changes. While it is false,
   ** replica_process_peers has nothing to do. */
   bool has_work;
-  uint64_t written;      /* durable writes of incarnations so far */
+  uint64_t written;      /* durable writes that the engine did not request */
   /* Ticket of the pending write that restarts the log; 0: none. */
   uint64_t reset_ticket;
 };

@@ -4,13 +4,13 @@
 **
 ** Such a member has lost votes and entries that others have counted. Members
 ** therefore send the position of their log (wal/record.h) with each message,
-** and record the newest position of each other member. The answer to a greeting
-** contains the position recorded for the greeting member. If that member's log
-** lacks this position, it stops permanently.
+** and record the newest position of each other member. When member A connects
+** to member B, B replies with the position that it has recorded for A. If A's
+** log lacks this position, A stops permanently.
 **
 ** Rule: after a start, messages are ignored until each other member has
-**       answered, has refused the connection, or has been silent for AWAIT_US,
-**       or for the election timeout if that is fixed.
+**       answered, has refused the connection, or has been silent for AWAIT_US.
+**       An explicitly configured election timeout replaces AWAIT_US.
 ** Rule: truncating entries never removes a write batch from the log. An intact
 **       log therefore includes every position that its member has ever sent. */
 
@@ -66,9 +66,10 @@ static bool has_heard_all (const struct replica *replica) {
   return true;
 }
 
-/* The member must not vote or acknowledge before its START record is durable,
-** because such a message would carry no position. A full disk is the exception:
-** space is reserved for a vote, and nothing else can be written. */
+/* The member must not vote or acknowledge before the log record that identifies
+** this process (START) is durable, because until then its messages carry no log
+** position. A full disk is the exception: space is reserved for a vote, and
+** nothing else can be written. */
 bool replica_takes_part (struct replica *replica) {
   struct replica_positions *positions = &replica->members->positions;
   if (positions->is_awaiting
@@ -92,7 +93,7 @@ void replica_positions_greet (const struct replica *replica, raft_id answered,
   }
 }
 
-/* Appends the list of voters, with this member replaced by a new member. */
+/* Formats the --voters argument that replaces this member by member 'added'. */
 static void list_voters (const struct replica *replica, raft_id added,
                          struct raft_detail *out) {
   const struct wire_configuration *value = &replica->members->configuration;
@@ -109,9 +110,9 @@ static void list_voters (const struct replica *replica, raft_id added,
                    (unsigned long long)added);
 }
 
-/* Stops this member for good. If the RETIRED record is lost, the next start
-** normally detects the old copy again. The record covers the case that the
-** other members have changed by then. */
+/* Stops this member, and logs a RETIRED record that prevents later starts.
+** Without that record, a later start would detect the old copy only if it
+** reached a member that remembers the missing position. */
 static void retire (struct replica *replica, raft_id member,
                     const struct wal_position *missing) {
   raft_id added = replica->members->configuration.used + 1;
@@ -179,9 +180,9 @@ void replica_positions_tell (struct replica *replica,
   }
 }
 
-/* Ignores messages from an earlier process of the sender. The greeting of its
-** new process was answered without the positions in those messages, so the
-** sender has not checked them against its log. */
+/* Ignores messages from an earlier process of the sender. The sender's new
+** process checked its log against our recorded position when it connected. That
+** check did not cover the positions in messages that were still in transit. */
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message) {
   const struct replica_peer *peer

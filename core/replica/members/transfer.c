@@ -114,7 +114,7 @@ void replica_admin_transferred (struct replica *replica, raft_id member,
   struct replica_admin *admin = &replica->members->admin;
   struct raft_detail why;
   if (!admin->is_transferring) {
-    return; /* a stalled leader transfers by itself */
+    return; /* the engine started this transfer, so no operator waits */
   }
   if (status == RAFT_OK) {
     admin->is_handed_over = true;
@@ -127,8 +127,8 @@ void replica_admin_transferred (struct replica *replica, raft_id member,
   replica_admin_refuse (replica, &admin->transfer_caller, status, &why);
 }
 
-/* If an election took place, the new leader may differ from the requested
-** one. */
+/* Answers the operator once the new leader is known. A member other than the
+** requested one may have won the election. */
 bool replica_process_transfer (struct replica *replica) {
   struct replica_admin *admin = &replica->members->admin;
   if (!admin->is_handed_over || replica->leader == RAFT_ID_NONE) {

@@ -18,7 +18,8 @@
 
 struct replica_obstacle {
   raft_id member;          /* 0: this slot is free */
-  /* Reason of the last attempt; NONE: within the first UNREACHABLE_AFTER_US. */
+  /* Why the last attempt failed. It stays NONE until attempts have failed for
+  ** UNREACHABLE_AFTER_US. */
   enum raft_reason reason;
   uint64_t traced;         /* a bit set of the reasons that were traced */
   raft_time since;         /* time of the first failed attempt */

@@ -11,7 +11,7 @@
 #include "replica/requests/requests.h"
 #include "replica/requests/retries.h"
 
-/* See access.c. */
+/* Counts denied requests, and limits how many of them are traced (access.c). */
 struct replica_denials {
   uint64_t count;
   raft_time period_end;
@@ -33,7 +33,7 @@ struct replica_requests {
   uint64_t *ids;             /* ids of the reads passed to the engine */
   size_t id_capacity;
   struct raft_block *batch;  /* entries of the batch being proposed */
-  size_t batch_first;        /* index of the first of these proposals */
+  size_t batch_first;        /* the batch's start in calls.proposals */
   size_t batch_count;
   raft_time keep_alive_at;   /* when keep-alives are due; MAX: no call waits */
 };
@@ -57,8 +57,9 @@ struct wire_view replica_sender_name (
 bool replica_sender_may_join (const struct replica *replica, uint64_t session,
                               struct wire_view client);
 /* Checks session, client and key of an entry that the leader is to propose, and
-** removes the name if the entry does not need to store it. Errors, some of them
-** explained in *why: RAFT_EDENIED, RAFT_EOVERLOADED, RAFT_EUNSUPPORTED. */
+** removes the client's name if the entry does not need to store it. Errors,
+** some of them explained in *why: RAFT_EDENIED, RAFT_EOVERLOADED,
+** RAFT_EUNSUPPORTED. */
 int replica_sender_check (struct replica *replica, struct wire_entry *entry,
                           struct raft_detail *why);
 
@@ -66,7 +67,8 @@ int replica_sender_check (struct replica *replica, struct wire_entry *entry,
 void replica_fail_reads (struct replica *replica, int status);
 
 /* ---- keep_alive.c ----------------------------------------------------- */
-/* Sets the interval that the client's greeting asks for. 0: none. */
+/* Sets the keep-alive interval that the client has requested, raised to
+** KEEP_ALIVE_MIN if it is shorter. 0 disables keep-alives. */
 void replica_keep_alive_set (struct replica_connection *connection,
                              uint32_t interval_ms);
 /* Called when another request on this connection starts to wait for its

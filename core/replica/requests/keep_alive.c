@@ -6,9 +6,9 @@
 ** be gone. So while a request has no answer, the member sends [2, "alive", []]
 ** to clients whose greeting asks for it, at the interval that they chose.
 **
-** Commands wait for an answer only at the leader. If a member has lost its
-** leadership, the new leader may answer much earlier. Then these clients
-** receive 'unknown' for the commands of their sessions, and send them again. */
+** A former leader does not keep such clients waiting, because the new leader
+** may have the results much sooner. It answers 'unknown' to all commands that
+** are safe to repeat, and the clients resend them to the new leader. */
 
 #include "replica/inside.h"
 #include "replica/requests/inside.h"
@@ -49,8 +49,8 @@ static void send_alive (struct replica *replica,
   }
 }
 
-/* Answers waiting session commands with 'unknown', so that their clients retry
-** at the new leader, which may have the results sooner. */
+/* Answers the waiting commands that are safe to repeat with 'unknown', so that
+** their clients retry at the new leader, which may have the results sooner. */
 static void send_elsewhere (struct replica *replica) {
   struct replica_calls *calls = &replica->requests->calls;
   for (size_t i = 0; i < calls->waiting_count; i++) {

@@ -26,7 +26,8 @@
 **   open_snapshot, read_log  [index]
 **
 ** Rule: all limits are checked before a request is stored. A request above a
-**       limit is refused at once, and the answer says when to try again. */
+**       limit is refused at once. The error 'overloaded' says when to try
+**       again. */
 
 #include <string.h>
 
@@ -75,7 +76,8 @@ static void service_refuse (struct replica *replica,
 
 /* ---- writes ----------------------------------------------------------- */
 
-/* Returns whether a command can be accepted now. */
+/* Returns RAFT_OK if a command can be accepted now, or else the error for the
+** client. */
 static int propose_is_allowed (const struct replica *replica,
                                uint64_t payload_size) {
   const struct raft_limits *limits = &replica->options.limits;
@@ -121,8 +123,9 @@ static void propose (struct replica *replica,
   }
 }
 
-/* Answers a command that was applied already, or lets the request wait for the
-** entry that has it. Returns false if this is the first attempt here. */
+/* Handles a retried command without appending it again. The request gets the
+** stored result, or waits for the log entry of the earlier attempt. Returns
+** false if the command has to be proposed. */
 static bool join_earlier (struct replica *replica,
                           struct service_request *request,
                           const struct wire_propose *asked) {

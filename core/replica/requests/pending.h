@@ -30,7 +30,7 @@ struct replica_connection {
   struct raft_client client; /* sender of the request being served */
 };
 
-/* A proposal of this loop iteration. */
+/* A proposal that has not been passed to the engine yet. */
 struct replica_proposal {
   struct replica_caller caller;
   uint64_t session;
@@ -50,7 +50,8 @@ struct replica_call {
   struct replica_caller caller;
   raft_index index;
   raft_term term;
-  /* The command belongs to a session, so the client may safely resend it. */
+  /* The client may safely resend the request, because it has a session or an
+  ** idempotency key, or only opens a session. */
   bool may_repeat;
 };
 

@@ -4,9 +4,9 @@
 ** and finds the requests that wait for the results.
 **
 ** The proposals of one loop iteration are one event, or several if they exceed
-** the limits of one AppendEntries message. So if the leader is near its
-** limits, it accepts a part of them rather than none. The entries of one event
-** are encoded once, into one block. */
+** the limits of one AppendEntries message. The engine accepts or refuses each
+** event as a whole, so splitting lets a nearly overloaded leader accept some
+** proposals. The entries of one event are encoded once, into one block. */
 
 #include <stdio.h>
 #include <string.h>
@@ -19,10 +19,12 @@
 ** there are at most this many, because the search would otherwise take too
 ** long. */
 #define INHERITED_MAX 65536
-/* Size up to which the buffer of payloads is kept between loop iterations. */
+/* A payload buffer larger than this is freed after use instead of being
+** reused. */
 #define INTAKE_KEPT_BYTES (4 * RAFT_MIB)
 
-/* Computes the same value as wire_entry_weight, for a proposal. */
+/* Returns the size with which a proposal counts towards limits. It equals the
+** wire_entry_weight of its entry. */
 static uint32_t weight_of (const struct replica_proposal *proposal) {
   return WIRE_ENTRY_HEAD + proposal->size + proposal->client_size
          + proposal->key_size;
@@ -304,8 +306,8 @@ void replica_inherit_commands (struct replica *replica) {
 }
 
 /* Answers 'unknown' to the retries that wait for entries from 'first' on.
-** Removing a command from the hash table may move another command into its
-** slot. */
+** A slot is checked again after each removal, because another command may have
+** moved into it. */
 static void fail_retries (struct replica *replica, raft_index first) {
   struct replica_commands *commands = &replica->requests->commands;
   struct replica_caller caller;

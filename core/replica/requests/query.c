@@ -6,8 +6,8 @@
 **            confirmed leadership, and after all entries up to the confirmed
 **            index are applied. The same holds for stale reads with a maximum
 **            age. Stale reads without one go to the machine at once.
-** Rule: the machine has at most READS_ASKED_MAX queries at a time. The others
-**       wait here; the limit 'reads' bounds them. */
+** Rule: the machine has at most READS_ASKED_MAX queries at a time. Further
+**       queries are queued, up to the limit 'reads'. */
 
 #include <string.h>
 
@@ -52,9 +52,9 @@ static void refuse_intake (struct replica *replica, int status) {
   }
 }
 
-/* Takes the reads at the head of the list that have the same kind. They are
-** moved to the next list before raft_step is called, because its effects may
-** answer them. */
+/* Fills a READ event with the oldest new reads that have the same kind and
+** maximum age. They are moved to the READ_ROUND list before raft_step is
+** called, because its effects may answer them. */
 static uint32_t take_alike (struct replica *replica,
                             struct raft_event *event) {
   struct replica_reads *reads = &replica->requests->reads;
@@ -188,8 +188,9 @@ static void on_answered (struct machine_request *request) {
   read = *replica_reads_at (reads, slot);
   reads->asked[i] = 0;
   reads->asked_count--;
-  replica_reads_end (reads, slot); /* answered here, even if the member
-                                      stops below */
+  /* Remove the read first, so that replica_stop does not answer it a second
+  ** time. */
+  replica_reads_end (reads, slot);
   if (replica->state == REPLICA_OPEN) {
     if (request->status != RAFT_OK) {
       replica_answer_error (replica, &read.caller, request->status,

@@ -40,10 +40,10 @@ struct replica_read {
   /* The index that must be applied first. For a state hash: the hashed
   ** index. */
   raft_index index;
-  bool is_backup;      /* asks for a snapshot */
+  bool is_backup;      /* a backup request, not a query */
   bool is_digest;      /* asks for the state hash */
-  bool is_check;       /* answered with nil, without the machine */
-  enum raft_read_kind kind; /* for the engine */
+  bool is_check;       /* a health check, answered without the machine */
+  enum raft_read_kind kind; /* the consistency that the read requires */
   raft_time max_age_us;
   struct raft_slice question;
 };

@@ -66,8 +66,9 @@ void replica_answer_value (struct replica *replica,
                                 result));
 }
 
-/* The message header goes into the free bytes before the result. If another
-** answer or a snapshot uses the block too, the result is copied. */
+/* Avoids copying the result by writing the response header into the space
+** reserved in front of it. If another answer or a snapshot shares the memory
+** block, the result is copied instead. */
 void replica_answer_kept (struct replica *replica,
                           const struct replica_caller *caller,
                           struct raft_slice result) {
@@ -130,7 +131,7 @@ void replica_answer_pair (struct replica *replica,
                       status == RAFT_OK ? RAFT_OK : RAFT_ENOMEM);
 }
 
-/* { retry_ms = n } */
+/* Encodes { retry_ms = n }, the detail of the error 'overloaded'. */
 static int answer_retry_detail (struct raft_buffer *out) {
   int status = wire_value_map (out, 1);
   status |= wire_value_string (out, "retry_ms", 8);

@@ -116,14 +116,15 @@ void replica_answer_number (struct replica *replica,
 void replica_answer_pair (struct replica *replica,
                           const struct replica_caller *caller,
                           const char *key, uint64_t number);
-/* Sends an error. If 'text' is NULL, the code's standard text is used. The
-** answer also names the leader, or when to try again. */
+/* Sends an error. If 'text' is NULL, the code's standard text is used. For
+** clients that accept details, 'not_leader' also names the leader, and
+** 'overloaded' says when to try again. */
 void replica_answer_error (struct replica *replica,
                            const struct replica_caller *caller, int status,
                            const char *text);
 /* Sends the error for a proposal or a read that was not accepted. During a
-** leadership transfer the engine refuses them with 'busy', an error for
-** operators. Clients get 'overloaded', unless their greeting says that they
+** leadership transfer the engine refuses them with 'busy', which not all
+** clients retry. Clients get 'overloaded', unless their greeting says that they
 ** handle 'busy'. */
 void replica_answer_refused (struct replica *replica,
                              const struct replica_caller *caller, int status,

@@ -6,9 +6,9 @@
 ** session and sequence. If the first attempt is still in the log, the leader
 ** adds no second entry: the request waits for the result of the first one.
 **
-** The table is an optimisation. Without memory, or for entries that are not
-** cached, a command is appended once more, and its session recognises the
-** duplicate when it is applied (Diss. 6.3). */
+** The table is an optimisation. A command may be missing from it, for example
+** after memory ran out. Its retry is then appended as a second entry, and its
+** session recognises the duplicate when it is applied (Diss. 6.3). */
 
 #ifndef RAFT_REPLICA_REQUESTS_RETRIES_H
 #define RAFT_REPLICA_REQUESTS_RETRIES_H

@@ -9,8 +9,8 @@
 ** name, and each member compares it with the owner's name when applying the
 ** entry.
 **
-** Rule: a leader that is about to use format 2 does not write the command of a
-**       named client in format 1, where it would lose its name. */
+** Rule: a leader that is about to use format 2 makes named clients retry their
+**       commands, because an entry in format 1 cannot store the name. */
 
 #include <string.h>
 
@@ -33,7 +33,7 @@ bool replica_sender_may_join (const struct replica *replica, uint64_t session,
   const struct session_table *sessions = replica_sessions (replica);
   return replica_session_has (sessions, session)
            ? !replica_session_is_foreign (sessions, session, client)
-           : !has_format_2 (replica); /* no session has an owner */
+           : !has_format_2 (replica); /* in format 1, sessions have no owners */
 }
 
 static int explain_format_1 (const char *what, raft_id lacking,

@@ -8,8 +8,8 @@
 **                                     snapshot at or before that index
 **   backup_read  [index, offset]   -> the next bytes of its file; "": the end
 **
-** A file stays open between the reads, so newer snapshots may replace it
-** meanwhile. The client verifies the checksums. */
+** A file stays open between the reads, so a backup can finish even if a newer
+** snapshot causes the file to be deleted. The client verifies the checksums. */
 
 #include <string.h>
 

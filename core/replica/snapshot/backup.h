@@ -8,13 +8,13 @@
 #include "replica/requests/requests.h"
 #include "wal/snapshot/format.h"
 
-#define REPLICA_BACKUPS_MAX 4 /* backups at the same time */
+#define REPLICA_BACKUPS_MAX 4 /* limit on concurrent backups */
 
 enum replica_backup_state {
   BACKUP_FREE,
   BACKUP_WAITING, /* waits for a snapshot of at least 'index' */
   BACKUP_OPENING,
-  BACKUP_OPEN,    /* no request waits */
+  BACKUP_OPEN,    /* waits for the client's next backup_read */
   BACKUP_READING
 };
 

@@ -2,10 +2,11 @@
 **
 ** choose.c - finds the snapshot that a member starts from.
 **
-** It is the newest one that is complete, belongs to this directory, and is
-** followed by the log. The snapshots are listed before the log is opened,
-** because the log must know which entries they cover. The list is durable:
-** opening the log syncs the directory.
+** The member uses the newest snapshot that is intact, belongs to this
+** directory, and leaves no gap before the log. The snapshots are listed before
+** the log is opened, because the log must know which entries they cover.
+** Opening the log syncs the directory, so a listed snapshot cannot vanish in a
+** later power failure.
 **
 **   snapshots     40            80          80, the newest. If that is
 **   log               [60 … 60 … 95]          damaged: not 40, because 40 < 60
@@ -14,9 +15,9 @@
 **       Without a usable one the machine is not started. Term, vote and
 **       entries are still complete, so the member takes part in elections and
 **       replication, and waits for a leader's snapshot (raft/snapshot.c).
-** Rule: the member does not start if no other member could send one, or if the
-**       log lacks the configuration. The error lists the data that is still
-**       intact, and that a new member should replace this one.
+** Rule: a member that needs a snapshot does not start if there is no other
+**       voter to send it, or if its log lacks the configuration. The error
+**       lists the data that is still intact, and advises replacing the member.
 ** Rule: if the log ends before the snapshot, or has another term at its index,
 **       an installation was interrupted. The snapshot is durable, so the log
 **       is restarted after it. */
@@ -110,9 +111,9 @@ static void await (struct replica *replica) {
                  replica_recovered (replica)->last_index, 0);
 }
 
-/* This member's snapshots stay until the leader's snapshot is installed. The
-** leader's snapshot must not be older, or the next start would choose a local
-** one. */
+/* Implements --replace-state. This member's snapshots stay until the leader's
+** snapshot is installed. The leader's snapshot must not be older, or the next
+** start would choose a local one. */
 static bool await_replacement (struct replica *replica) {
   raft_index newest = replica->snapshots->opening.newest;
   if (!can_await (replica)) {
@@ -170,8 +171,8 @@ static int check_snapshot (const struct replica *replica,
                       (unsigned long long)own->member,
                       (unsigned long long)head->identity.member);
   }
-  /* Entries before version 1 may have been applied by other code, so they must
-  ** not be replayed. */
+  /* Entries before version 1 of the machine's code may have been applied by
+  ** different code. A snapshot that would require replaying them is refused. */
   if (head->index < version && version <= replica_opening_newest (replica)) {
     return raft_fail (detail, RAFT_ENOT_FOUND, "%s: older than version 1 of "
                       "the machine", name);
@@ -266,7 +267,8 @@ static void next_snapshot (struct replica *replica) {
 
 /* ---- listing snapshots ------------------------------------------------- */
 
-/* Snapshots that are not needed are removed when the member is open. */
+/* Collects the snapshot indexes from the directory listing. Surplus and
+** unfinished snapshots are deleted later, once the member is open. */
 static void read_names (struct replica *replica) {
   struct replica_opening *opening = &replica->snapshots->opening;
   const char *name = (const char *)opening->names.data;
@@ -328,7 +330,8 @@ void replica_opening_free (struct replica *replica) {
 
 /* ---- restoring --------------------------------------------------------- */
 
-/* Call it after replica_log_begin_after, which may raise the term. */
+/* Empties the log, so that it continues after the chosen snapshot. Call this
+** after replica_log_begin_after, which may raise the term. */
 static int reset_log (struct replica *replica) {
   struct wal_write write;
   memset (&write, 0, sizeof write);

@@ -8,13 +8,13 @@
 **
 ** Rule: a member stops only if a majority of the voters agrees on a different
 **       hash, computed with the same code. All of these hashes, and its own,
-**       must be reliable, which means classed as strong evidence or computed
-**       from a restored state (port/state.h). Any other difference is only
-**       reported.
-** Rule: hashes are not stored. A member that differed and has restarted learns
-**       that from the others, and asks the leader for another comparison. The
-**       member then either stops again or is no longer reported as
-**       different. */
+**       must be reliable. A hash is reliable if the machine marks it as
+**       MACHINE_EVIDENCE_STRONG, or computed it after restoring the state from
+**       a snapshot (port/state.h). Any other difference is only reported.
+** Rule: hashes are kept in memory only. If a member restarts after a mismatch,
+**       the others remind it of the mismatch, and it asks the leader for
+**       another comparison. The member then either stops again or is no longer
+**       reported as different. */
 
 #include <string.h>
 
@@ -26,7 +26,7 @@
 /* Delay between the decision to stop and the stop, so that this member's hash
 ** is still sent. */
 #define STOP_US (20 * RAFT_MILLISECOND)
-/* Limits how often a member requests a comparison, because each comparison
+/* A process requests at most this many comparisons, because each comparison
 ** makes all members take a snapshot. */
 #define REQUESTS_MAX 5
 
@@ -75,7 +75,9 @@ static const struct wire_state_hash *hash_at (
 
 /* ---- deciding ---------------------------------------------------------- */
 
-/* Returns the hash that does not depend on when the member restarted. */
+/* Returns the reliable hash of a report. Unless the evidence is strong, the
+** hash of the live state may depend on when the member last restarted, so the
+** hash of a restored copy is used. */
 static uint64_t certain_hash (const struct wire_state_hash *hash) {
   return hash->evidence == MACHINE_EVIDENCE_STRONG ? hash->hash
                                                    : hash->restored;

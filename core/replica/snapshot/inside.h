@@ -34,7 +34,7 @@ enum replica_take_state {
   TAKE_ENCODING,
   TAKE_MACHINE,   /* the machine starts a snapshot, or returns a part */
   TAKE_WRITING,   /* the disk writes a part */
-  TAKE_PAUSING,   /* waiting for the rate limit, or for a child process */
+  TAKE_PAUSING,   /* waits for the rate limit or a forked child */
   TAKE_NAMING,    /* the file is completed and renamed */
   TAKE_CANCELLING,/* the file is deleted */
   TAKE_DROPPING,  /* cancelled: the machine drops its snapshot */
@@ -47,7 +47,7 @@ enum replica_take_state {
 struct replica_take {
   enum replica_take_state state;
   bool is_asked;            /* take a snapshot, whatever the log's size */
-  bool has_no_method;       /* the machine has no snapshots */
+  bool has_no_method;       /* the machine does not support snapshots */
   bool is_busy;             /* a request is pending */
   bool is_cleanup_due;
   int status;               /* result of the last request */
@@ -82,7 +82,7 @@ struct replica_restore {
   bool has_machine;         /* the machine has started restoring */
   bool has_meta;
   uint64_t next;            /* the next block to read */
-  bool is_known;            /* 'meta' was decoded before */
+  bool is_known;            /* the caller supplied 'meta': do not decode it */
   struct replica_meta_reader decoding;
   struct replica_meta meta;
   const uint8_t *rest;      /* the part of the block left for the machine */
@@ -113,20 +113,20 @@ struct replica_opening {
 
 /* ---- to a follower ----------------------------------------------------- */
 
-#define SNAPSHOT_SILENT 20 /* offers without an answer before giving up */
-/* Time between two requests for a snapshot. */
+#define SNAPSHOT_SILENT 20 /* unanswered offers until a transfer fails */
+/* Interval at which a member asks the leader for a snapshot that it needs. */
 #define SNAPSHOT_ASK_US (200 * RAFT_MILLISECOND)
-#define SNAPSHOT_IDLE_US (10 * RAFT_SECOND) /* how long an incomplete
-                                               snapshot is kept for a sender
-                                               that does not continue */
+/* A partly received snapshot is deleted if its sender is silent for this
+** long. */
+#define SNAPSHOT_IDLE_US (10 * RAFT_SECOND)
 
 enum replica_send_state {
   SEND_FREE,
-  SEND_WANTED,    /* the file is opened when it exists */
+  SEND_WANTED,    /* a recent enough snapshot has yet to be opened */
   SEND_OFFERED,   /* waits for the follower to report which blocks it has */
   SEND_FLOWING,   /* blocks are read and sent, up to a window */
-  SEND_CLOSING,   /* the file is closed */
-  SEND_PAUSING    /* after a failure, before it is reported to the engine */
+  SEND_CLOSING,   /* the file is being closed */
+  SEND_PAUSING    /* the outcome has yet to be reported to the engine */
 };
 
 struct replica_send {
@@ -136,9 +136,9 @@ struct replica_send {
   raft_term term;           /* term in which the transfer was requested */
   bool is_busy;             /* a request is pending */
   bool is_wanted_anew;      /* start again when the file is closed */
-  int status;               /* result of the request, then of the transfer */
+  int status;               /* last disk result, or the transfer's outcome */
   uint64_t next;            /* the next block to read and send */
-  uint64_t stored;          /* blocks that are durable on the follower */
+  uint64_t stored;          /* number of blocks the follower has written */
   uint64_t reading;         /* the block being read */
   const uint8_t *data;      /* a block that is read but not sent, or NULL */
   size_t size;
@@ -149,17 +149,19 @@ struct replica_send {
 
 /* ---- from a leader ----------------------------------------------------- */
 
-#define SNAPSHOT_HELD_MAX 64 /* received blocks that wait for the disk: the
-                                largest snapshot_window of a leader */
+/* Maximum number of received blocks that wait to be written. Further
+** blocks are dropped, even if the leader has a larger snapshot_window. */
+#define SNAPSHOT_HELD_MAX 64
 
 enum replica_receive_state {
   RECEIVE_IDLE,
   RECEIVE_OPEN,       /* waiting for block 'next' */
   RECEIVE_WHOLE,      /* complete; the engine may accept it */
   RECEIVE_CANCELLING, /* the file is deleted */
-  RECEIVE_FREEING, /* sessions are freed, some in each loop iteration: the
-                      decoded ones, or after an installation the previous
-                      ones */
+  /* A session table is being freed, a part in each loop iteration. After an
+  ** installation it is the member's old table, and otherwise the table of the
+  ** discarded snapshot. */
+  RECEIVE_FREEING,
   INSTALL_NAMING,     /* accepted; the file is being renamed */
   INSTALL_RESETTING,  /* the log is restarted after the snapshot */
   INSTALL_WAITING,    /* the machine completes earlier requests */
@@ -170,7 +172,7 @@ enum replica_receive_state {
 struct replica_receive {
   enum replica_receive_state state;
   bool is_busy;             /* a request is pending */
-  bool is_begun;            /* the file exists */
+  bool is_begun;            /* the leader's offer was answered */
   bool is_outdated;         /* another snapshot is offered: this one is
                                dropped */
   bool is_install_wanted;   /* the engine accepted the snapshot */
@@ -198,8 +200,8 @@ struct replica_receive {
 
 /* All state of this directory. */
 struct replica_snapshots {
-  /* If not 0, this member's snapshots are damaged, and it needs a snapshot from
-  ** the leader that covers at least this index. */
+  /* If not 0, this member's snapshots are damaged or are to be replaced, and it
+  ** needs a snapshot from the leader that covers at least this index. */
   raft_index awaited;
   raft_index index;         /* index of the newest complete snapshot; 0: none */
   raft_index previous;      /* index of the snapshot before it */
@@ -230,8 +232,8 @@ void replica_opening_free (struct replica *replica);
 void replica_restore_init (struct replica_restore *restore,
                            struct raft_memory *memory);
 /* Reads the snapshot of 'index'. 'done' is called once, when no request to disk
-** or machine is pending any more. Unless 'wants_machine' is set, only the
-** metadata is read. */
+** or machine is pending any more. Only the metadata is read if the machine's
+** own stored state already includes 'index'. */
 void replica_restore_start (struct replica *replica, raft_index index,
                             void (*done) (struct replica *replica,
                                           int status));
@@ -239,8 +241,8 @@ void replica_restore_start (struct replica *replica, raft_index index,
 ** while receiving the snapshot, so that it is not decoded again. */
 void replica_restore_reuse (struct replica *replica,
                             struct replica_meta *meta);
-/* Makes the metadata that was read the state of this member. *old receives the
-** previous session table. */
+/* Adopts the sessions, result hash, versions and features of the snapshot that
+** was read. *old receives the previous session table. */
 void replica_restore_adopt (struct replica *replica,
                             struct session_table *old);
 void replica_restore_free (struct replica *replica);
@@ -283,8 +285,8 @@ void replica_receive_free (struct replica *replica);
 
 /* ---- install.c -------------------------------------------------------- */
 void replica_install_start (struct replica *replica);
-/* Restarts the log after a snapshot; 'meta' is what the snapshot contains.
-** The caller fills in term, vote, 'first' and reset_term of 'write'.
+/* Restarts the log after a snapshot; 'meta' is the snapshot's metadata. The
+** caller fills in term, vote, 'first' and reset_term of 'write'.
 ** Errors: RAFT_ENOMEM. */
 int replica_reset_log (struct replica *replica, struct wal_write *write,
                        const struct replica_meta *meta);

@@ -8,13 +8,13 @@
 **    and renamed               the machine
 **
 ** Rule: each step is durable before the next. After a crash the member finds
-**       either no change, or a snapshot that is newer than the log, and
-**       restarts the log (choose.c).
-** Rule: if the member waited for the snapshot and the log continues after it,
-**       the log stays (raft/snapshot.c). Then 'resetting' only waits for the
-**       disk.
-** Rule: meanwhile nothing is read from the log, and while the machine is being
-**       restored it gets no queries. */
+**       either its old state or a snapshot that is newer than its log. In the
+**       second case it resets the log while opening (choose.c).
+** Rule: a member that had no usable snapshot keeps its log if the new snapshot
+**       ends within it (raft/snapshot.c). The step 'resetting' then only waits
+**       until the log is durable up to the snapshot's index.
+** Rule: nothing is read from the log during an installation, and while the
+**       machine is being restored it gets no queries. */
 
 #include <string.h>
 

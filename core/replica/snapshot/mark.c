@@ -10,8 +10,8 @@
 ** Rule: commands do not wait for a mark. A member that is still busy with
 **       another snapshot skips it.
 ** Rule: compaction does not depend on marks. If no mark arrives, a member takes
-**       a snapshot by itself somewhat later than the limit. With a full disk it
-**       does not add this delay. */
+**       a snapshot by itself after applying 1.75 times the limit
+**       snapshot_bytes, or exactly that limit if its disk is full. */
 
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
@@ -24,9 +24,9 @@ static bool uses_marks (const struct replica *replica) {
          && !replica->snapshots->take.has_no_method;
 }
 
-/* The threshold must not be a multiple of the limit. Otherwise a member that
-** skipped one SNAPSHOT entry would be busy with its own snapshot at every later
-** SNAPSHOT entry too. */
+/* The threshold must not be a whole multiple of snapshot_bytes. Otherwise a
+** member that skipped one SNAPSHOT entry would be busy with its own snapshot at
+** every later SNAPSHOT entry too. */
 uint64_t replica_marks_threshold (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return uses_marks (replica) && !replica_is_full (replica)
@@ -84,9 +84,9 @@ void replica_mark_clear (struct replica *replica) {
   replica->snapshots->marks.bytes = 0;
 }
 
-/* Returns whether the due snapshot has to be skipped. Installations and
-** upgrades wait for entries to be applied, so delaying entries until they end
-** would deadlock. */
+/* Returns whether the due snapshot has to be skipped. No entry is applied while
+** a snapshot is due. An installation or upgrade may need entries to be applied,
+** so waiting for it to end could deadlock. */
 static bool has_to_skip (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
   enum replica_take_state state = snapshots->take.state;

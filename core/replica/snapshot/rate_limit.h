@@ -14,8 +14,9 @@
 
 #include "base/types.h"
 
-#define RATE_AHEAD_US (10 * RAFT_MILLISECOND) /* the timers of runtimes are
-                                                 coarse */
+/* Data may pass this much ahead of schedule, because timers are too coarse to
+** pace each piece exactly. */
+#define RATE_AHEAD_US (10 * RAFT_MILLISECOND)
 
 struct replica_rate_limit {
   uint64_t limit;      /* bytes per second */
@@ -26,7 +27,7 @@ RAFT_HIDDEN_BEGIN
 
 /* Returns when the next piece may pass. That time may be in the past. */
 raft_time replica_rate_next (const struct replica_rate_limit *rate);
-/* Counts a piece that passes. */
+/* Charges 'bytes' against the limit, which delays the next piece. */
 void replica_rate_spend (struct replica_rate_limit *rate, raft_time now,
                          size_t bytes);
 

@@ -11,7 +11,8 @@
 **       missing one.
 ** Rule: a block is acknowledged when it is written. Memory holds a window of
 **       blocks and the metadata; blocks beyond the window are dropped.
-** Rule: after a lost link an incomplete snapshot is kept for a while.
+** Rule: after a lost link an incomplete snapshot is kept for SNAPSHOT_IDLE_US,
+**       so that the transfer can resume.
 ** Rule: a leader sends no snapshot to a follower whose log is complete. So a
 **       member that has lost its own snapshots requests one, repeatedly. */
 
@@ -181,7 +182,7 @@ static bool take_meta (struct replica *replica, struct wire_view data) {
   return status == RAFT_OK;
 }
 
-/* Writes the first received block. */
+/* Writes the oldest of the buffered blocks. */
 static void write_block (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   struct wire_view data = { receive->held[0].data, receive->held[0].size };
@@ -239,14 +240,15 @@ static void on_offer (struct replica *replica, raft_id from,
     if (replica->snapshots->take.state == TAKE_IDLE) {
       receive->heard = replica->now;
       begin (replica, from, what);
-    } /* busy taking a snapshot; the leader repeats its offer */
+    } /* otherwise ignore the offer, which the leader will repeat */
   } else if (!replica_is_installing (replica)) {
     receive->is_outdated = true;
   }
 }
 
-/* Returns whether the log lacks entries that the snapshot covers. A member that
-** has lost its snapshots needs a snapshot that reaches the start of its log. */
+/* Returns whether a snapshot at 'index' is worth receiving. Normally it must be
+** beyond the commit index. A member that has lost its snapshots needs a
+** snapshot that reaches the start of its log. */
 static bool is_of_use (const struct replica *replica, raft_index index) {
   if (replica->snapshots->awaited > 0) {
     return index >= replica->snapshots->awaited;

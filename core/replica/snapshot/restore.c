@@ -157,9 +157,9 @@ static int take_meta (struct replica *replica, struct wire_view *data) {
   return status;
 }
 
-/* Returns whether the machine has to be restored. If its own files are ahead of
-** the snapshot only by a conversion to a new version, they are replaced,
-** because the log may not confirm that version. */
+/* Returns whether the machine has to be restored. A machine may have converted
+** its own files to a proposed code version right after this snapshot. It is
+** then restored too, because the log may reject that version. */
 static bool lacks_state (const struct replica *replica, raft_index index) {
   return replica_machine_needs (
     replica, replica_machine_is_ahead (replica) ? index + 1 : index);

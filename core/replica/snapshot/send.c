@@ -12,8 +12,9 @@
 ** Rule: the leader does not store which blocks a follower has. After a timeout,
 **       a lost link or a leader change, it offers the snapshot again, and the
 **       follower replies with the block it needs.
-** Rule: a follower that has lost its own snapshots requests one. If the newest
-**       ends before the follower's log begins, another one is taken.
+** Rule: a follower that has lost its own snapshots requests one. If the
+**       leader's newest snapshot ends before the follower's log begins, the
+**       leader takes a new snapshot.
 ** Rule: a failure is reported to the engine after a pause, because the engine
 **       tries again at once. */
 
@@ -161,8 +162,8 @@ static void fail (struct replica *replica, struct replica_send *send,
 
 /* ---- step by step ------------------------------------------------------ */
 
-/* The follower's log begins after the newest snapshot. Another one is taken as
-** soon as enough entries are applied. */
+/* Handles a follower that needs a newer snapshot than this leader has. The
+** leader takes a new snapshot once it has applied index send->least. */
 static bool process_missing (struct replica *replica,
                              struct replica_send *send) {
   if (replica->now >= send->give_up_at) {
@@ -385,7 +386,7 @@ static raft_time deadline_of (const struct replica *replica,
   }
   if (send->is_busy || send->state == SEND_FREE || send->state == SEND_WANTED
       || send->state == SEND_CLOSING) {
-    return RAFT_TIME_MAX; /* a completion will follow */
+    return RAFT_TIME_MAX; /* no timer is needed in these states */
   }
   return send->state == SEND_FLOWING && wants_block (replica, send)
              && block < send->resend_at

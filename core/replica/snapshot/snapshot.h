@@ -24,8 +24,8 @@ replica_snapshots_new (const struct replica *replica);
 void replica_snapshots_free (struct replica *replica);
 /* Performs the snapshot work that is due. Returns true if anything changed. */
 bool replica_process_snapshots (struct replica *replica);
-/* Lets long-running work do its next part, in a new iteration of the event
-** loop. */
+/* Allows the next portion of a session table to be encoded or freed. Called in
+** a new iteration of the event loop. */
 void replica_snapshots_on_time (struct replica *replica);
 raft_time replica_snapshots_deadline (const struct replica *replica);
 /* Called while the member closes. Returns false if a disk or machine request is
@@ -35,9 +35,10 @@ bool replica_snapshots_close (struct replica *replica);
 void replica_snapshots_on_applied (struct replica *replica, uint64_t bytes);
 /* Returns the index of the newest complete snapshot, or 0 if there is none. */
 raft_index replica_snapshot_index (const struct replica *replica);
-/* Normally returns 0. If all local snapshots are damaged, returns the lowest
-** index that a snapshot from the leader must cover. Until that snapshot
-** arrives, the member votes and stores entries but applies none. */
+/* Normally returns 0. If all local snapshots are damaged or are to be replaced,
+** returns the lowest index that a snapshot from the leader must cover. Until
+** that snapshot arrives, the member votes and stores entries but applies
+** none. */
 raft_index replica_snapshot_awaited (const struct replica *replica);
 void replica_snapshots_get_status (const struct replica *replica,
                                    struct replica_status *status);
@@ -71,8 +72,8 @@ bool replica_snapshot_is_asked (const struct replica *replica);
 void replica_admin_snapshot (struct replica *replica,
                              const struct replica_caller *caller,
                              struct wire_view params);
-/* Answers an operator that waits for a snapshot. If 'why' is NULL, the standard
-** text of the error code is used. */
+/* Sends an error to the operator and the backup clients that wait for a
+** snapshot. If 'why' is NULL, the standard text of the error code is used. */
 void replica_take_failed (struct replica *replica, int status,
                           const char *why);
 

@@ -125,7 +125,7 @@ static bool put_meta (struct replica *replica, struct replica_meta *meta) {
   value = replica_configuration_at (replica, replica_applied (replica),
                                     &meta->configuration_index);
   if (value == NULL) {
-    return false; /* until more is applied */
+    return false; /* only later configurations are known: try again later */
   }
   meta->configuration = *value;
   meta->first = replica_first_entry (replica); /* borrowed */
@@ -158,8 +158,8 @@ bool replica_is_encoding (const struct replica *replica) {
          || replica_mark_is_due (replica);
 }
 
-/* Unblocks the entries that wait for a snapshot to begin. Returns true if there
-** were any. */
+/* Lets applying continue if it was paused for a cluster-wide snapshot (mark.c)
+** to begin. Returns whether it was paused. */
 static bool pass_mark (struct replica *replica) {
   bool is_marked = replica_mark_is_due (replica);
   if (is_marked) {
@@ -168,8 +168,9 @@ static bool pass_mark (struct replica *replica) {
   return is_marked;
 }
 
-/* If memory runs out, encoding starts over later. Data shared with the session
-** table stays valid in that table. */
+/* Encodes the next part of the session table, and asks the machine for its
+** snapshot after the last part. If memory runs out, encoding starts over
+** later. */
 static bool process_encoding (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   bool is_whole;
@@ -192,7 +193,8 @@ static bool process_encoding (struct replica *replica) {
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
   /* After a start, a machine that persists its own state may be ahead of the
-  ** applied index. */
+  ** applied index. Its hash is then not comparable with those of other
+  ** members. */
   take->request.state.is_compared
     = replica_mark_is_due (replica)
       && replica_machine_needs (replica, take->index + 1);
@@ -274,7 +276,8 @@ static void add (struct replica *replica, const void *data, size_t size) {
   }
 }
 
-/* Writes one block. Returns false if all metadata is written. */
+/* Starts writing the next block of the snapshot's metadata. Returns false once
+** all metadata has been passed to the writer. */
 static bool add_meta (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   struct wire_view data;
@@ -295,7 +298,9 @@ static int report_snapshot (struct replica *replica) {
   return replica_step (replica, &event);
 }
 
-/* If the machine cannot return a snapshot, the member continues without one. */
+/* Handles a failed snapshot request. If the machine lacks the snapshot method
+** or that method raised an error, only the snapshot is abandoned. Any other
+** failure stops the member. */
 static void machine_refuses (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   take->failed = take->status;
@@ -444,7 +449,8 @@ void replica_take_cleanup (struct replica *replica) {
 /* ---- pending work ------------------------------------------------------ */
 
 /* A member that waits for a leader's snapshot has no state to save. It keeps
-** damaged snapshots, because their names say which entries the log may lack. */
+** damaged snapshots, because the indexes in their file names explain to the
+** next start why the oldest log entries are gone. */
 static bool process_idle (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   if (replica->snapshots->awaited > 0) {

@@ -5,7 +5,8 @@
 ** Rule: the machine runs the version in force at the state's index. Entries
 **       before version 1 are also applied with version 1 if the log has it,
 **       because all members ran that code when it was proposed. If the log has
-**       no version, the member's own file runs. */
+**       no version, the member runs the machine file that it was started
+**       with. */
 
 #include <string.h>
 

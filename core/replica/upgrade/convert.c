@@ -5,10 +5,10 @@
 **   idle ─► (saving) ─► prepared ─┬─ yes ─► switched
 **                                 └─ no ──► discarded
 **
-** A member *tries* the version while its log ends with the VERSION entry, and
-** reports the result to the leader. If the log continues, the member waits
-** until the next entry is committed, and converts only if that entry accepts
-** the version.
+** While its log ends with the VERSION entry, a member converts its state as a
+** trial, and reports the result to the leader. If the log already has a later
+** entry, the member waits until the next entry is committed, and converts only
+** if that entry accepts the version.
 **
 ** Rule: during a trial the old state stays open, or is in a durable snapshot.
 ** Rule: a member that cannot convert to an accepted version stops. It never
@@ -166,8 +166,9 @@ raft_time replica_convert_deadline (const struct replica *replica) {
 
 /* ---- the outcome ------------------------------------------------------- */
 
-/* A majority has converted its state with the same code. If the code raises an
-** error here, this state differs from theirs. */
+/* Stops a member that failed to convert to an accepted version. A majority has
+** converted its state with the same code. If the code raises an error here,
+** this state differs from theirs. */
 static void stop_unconverted (struct replica *replica) {
   const struct machine_request *request = &replica->upgrade->convert.request;
   bool differs = request->status == RAFT_EAPPLY_FAILED;
@@ -201,7 +202,7 @@ static bool process_yes (struct replica *replica) {
     convert->is_closed = true;
     submit (replica, MACHINE_SWITCH, CONVERT_SWITCHED);
   } else if (!convert->is_closed) {
-    prepare (replica, true); /* needs less memory than a trial */
+    prepare (replica, true); /* close the old state first, to save memory */
   } else {
     stop_unconverted (replica);
   }

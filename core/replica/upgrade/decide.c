@@ -7,7 +7,8 @@
 **       converted their states, all reported hashes are equal, and no member
 **       has failed. The leader waits up to OTHERS_US longer for the remaining
 **       members, unless they are unresponsive.
-** Rule: the leader appends nothing between the two entries. */
+** Rule: the leader appends nothing between the VERSION entry and the SWITCH
+**       entry that holds the verdict. */
 
 #include <stdio.h>
 #include <string.h>

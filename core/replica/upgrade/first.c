@@ -23,8 +23,9 @@
 /* Interval between a follower's announcements once the leader has answered. */
 #define ANNOUNCE_US RAFT_SECOND
 /* How long a new leader waits for the other members to announce their code. It
-** holds back the cluster's first command meanwhile, because a version 1 that
-** precedes all commands can use the newest semantics and needs no snapshot. */
+** holds back the cluster's first command meanwhile. If version 1 precedes all
+** commands, it need not stay compatible with earlier results and can use the
+** newest machine semantics. It also needs no snapshot. */
 #define EXPECT_US RAFT_SECOND
 /* Replaces EXPECT_US if announcements from a majority are enough. A leader is
 ** in contact with a majority, so this limit is reached only if version 1 cannot
@@ -86,9 +87,11 @@ raft_index replica_first_version_index (const struct replica *replica) {
 
 /* ---- which code applies the entries before it -------------------------- */
 
-/* If the entry of version 1 was truncated, the machine keeps its code only if
-** commands came before it, because all members then ran that code. Otherwise
-** the code may be meant for new logs only. */
+/* Returns whether the machine runs the right code for the entries before
+** version 1. The entry of version 1 may be truncated after the machine has
+** loaded its code. If commands were applied, that code is still right, because
+** all members were already running it. Otherwise it may use semantics meant
+** only for new logs, and the member returns to its own file. */
 static bool has_right_code (const struct replica *replica) {
   const struct upgrade_first *first = &replica->upgrade->first;
   return replica_code_is (replica, &first->version)

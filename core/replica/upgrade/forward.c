@@ -8,9 +8,9 @@
 **
 ** Rule: neither message is repeated. If the leader changes or is unreachable,
 **       the operator gets 'unknown', and may repeat the upgrade.
-** Rule: success is reported only after this member has applied the upgrade too.
-**       Otherwise the operator's next upgrade would name the wrong version to
-**       replace. */
+** Rule: before it reports success, this member waits up to APPLY_US until it
+**       has applied the upgrade too. Otherwise the operator's next upgrade
+**       would name the wrong version to replace. */
 
 #include <string.h>
 
@@ -73,8 +73,8 @@ int replica_forward_start (struct replica *replica,
     (void)replica_first_obstacle (replica, why);
     return RAFT_EUNSUPPORTED;
   }
-  /* The leader may use the timeout twice: before and after it appends the
-  ** version. */
+  /* The leader may wait for the whole timeout twice: until the upgrade can
+  ** start, and then until the members have converted their states. */
   *forward = (struct upgrade_forward){
     .is_pending = true, .caller = request->caller, .term = replica->term,
     .deadline = replica->now + 2 * request->timeout_us + APPLY_US

@@ -13,7 +13,8 @@
 /* Time until a report to the leader is repeated. */
 #define UPGRADE_REPEAT_US (50 * RAFT_MILLISECOND)
 
-/* A decoded VERSION entry. Its views point into bytes that its owner keeps. */
+/* A decoded VERSION entry. It points into the encoded bytes, which the
+** enclosing struct keeps alive. */
 struct upgrade_version {
   uint64_t number; /* 0: there is none */
   struct wire_machine_version value;
@@ -33,7 +34,8 @@ struct upgrade_code {
   struct raft_slice bytes;         /* 'running' and 'fresh' point into it */
   /* Its number is 0 if the machine runs the member's own file. */
   struct upgrade_version running;
-  /* Code of version 1 if the log has no commands. */
+  /* The member's own code with the newest semantics. It is proposed as version
+  ** 1 if the log has no commands yet. */
   struct wire_view fresh;
   bool is_loaded;                  /* the machine was opened with 'running' */
   bool is_missing;                 /* the member has no file of its own */
@@ -44,7 +46,7 @@ struct upgrade_code {
 enum upgrade_phase {
   CONVERT_IDLE,      /* the machine has the old state only */
   CONVERT_SAVING,    /* a snapshot is written, to allow a rollback */
-  CONVERT_PREPARED,  /* MACHINE_PREPARE was submitted, or could not be */
+  CONVERT_PREPARED,  /* the conversion was started, or failed to start */
   CONVERT_DISCARDED, /* the machine returns to the old state */
   CONVERT_SWITCHED   /* the machine changes to the new state */
 };
@@ -65,7 +67,7 @@ struct upgrade_convert {
 /* The latest report of each member, at the leader. */
 struct upgrade_report {
   raft_id member;
-  uint64_t start; /* start number of the member's process */
+  uint64_t start; /* random id of the process that sent the report */
   uint64_t hash;
   struct wire_code_parts parts;
 };
@@ -74,7 +76,7 @@ struct upgrade_reports {
   uint32_t count;
 };
 
-/* first.c: the time before version 1 is applied. */
+/* first.c: state that is needed until version 1 is applied. */
 struct upgrade_first {
   struct raft_slice entry;        /* version 1 in the log, committed or not */
   raft_index index;               /* index of that entry; 0: none */
@@ -102,7 +104,7 @@ struct upgrade_request {
   struct upgrade_caller caller;
   struct raft_slice code;
   uint64_t hash;
-  uint64_t replaces;                 /* 0: the version in force */
+  uint64_t replaces;                 /* expected current version; 0: any */
   bool closes_first;
   bool may_forward;                  /* a follower sends it to the leader */
   raft_time timeout_us;
@@ -202,7 +204,8 @@ bool replica_code_is (const struct replica *replica,
 /* Reopens the machine and restores the newest snapshot. No command may have
 ** been applied since that snapshot. */
 void replica_code_reload (struct replica *replica);
-/* Opens a machine whose own files have the proposed version already. */
+/* Opens the machine with the proposed code, without a conversion. Used if the
+** state that the machine keeps on disk is already converted. */
 void replica_code_skip_ahead (struct replica *replica);
 /* Called when the machine has switched to the proposed version. */
 void replica_code_switched (struct replica *replica);
@@ -275,7 +278,8 @@ void replica_process_forward (struct replica *replica);
 /* Returns the highest version of the machine semantics that all members
 ** support. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
-/* Answers an upgrade with the version in force. */
+/* Answers a successful upgrade request with the number, index and hash of the
+** version now in force. */
 void replica_upgrade_answer (struct replica *replica,
                              const struct upgrade_caller *caller,
                              bool is_changed);

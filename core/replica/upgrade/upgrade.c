@@ -102,7 +102,7 @@ bool replica_upgrade_admits (struct replica *replica, struct raft_slice next) {
            ? replica_convert_admits (replica, next) : is_settled (replica);
 }
 
-/* Queries wait here during a conversion, which occupies the machine's
+/* Queries stay queued during a conversion, which occupies the machine's
 ** thread. */
 bool replica_upgrade_allows_queries (const struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;

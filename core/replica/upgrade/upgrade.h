@@ -8,9 +8,9 @@
 **   leader       │ holds all proposals           │ once members are ready
 **   member    v2 │ converts a copy, and reports  │ drops v2        │ v3
 **
-** Rule: the log records the outcome. If each member had to decide the outcome
-**       by itself, a conversion that never ends would stop the cluster for
-**       good.
+** Rule: the leader decides whether an upgrade succeeds, and logs that decision.
+**       It can thus reject a conversion that never ends, which would otherwise
+**       block every member for good.
 ** Rule: a VERSION entry has no effect unless the next entry is a SWITCH that
 **       accepts it. A new leader's no-op therefore cancels an undecided
 **       upgrade.

@@ -55,7 +55,8 @@ struct wire_session_limits replica_version_limits (
   return own;
 }
 
-/* A limit that an operator has set must not be ignored silently. */
+/* Warns if a session limit set in this member's options is overridden by the
+** limit stored with the version in force. */
 static void warn_of_limits (struct replica *replica) {
   const struct upgrade_version *current = &replica->upgrade->versions.current;
   const struct raft_limits *own = &replica->options.limits;
@@ -126,8 +127,10 @@ static bool store (struct replica *replica, const struct wire_versions *value,
   return true;
 }
 
-/* A snapshot is taken here so that a restart does not need the earlier code. It
-** also shows whether all members begin the version with the same state. */
+/* Puts a version in force. Unless it is version 1 of a log without commands, a
+** snapshot follows, so that a restart does not need the earlier code. That
+** snapshot also shows whether all members begin the version with the same
+** state. */
 static bool activate (struct replica *replica, struct wire_view payload,
                       raft_index index) {
   const struct upgrade_versions *versions = &replica->upgrade->versions;
