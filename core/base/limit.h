@@ -99,6 +99,11 @@ struct raft_limits {
 #undef X
 };
 
+/* At most this many applied entries stay in memory, however small they are. The
+** arrays of the cache double in one step, which stops the member for about
+** 10 ms per 100,000 entries. */
+#define RAFT_CACHED_APPLIED_MAX 50000
+
 RAFT_HIDDEN_BEGIN
 
 void raft_limits_default (struct raft_limits *limits);

@@ -302,6 +302,9 @@ static void step_evict (struct raft *raft) {
     }
     raft_log_evict (log, log->first_cached, bytes);
   }
+  if (raft->applied > RAFT_CACHED_APPLIED_MAX) {
+    raft_log_evict (log, raft->applied - RAFT_CACHED_APPLIED_MAX, 0);
+  }
 }
 
 int raft_step (struct raft *raft, const struct raft_event *event) {

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- snapshots.lua [KEYS] - the longest wait of a client during large snapshots.
+-- snapshots.lua [KEYS [BYTES]] - a client's longest wait during snapshots.
 --
--- Three members of raft.kv get a million keys. One member is killed at the
--- start, so that it needs a snapshot later. After the keys are written, the
--- client keeps one put in flight all the time.
+-- Three members of raft.kv get a million keys, with values of BYTES bytes. One
+-- member is killed at first, so that it needs a snapshot later. After the keys
+-- are written, the client always keeps one put under way.
 
 local Cluster = require("cluster")
 local load = require("lib.load")
@@ -13,33 +13,36 @@ local shell = require("raft.support.shell")
 local now = Cluster.now
 
 local KEYS = assert(tonumber(arg[2] or 1000000), "expected a number of keys")
+local VALUE = ("x"):rep(
+  (assert(tonumber(arg[3] or 20), "expected a number of bytes")))
 local WRITERS = 64
 local IDLE_SECONDS = 3
 local LIMIT_SECONDS = 600 -- time limit of one phase
 
-local cluster = load.cluster { dir = arg[1] }
+local cluster = load.cluster { dir = arg[1], flags = { "--memory", "4GiB" } }
 local client = cluster:client("60s")
 local sent = 0
 
--- Keeps puts in flight until is_done returns true, and prints their latencies.
+-- Sends puts until is_done returns true, and prints the longest wait.
 local function phase(name, outstanding, is_done)
-  local started, waits = now(), {}
+  -- A list of all waits would pause this client whenever Lua doubles it.
+  local started, first, longest = now(), sent, 0
   for _ = 1, outstanding do
     local sent_at
     local function put(ok, message)
       assert(ok, message)
-      waits[#waits + 1] = sent_at and now() - sent_at
+      longest = math.max(longest, sent_at and now() - sent_at or 0)
       assert(now() < started + LIMIT_SECONDS, "no end of the phase " .. name)
       if not (sent_at and is_done(now() - started)) then
         sent, sent_at = sent + 1, now()
-        client:propose({ "set", ("key-%08d"):format(sent % KEYS), sent }, put)
+        client:propose({ "set", ("key-%08d"):format(sent % KEYS), VALUE }, put)
       end
     end
     put(true)
   end
   client:run()
-  print(("  %-22s %8.1f %9d %8.1f %11.1f"):format(name, now() - started, #waits,
-    load.percentile(waits, 0.99) * 1000, load.percentile(waits, 1) * 1000))
+  print(("  %-22s %8.1f %9d %11.1f"):format(name, now() - started,
+    sent - first, longest * 1000))
   io.flush()
 end
 
@@ -55,7 +58,7 @@ cluster:settle()
 cluster:kill(absent)
 
 print(("waits of a client of raft.kv with %d keys, 3 members"):format(KEYS))
-print("  while keys are          seconds      puts   p99 ms  longest ms")
+print("  while keys are          seconds      puts  longest ms")
 phase("written, " .. WRITERS .. " at a time", WRITERS, function()
   return sent >= KEYS
 end)

@@ -8,9 +8,9 @@
 local cert = require("raft.cert")
 local load = require("lib.load")
 
-local OUTSTANDING, SECONDS, GOAL = 64, 1, 0.8
+local OUTSTANDING, SECONDS, GOAL = 64, 0.25, 0.8
 
-local rounds = assert(tonumber(arg[2] or 9), "expected a number of rounds")
+local rounds = assert(tonumber(arg[2] or 61), "expected a number of rounds")
 local tls = arg[1] .. "/certificates"
 assert(cert.authority { tls = tls, name = "demo" })
 assert(cert.client { tls = tls, name = "bench", role = "write" })
@@ -38,7 +38,7 @@ for round = 1, rounds do
   ratios[round] = sides[2].rates[round] / sides[1].rates[round]
 end
 
-print(("%d puts of %d bytes under way, 3 members, median of %d rounds of %d s")
+print(("%d puts of %d bytes under way, 3 members, median of %d rounds of %g s")
   :format(OUTSTANDING, load.BYTES, rounds, SECONDS))
 print("            puts/s  processor us")
 for _, side in ipairs(sides) do

@@ -201,11 +201,13 @@ static void send_to_all (struct replica *replica) {
 }
 
 /* Called when another member reports that this member's state differed. 'index'
-** is the index of that member's newest hash. */
+** is the index of that member's newest hash. This member may lack a hash for
+** that index although it has a newer one, because busy members skip marks. */
 static void maybe_request_mark (struct replica *replica, raft_index index) {
   struct replica_snapshots *snapshots = replica->snapshots;
   struct replica_compare *compare = &snapshots->compare;
-  if (compare->own.hashes[0].index >= index || replica_applied (replica) < index
+  if (hash_at (&compare->own, index) != NULL
+      || replica_applied (replica) < index
       || snapshots->awaited > 0 || snapshots->take.state != TAKE_IDLE
       || replica->leader == RAFT_ID_NONE || compare->requests == REQUESTS_MAX
       || replica->now < compare->request_at) {
