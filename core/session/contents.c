@@ -307,13 +307,18 @@ static int get_meta (struct wire_cursor *cursor, uint64_t cluster,
   return version == 1 ? RAFT_OK : get_machine (cursor, meta);
 }
 
+/* A table is decoded without limits. It was filled under the limits that
+** applied at the snapshot's index, and the reader's may be lower. */
+static const struct session_bounds unlimited
+  = { UINT64_MAX, UINT64_MAX, UINT32_MAX, RAFT_TIME_MAX };
+
 static int get_head (struct replica_meta_reader *reader,
                      struct wire_cursor *cursor, uint64_t cluster,
                      const struct session_table *like,
                      struct replica_meta *meta) {
   int status;
   replica_meta_init (meta);
-  replica_session_table_init (&meta->sessions, like->memory, &like->bounds);
+  replica_session_table_init (&meta->sessions, like->memory, &unlimited);
   status = get_meta (cursor, cluster, meta);
   reader->has_head = status == RAFT_OK;
   reader->sessions.is_format_2 = replica_meta_format (meta) == 2;
@@ -344,6 +349,9 @@ static int decode (struct replica_meta_reader *reader, uint64_t cluster,
   if (status == RAFT_OK && reader->has_head) {
     status = replica_session_decode (&meta->sessions, &reader->sessions,
                                      &cursor, more, &is_whole);
+  }
+  if (is_whole) {
+    meta->sessions.bounds = like->bounds;
   }
   if (status == RAFT_OK
       && (is_whole == more || (is_whole && cursor.at != cursor.size))) {

@@ -149,7 +149,8 @@ void replica_meta_reader_init (struct replica_meta_reader *reader,
 /* Frees the reader's memory. The reader can be used again. */
 void replica_meta_reader_free (struct replica_meta_reader *reader);
 /* Decodes the next bytes of a snapshot into *meta, and advances *data past the
-** metadata. The decoded session table gets the same limits as the table 'like'.
+** metadata. The decoded session table gets the same limits as the table 'like',
+** but holds all sessions and results of the snapshot, even beyond those limits.
 ** If 'meta' is NULL, the metadata is skipped. Errors: RAFT_ENOMEM,
 ** RAFT_EMALFORMED (also if the snapshot belongs to another cluster). After an
 ** error *meta has to be freed. */

@@ -245,6 +245,10 @@ void replica_machine_adopt (struct replica *replica,
   machine->digest.hash = meta->hash;
   machine->digest.is_partial = meta->is_hash_partial;
   replica_versions_adopt (replica, meta->machine);
+  if (meta->machine.size == 0) {
+    /* Without a version, the member's own limit applies. It may be new. */
+    replica_machine_expire_excess (replica);
+  }
 }
 
 void replica_machine_hash_from (struct replica *replica, raft_index index) {

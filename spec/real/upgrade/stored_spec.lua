@@ -117,6 +117,23 @@ describe("the directory of a member", function ()
     assert.equal(2, sessions_after(3))
   end)
 
+  it("restores more sessions than the member's own limit", function ()
+    local path = ledger.write(cluster, 1)
+    start { machine = path, limits = { sessions = 1 } }
+    ledger.await(cluster, 1)
+    assert(ledger.upgrade(cluster, { machine = path,
+      limits = { sessions = 3 } }))
+    for _ = 1, 3 do
+      assert(ask("open_session", {}))
+    end
+    assert(ledger.upgrade(cluster, { machine = ledger.write(cluster, 3) }))
+    await_snapshot(3)
+    assert.equal(3, cluster:status(1).sessions)
+    start { machine = path, limits = { sessions = 1 } }
+    cluster:leader()
+    assert.equal(3, cluster:status(1).sessions)
+  end)
+
   it("gets no entry for an invalid upgrade", function ()
     start { machine = ledger.write(cluster, 1) }
     propose "a"
