@@ -6,63 +6,129 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define LARGE_BYTES (1024 * 1024)
-/* Files are freed in the background only if the disk has this much free
-** space. */
-#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024)
+#include "base/error.h"
+#include "uv/thread/worker.h"
 
-static bool may_free_later (int directory, const char *name) {
+#define STEP_BYTES (1024 * 1024)
+#define HUGE_BYTES (32 * STEP_BYTES)
+#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024) /* of free disk space */
+/* Each waiting file takes a descriptor. Further files are freed at once. The
+** last places are kept for huge files, which would delay the log most. */
+#define WAITING_MAX 12u
+#define WAITING_HUGE_MAX 16u
+
+/* ---- the thread --------------------------------------------------------- */
+
+/* A removed file may still be in use: a snapshot that is being sent or copied,
+** or a hard link in a backup. Linux grants a write lease only if nobody else
+** has the file open (fcntl(2)). Breaking a lease raises a signal, so we choose
+** a signal that is ignored by default. */
+static bool is_last_user (int file, const struct stat *about) {
+  return about->st_nlink == 0 && fcntl (file, F_SETSIG, SIGURG) == 0
+         && fcntl (file, F_SETLEASE, F_WRLCK) == 0
+         && fcntl (file, F_SETLEASE, F_UNLCK) == 0;
+}
+
+/* Without this sync, a power loss could bring back the name of a truncated
+** file. A separate descriptor leaves any error for the log's own sync, too. */
+static bool make_removal_durable (int directory) {
+  int own = openat (directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  bool is_synced = own >= 0 && fsync (own) == 0;
+  if (own >= 0) {
+    (void)close (own);
+  }
+  return is_synced;
+}
+
+static void free_in_steps (const struct real_unlinker *unlinker, int file) {
+  struct stat about;
+  if (fstat (file, &about) != 0 || !make_removal_durable (unlinker->directory)
+      || !is_last_user (file, &about)) {
+    return;
+  }
+  for (off_t size = about.st_size - STEP_BYTES;
+       size > 0 && !unlinker->is_finishing && ftruncate (file, size) == 0;
+       size -= STEP_BYTES) {
+    uv_sleep (2);
+  }
+}
+
+/* A negative descriptor ends the thread. The end of the pipe would not do,
+** because a forked process may keep the pipe open. */
+static void free_files (void *argument) {
+  struct real_unlinker *unlinker = argument;
+  int file;
+  while (read (unlinker->queue[0], &file, sizeof file) == sizeof file
+         && file >= 0) {
+    free_in_steps (unlinker, file);
+    (void)close (file);
+    unlinker->waiting--;
+  }
+}
+
+/* ---- the caller --------------------------------------------------------- */
+
+static void close_queue (const struct real_unlinker *unlinker) {
+  (void)close (unlinker->queue[0]);
+  (void)close (unlinker->queue[1]);
+}
+
+/* Starts the thread at the first call. Returns whether this process has it. */
+static bool ensure_thread (struct real_unlinker *unlinker, int directory) {
+  if (unlinker->started_by == 0 && uv_pipe (unlinker->queue, 0, 0) == 0) {
+    unlinker->directory = directory;
+    if (real_thread_start (&unlinker->thread, free_files, unlinker)
+        == RAFT_OK) {
+      unlinker->started_by = getpid ();
+    } else {
+      close_queue (unlinker);
+    }
+  }
+  return unlinker->started_by == getpid ();
+}
+
+static void pass_to_thread (struct real_unlinker *unlinker, int file) {
+  unlinker->waiting++;
+  while (write (unlinker->queue[1], &file, sizeof file) < 0 && errno == EINTR) {
+  }
+}
+
+static bool may_free_later (unsigned waiting, int directory, const char *name) {
   struct stat file;
   struct statvfs disk;
   return fstatat (directory, name, &file, AT_SYMLINK_NOFOLLOW) == 0
-         && file.st_size >= LARGE_BYTES && fstatvfs (directory, &disk) == 0
+         && file.st_size >= STEP_BYTES
+         && waiting < (file.st_size < HUGE_BYTES ? WAITING_MAX
+                                                 : WAITING_HUGE_MAX)
+         && fstatvfs (directory, &disk) == 0
          && (uint64_t)disk.f_bavail * disk.f_frsize >= AMPLE_BYTES;
-}
-
-static void *close_file (void *file) {
-  (void)close ((int)(intptr_t)file);
-  return NULL;
-}
-
-/* Joins the thread in 'slot' if this process started it. A forked child must
-** not wait for its parent's threads, which do not exist in the child. */
-static void join (struct real_unlinker *unlinker, size_t slot) {
-  if (unlinker->started_by[slot] == getpid ()) {
-    (void)pthread_join (unlinker->threads[slot], NULL);
-  }
-  unlinker->started_by[slot] = 0;
-}
-
-static void close_later (struct real_unlinker *unlinker, int file) {
-  size_t slot = unlinker->next++ % REAL_UNLINK_THREADS;
-  join (unlinker, slot);
-  if (pthread_create (&unlinker->threads[slot], NULL, close_file,
-                      (void *)(intptr_t)file) == 0) {
-    unlinker->started_by[slot] = getpid ();
-  } else {
-    (void)close (file);
-  }
 }
 
 int real_unlink (struct real_unlinker *unlinker, int directory,
                  const char *name) {
-  int file = may_free_later (directory, name)
-               ? openat (directory, name, O_RDONLY | O_CLOEXEC) : -1;
+  int file = may_free_later (unlinker->waiting, directory, name)
+                 && ensure_thread (unlinker, directory)
+               ? openat (directory, name, O_RDWR | O_CLOEXEC) : -1;
   int result = unlinkat (directory, name, 0);
   int number = errno;
   if (file >= 0) {
-    close_later (unlinker, file);
+    pass_to_thread (unlinker, file);
   }
   errno = number;
   return result;
 }
 
 void real_unlinker_finish (struct real_unlinker *unlinker) {
-  for (size_t slot = 0; slot < REAL_UNLINK_THREADS; slot++) {
-    join (unlinker, slot);
+  if (unlinker->started_by == getpid ()) {
+    unlinker->is_finishing = true;
+    pass_to_thread (unlinker, -1);
+    (void)pthread_join (unlinker->thread, NULL);
+    close_queue (unlinker);
+    unlinker->started_by = 0;
   }
 }

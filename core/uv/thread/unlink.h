@@ -2,11 +2,10 @@
 **
 ** unlink.h - removes large files without delaying the log.
 **
-** Freeing the blocks and cached pages of a file can take a millisecond per MiB.
-** The system does that when both its last name and its last descriptor are
-** gone. So the file is opened and then unlinked, and another thread closes the
-** descriptor. The alternative of truncating the file in steps would damage a
-** snapshot that is still being read. */
+** Freeing the blocks of a file can take a millisecond per MiB, and with the
+** mount option "discard" all syncs on that disk wait meanwhile. So the name is
+** removed at once, and a thread frees the blocks in small steps through a
+** descriptor that keeps the file alive. */
 
 #ifndef RAFT_UV_THREAD_UNLINK_H
 #define RAFT_UV_THREAD_UNLINK_H
@@ -16,25 +15,23 @@
 
 #include "base/types.h"
 
-/* If this many threads are busy, the next removal waits for the oldest
-** thread. */
-#define REAL_UNLINK_THREADS 8
-
-/* A zeroed struct is ready for use. */
+/* A zeroed struct is ready for use, with one directory. */
 struct real_unlinker {
-  pthread_t threads[REAL_UNLINK_THREADS];
-  /* The process that started each thread, or 0 if the slot is unused. */
-  pid_t started_by[REAL_UNLINK_THREADS];
-  size_t next;
+  pthread_t thread;
+  pid_t started_by; /* the process that has the thread; 0: none */
+  int directory;
+  int queue[2];     /* a pipe that passes descriptors to the thread */
+  _Atomic unsigned waiting; /* number of files that are not freed yet */
+  _Atomic bool is_finishing;
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Like unlinkat, but the space of a large file is freed in the background. If
-** the disk is nearly full, the space is freed before the function returns. */
+/* Like unlinkat. If the disk is nearly full, the space is free on return.
+** 'directory' must stay open until real_unlinker_finish. */
 int real_unlink (struct real_unlinker *unlinker, int directory,
                  const char *name);
-/* Waits until all removed files are freed. */
+/* Frees the remaining files at once, and ends the thread. */
 void real_unlinker_finish (struct real_unlinker *unlinker);
 
 RAFT_HIDDEN_END
