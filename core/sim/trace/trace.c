@@ -114,6 +114,7 @@ void sim_trace_invoked (struct simulation *sim,
     = sim_check_grow (sim->kept, &sim->kept_capacity,
                       sim->kept_count + 1, sizeof *sim->kept);
   kept = &sim->kept[sim->kept_count];
+  memset (kept, 0, sizeof *kept);   /* drop_oldest leaves used slots behind */
   kept->bytes = malloc (bytes.size + 1);
   raft_assert (kept->bytes != NULL);
   memcpy (kept->bytes, bytes.data, bytes.size);

@@ -1,0 +1,25 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests the list of operations after the simulator has dropped the oldest.
+
+local sim = require "raft.sim"
+
+describe("sim: kept operations", function ()
+  it("do not inherit the answer of an earlier operation", function ()
+    local world = sim.new { seed = 1, members = 3, keep_traces = 8 }
+    finally(function () world:close() end)
+    world:begin()
+    local unanswered = 0
+    for _ = 1, 400 do
+      world:run_for(5000)
+      for _, operation in ipairs(world:operations()) do
+        if operation.to then
+          assert.is_true(operation.to >= operation.from)
+        elseif operation.number > 16 then
+          unanswered = unanswered + 1
+        end
+      end
+    end
+    assert.is_true(unanswered > 0)
+  end)
+end)
