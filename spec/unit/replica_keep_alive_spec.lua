@@ -64,5 +64,10 @@ describe("replica: keep-alives", function ()
       desk.cut_off(made, leader, false)
       made:run(2e6)
       assert.equal(1, counted(made)["1 unknown"]) -- its entry was replaced
+      local total = 0
+      for _, count in pairs(client:ask("status", {}).result.commands) do
+        total = total + count
+      end
+      assert.equal(3, total) -- each command is counted once
     end)
 end)

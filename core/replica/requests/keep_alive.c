@@ -63,6 +63,7 @@ static void send_elsewhere (struct replica *replica) {
                             "this member does not lead any more: send the"
                             " command again");
       call->caller.connection = 0;
+      call->caller.outcomes = NULL;
     }
   }
 }

@@ -313,6 +313,7 @@ void replica_fail_reads (struct replica *replica, int status) {
     struct replica_read *read = replica_reads_at (reads, slot);
     replica_answer_error (replica, &read->caller, status, NULL);
     read->caller.connection = 0;
+    read->caller.outcomes = NULL;
   }
 }
 
