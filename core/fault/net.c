@@ -87,14 +87,10 @@ static bool happens (struct fault_net *fault, uint64_t permille) {
   return permille > 0 && draw (fault, PERMILLE) < permille;
 }
 
-/* Returns a random delay up to a bound. The bound is tail_us with probability
-** 1/2, half of tail_us with probability 1/4, and so on. */
+/* Returns a delay of at most tail_us. As in the simulator, doubling a delay
+** halves its probability. */
 static raft_time draw_tail (struct fault_net *fault) {
-  uint64_t longest = fault->tail_us;
-  while (longest > 1 && draw (fault, 2) == 0) {
-    longest /= 2;
-  }
-  return draw (fault, longest + 1);
+  return fault->tail_us / (1 + draw (fault, 1000));
 }
 
 /* ---- delayed messages -------------------------------------------------- */

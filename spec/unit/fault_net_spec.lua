@@ -144,6 +144,18 @@ describe("fault_net", function ()
     assert.is_true(turns > 0)
   end)
 
+  it("makes a tail delay of twice the length half as likely", function ()
+    local net = new { tail = 1000, tail_us = 100000 }
+    for _ = 1, 1000 do
+      net:reply(77, "x") -- replies do not queue behind each other
+    end
+    net:pass(500)
+    local late = 1000 - #net:take()
+    assert.near(200, late, 40)
+    net:pass(500)
+    assert.near(100, late - #net:take(), 30)
+  end)
+
   it("delays some messages greatly, and queues later ones behind them",
       function ()
     local net = new { tail = 1000, tail_us = 500 }
