@@ -38,11 +38,10 @@ static void map_progress (const struct replica *replica,
   }
   map_boolean (map, "stalled", member->stalled);
   map_boolean (map, "disk_full", member->disk_full);
-  if (member->heard != 0) {
-    map_number (map, "heard_ms_ago",
-                (replica->now - member->heard) / RAFT_MILLISECOND);
-    map_number (map, "heard_age_us", replica->now - member->heard);
-  }
+  /* A member that has never answered has an age too, which alerts rely on. */
+  map_number (map, "heard_ms_ago",
+              (replica->now - member->heard) / RAFT_MILLISECOND);
+  map_number (map, "heard_age_us", replica->now - member->heard);
 }
 
 /* Adds the reason why this member cannot connect to a peer, if there is one. */

@@ -38,13 +38,14 @@ static int transfer_is_voter (const struct replica *replica, raft_id member,
 }
 
 /* Leadership is not transferred to a voter that has been silent for an election
-** timeout. */
+** timeout. A new leader counts from its election, so that it does not refuse a
+** healthy voter whose first answer is still on its way. */
 static int transfer_is_alive (const struct replica *replica, raft_id member,
                               struct raft_detail *why) {
   struct raft_status raft;
   raft_get_status (replica->raft, &raft);
   for (uint32_t i = 0; i < raft.member_count; i++) {
-    if (raft.members[i].id == member && raft.members[i].heard != 0
+    if (raft.members[i].id == member
         && replica->now < raft.members[i].silent_since
                             + replica_election_us (replica)) {
       return RAFT_OK;

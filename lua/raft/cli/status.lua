@@ -185,6 +185,17 @@ local function trouble_text(row)
   return #words > 0 and table.concat(words, "; ") or "none"
 end
 
+-- Until a peer answers, the leader counts its silence from the election.
+---@param peer table an element of 'members' in the leader's status
+---@return string
+local function heard_text(peer)
+  if not peer.heard_ms_ago then
+    return ", no answer yet"
+  end
+  return (peer.match > 0 and ", answered %s ago" or ", no answer for %s")
+    :format(ago_text(peer.heard_ms_ago))
+end
+
 local function peer_text(row, peer)
   local kind = peer.learner and "learner" or peer.voter and "voter"
     or "leaves"
@@ -195,9 +206,8 @@ local function peer_text(row, peer)
   if peer.match then
     text = ("%s, has %.0f, lag %.0f, %.0f messages (%s) in flight%s%s%s")
       :format(text, peer.match, peer.lag, peer.inflight_messages,
-        bytes_text(peer.inflight_bytes), peer.heard_ms_ago
-          and ", answered " .. ago_text(peer.heard_ms_ago) .. " ago" or
-          ", no answer yet", peer.probing and ", probing" or "",
+        bytes_text(peer.inflight_bytes), heard_text(peer),
+        peer.probing and ", probing" or "",
         peer.stalled and ", stalled" or "")
   end
   return text
