@@ -90,9 +90,24 @@ static const struct client_call *most_urgent (const struct client *client) {
   return found;
 }
 
+/* Returns the time until the last deadline among the proposals that wait for a
+** session. */
+static raft_time longest_wait (const struct client *client) {
+  const struct client_call *request = client_first (client, CLIENT_WAITING);
+  raft_time last = client->now;
+  for (; request != NULL; request = client_next (client, request)) {
+    if (waits_for_session (client, request) && request->deadline > last) {
+      last = request->deadline;
+    }
+  }
+  return last - client->now;
+}
+
 /* Opens a session if any proposal is waiting for a session, and cancels the
 ** attempt once no proposal is waiting. The open_session request uses the
-** shortest timeout among the waiting proposals. */
+** shortest timeout among the waiting proposals. A timeout that be_patient has
+** doubled is kept, unless it would outlast all of them: open_session has no
+** deadline that would end its wait on a dead connection. */
 static void pump_session (struct client *client) {
   const struct client_call *waits;
   struct client_call *open = &client->open;
@@ -106,7 +121,9 @@ static void pump_session (struct client *client) {
   } else if (waits == NULL && open->place == CLIENT_WAITING) {
     client_finish (client, open, RAFT_OK, NULL);
   }
-  if (waits != NULL && open->place == CLIENT_WAITING) {
+  if (waits != NULL && open->place == CLIENT_WAITING
+      && (open->silence_us <= CLIENT_SILENCE_MAX
+          || open->silence_us > longest_wait (client))) {
     open->silence_us = waits->silence_us;
   }
 }

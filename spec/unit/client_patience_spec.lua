@@ -102,6 +102,25 @@ describe("client: timeouts", function()
       assert.is_true(times[4] - times[3] > 3200)
     end)
 
+  it("waits longer after each silence when it opens a session", function()
+    local world = World.new { addresses = { "a:1" } }
+    world.client:propose(encode "x", 60e6)
+    local times = attempts(world, 10000)
+    assert.equal(5, #times, table.concat(times, " "))
+    assert.is_true(times[5] - times[4] > 3200)
+  end)
+
+  it("waits no longer for a session than its proposals do", function()
+    local world = World.new { addresses = { "a:1" } }
+    local late = 0
+    for round = 1, 40 do
+      world.client:propose(encode "x", 1e6)
+      local count = #attempts(world, 500)
+      late = late + (round > 20 and count or 0)
+    end
+    assert.is_true(late >= 5, tostring(late))
+  end)
+
   it("says timeout for a slow answer, whoever refused before", function()
     for _, verb in ipairs { "query", "propose" } do
       local world = World.new { addresses = { "a:1", "b:1" } }
