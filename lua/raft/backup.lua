@@ -158,8 +158,8 @@ local function summarize(members, messages)
   return table.concat(parts, "; ")
 end
 
--- Asks each member in turn for a backup, and starts over as long as at least
--- one of them fails with a temporary error.
+-- Asks the members in turn until one delivers a backup. Members that failed
+-- with a temporary error are asked again, for a limited number of rounds.
 ---@param o table checked options
 ---@param path string
 ---@return true?

@@ -69,7 +69,7 @@ function Cluster:partition(...)
   between_groups(self, "cluster:partition", self.handle.cut, ...)
 end
 
---- Removes one partition between these groups.
+--- Undoes one call of cluster:partition with these groups.
 ---@param ... Ends as given to cluster:partition
 function Cluster:join(...)
   between_groups(self, "cluster:join", self.handle.mend, ...)
