@@ -67,6 +67,33 @@ bool machine_push_method (lua_State *L, const char *name) {
   return true;
 }
 
+/* This many empty pieces in a row end a snapshot. Some machines never return
+** nil: they cut pieces with string.sub, which returns "" beyond the end. */
+#define EMPTY_PIECES_MAX 100000
+
+const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
+                                size_t *size) {
+  for (uint32_t i = 0; i < EMPTY_PIECES_MAX; i++) {
+    lua_pushvalue (L, at);
+    lua_call (L, 0, 1);
+    if (lua_isnil (L, -1)) {
+      return NULL;
+    }
+    if (lua_type (L, -1) != LUA_TSTRING) {
+      (void)luaL_error (L, "expected a string from the function that "
+                           "snapshot() returned, got a %s",
+                        luaL_typename (L, -1));
+    }
+    if (lua_rawlen (L, -1) > 0) {
+      return lua_tolstring (L, -1, size);
+    }
+    lua_pop (L, 1);
+    self->instructions = 0; /* the limit applies to each call */
+  }
+  lua_pushnil (L);
+  return NULL;
+}
+
 static void set_number (lua_State *L, const char *name, uint64_t value) {
 #if LUA_VERSION_NUM >= 503
   lua_pushinteger (L, (lua_Integer)value);

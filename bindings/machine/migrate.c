@@ -56,20 +56,10 @@ static void check_memory (lua_State *L, struct machine_job *job, int status) {
 /* Calls the function on top of the stack until it returns nil, and appends each
 ** string that it returns. */
 static void export_pieces (lua_State *L, struct machine_job *job) {
-  for (;;) {
-    size_t size = 0;
-    const char *piece;
-    lua_pushvalue (L, -1);
-    lua_call (L, 0, 1);
-    if (!lua_isnil (L, -1) && lua_type (L, -1) != LUA_TSTRING) {
-      (void)luaL_error (L, "expected a string from the function that "
-                           "snapshot() returned, got a %s",
-                        luaL_typename (L, -1));
-    }
-    piece = lua_tolstring (L, -1, &size);
-    if (size == 0) {
-      return;
-    }
+  int at = lua_gettop (L);
+  const char *piece;
+  size_t size;
+  while ((piece = machine_push_piece (L, job->self, at, &size)) != NULL) {
     check_memory (L, job,
                   raft_buffer_append (&upgrade_of (job)->image, piece, size));
     lua_pop (L, 1);

@@ -222,6 +222,11 @@ void machine_perform_entries (struct lua_machine *self,
 /* Pushes a method and the instance. Returns false, and pushes nothing, if there
 ** is no such method. */
 bool machine_push_method (lua_State *L, const char *name);
+/* Calls the function at the absolute stack index 'at', which snapshot()
+** returned, and pushes its next piece that is not empty. Returns that piece, or
+** NULL at the end of the snapshot. */
+const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
+                                size_t *size);
 /* Appends the value on top of the stack to the bytes of the request. */
 void machine_encode_top (lua_State *L, struct machine_job *job);
 

@@ -141,6 +141,31 @@ describe("machine: a snapshot", function()
     end
   end)
 
+  for name, pieces in pairs {
+    ["has empty pieces"] = [[coroutine.wrap(function()
+      for _, piece in ipairs { "", "a", "", "", "b", "" } do
+        coroutine.yield(piece)
+      end
+    end)]],
+    ["ends with empty strings instead of nil"] = [[function()
+      at = at + 1
+      return ("ab"):sub(at, at)
+    end]],
+  } do
+    it("that " .. name .. " is saved and upgraded whole", function()
+      local machine = opened(list_machine([[
+        function List:restore(read)
+          for piece in read do self.list[#self.list + 1] = piece end
+        end
+        function List:snapshot() local at = 0 return ]] .. pieces .. " end"))
+      assert.equal("pab", table.concat(pulled(machine)))
+      assert(machine:prepare { code = machine:code(), number = 2, index = 5 })
+      machine:switch()
+      assert.equal("ab", table.concat(state(machine)))
+      machine:close()
+    end)
+  end
+
   it("whose pieces are not strings fails without harm", function()
     local machine = opened(list_machine [[
       function List:restore() end

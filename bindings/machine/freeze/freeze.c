@@ -31,6 +31,7 @@ struct machine_frozen {
   bool in_parts;
   struct machine_copy copy;     /* copy of the value that snapshot() returned */
   struct copy_encoder *encoder; /* NULL: snapshot() returned a function */
+  bool is_at_end;               /* that function has no more pieces */
   struct raft_buffer ready;     /* encoded bytes that wait to be pulled */
   size_t ready_at;
   uint64_t hash;
@@ -141,18 +142,11 @@ static void body_second_round_trip (lua_State *L, struct machine_job *job) {
 ** string. */
 static void body_piece (lua_State *L, struct machine_job *job) {
   size_t size;
-  const char *piece;
-  lua_pushvalue (L, MACHINE_SLOT_IMAGE);
-  lua_call (L, 0, 1);
-  if (lua_isnil (L, -1)) {
-    return;
-  }
-  if (lua_type (L, -1) != LUA_TSTRING) {
-    (void)luaL_error (L, "expected a string from the function that snapshot() "
-                         "returned, got a %s", luaL_typename (L, -1));
-  }
-  piece = lua_tolstring (L, -1, &size);
-  if (raft_buffer_append (&job->request->bytes, piece, size) != RAFT_OK) {
+  const char *piece
+    = machine_push_piece (L, job->self, MACHINE_SLOT_IMAGE, &size);
+  job->self->frozen->is_at_end = piece == NULL;
+  if (piece != NULL
+      && raft_buffer_append (&job->request->bytes, piece, size) != RAFT_OK) {
     (void)lacks_memory (job->self);
   }
 }
@@ -190,13 +184,11 @@ static int freeze_here (struct machine_job *job) {
 ** until half of MACHINE_PIECE_MAX has been collected. */
 static int call_pieces (struct machine_job *job) {
   const struct raft_buffer *bytes = &job->request->bytes;
-  size_t before;
-  int status;
-  do {
-    before = bytes->size;
+  int status = RAFT_OK;
+  while (status == RAFT_OK && !job->self->frozen->is_at_end
+         && bytes->size < MACHINE_PIECE_MAX / 2) {
     status = machine_protected_call (job, body_piece);
-  } while (status == RAFT_OK && bytes->size > before
-           && bytes->size < MACHINE_PIECE_MAX / 2);
+  }
   return status;
 }
 
