@@ -177,6 +177,18 @@ describe("sandbox: no way out", function()
       { status, message })
   end)
 
+  it("names the same one of several refused fields every time", function()
+    for first = 1, 8 do
+      assert.matches("with __close", (select(2,
+        try "setmetatable({}, { __gc = 1, __mode = 1, __close = 1 })")))
+      assert.matches("with __gc", (select(2, try(([[
+        for i = 1, 8 do
+          self[i] = setmetatable({}, {})
+          getmetatable(self[i])[i == %d and "__gc" or "__mode"] = false
+        end]]):format(first)))))
+    end
+  end)
+
   it("removes a __mode that is added later, and reports it once", function()
     local machine = assert(workshop.open(workshop.around [[
       if command == 1 then

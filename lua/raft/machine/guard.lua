@@ -127,16 +127,16 @@ local function add_coroutines(made, host)
 end
 
 local REFUSED = {
-  __gc = "finalizers run when memory is collected",
-  __mode = "weak tables lose entries when memory is collected",
-  __close = "errors could be replaced while they travel",
+  { "__close", "errors could be replaced while they travel" },
+  { "__gc", "finalizers run when memory is collected" },
+  { "__mode", "weak tables lose entries when memory is collected" },
 }
 
 local function refusal(meta)
-  for name, why in next, REFUSED do
-    if rawget(meta, name) ~= nil then
-      return "a metatable with " .. name .. " is not in the sandbox: " .. why
-        .. ", which differs between members"
+  for i = 1, #REFUSED do
+    if rawget(meta, REFUSED[i][1]) ~= nil then
+      return "a metatable with " .. REFUSED[i][1] .. " is not in the sandbox: "
+        .. REFUSED[i][2] .. ", which differs between members"
     end
   end
 end
@@ -179,9 +179,9 @@ local function add_metatables(made, host)
     for meta in next, in_use do
       local why = refusal(meta)
       if why then
-        found = why
-        for name in next, REFUSED do
-          rawset(meta, name, nil)
+        found = found and found < why and found or why -- same in any order
+        for i = 1, #REFUSED do
+          rawset(meta, REFUSED[i][1], nil)
         end
       end
     end
