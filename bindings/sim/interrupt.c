@@ -54,7 +54,10 @@ int binding_sim_interrupt (lua_State *L) {
   has_others = lua_toboolean (L, 2) != 0;
   if (has_others) {
     (void)sigaction (SIGTERM, &action, &before_term);
-    (void)sigaction (SIGHUP, &action, &before_hup);
+    (void)sigaction (SIGHUP, NULL, &before_hup);
+    if (before_hup.sa_handler != SIG_IGN) { /* nohup ignores this signal */
+      (void)sigaction (SIGHUP, &action, NULL);
+    }
   }
   return 0;
 }

@@ -146,6 +146,15 @@ return raft.scenario(given)
     end
   end)
 
+  it("leaves SIGHUP ignored, as under nohup", function ()
+    assert.same({ 0, "false\n" }, { Cluster.sh("env --ignore-signal=HUP "
+      .. Cluster.COMMAND:match "%S+" .. [[ -e '
+      local core = require "raft.core"
+      core.sim_interrupt(true, true)
+      os.execute "kill -HUP $PPID"
+      print(core.sim_interrupted())']]) })
+  end)
+
   -- This script sends SIGHUP to luaraft while luaraft reads the script's
   -- output.
   local ASKED = [[

@@ -53,9 +53,9 @@ local function line_of(self, arguments, through)
   local environment = ("unset LUA_PATH LUA_CPATH; export TMPDIR=%s/tmp"
     .. " RAFT_BUILD=%s/%s"):format(self.dir, root, os.getenv("RAFT_BUILD")
       or "build/gcc")
-  return ("mkdir -p %s/tmp && cd %s && %s; exec %s %s"
-    .. " %s/scripts/luaraft chaos %s"):format(self.dir, self.dir, environment,
-    through or "", LUA, root, arguments)
+  return ("mkdir -p %s/tmp && cd %s && %s; exec env --default-signal=HUP"
+    .. " %s %s %s/scripts/luaraft chaos %s"):format(self.dir, self.dir,
+    environment, through or "", LUA, root, arguments)
 end
 
 --- Runs luaraft chaos and waits for it to exit.
