@@ -76,6 +76,18 @@ const char *real_server_moved (const struct real_server *server,
   return address;
 }
 
+static void close_unused (uv_handle_t *handle, void *argument) {
+  (void)argument;
+  uv_close (handle, NULL);
+}
+
+/* Closes a loop whose thread has never run. */
+static void discard_loop (struct real_server *server) {
+  uv_walk (&server->loop, close_unused, NULL);
+  (void)uv_run (&server->loop, UV_RUN_DEFAULT);
+  (void)uv_loop_close (&server->loop);
+}
+
 int real_server_start (struct real_server **made,
                        const struct real_server_options *options) {
   struct real_server *server = calloc (1, sizeof *server);
@@ -91,6 +103,9 @@ int real_server_start (struct real_server **made,
     status = real_engine_init (server);
     if (status == RAFT_OK) {
       status = real_thread_start (&server->thread, real_engine_run, server);
+      if (status != RAFT_OK) {
+        discard_loop (server);
+      }
     }
     if (status != RAFT_OK) {
       real_mailbox_free (&server->mailbox);

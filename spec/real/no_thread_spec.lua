@@ -1,0 +1,36 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests a node whose thread cannot be started.
+
+local Cluster = require "spec.real.cluster"
+
+-- libuv sizes a thread's stack by the process's limit. No computer can map a
+-- stack of the size that this program sets for itself.
+local PROGRAM = [[
+local raft = require "raft"
+local function descriptors_after_failure()
+  assert(not raft.node { dir = "%s", machine = "raft.kv" })
+  local count = 0
+  for number = 0, 255 do
+    local file = io.open("/proc/self/fdinfo/" .. number)
+    count = count + (file and file:close() and 1 or 0)
+  end
+  return count
+end
+os.execute("env -u LD_PRELOAD prlimit --pid $PPID --stack=1152921504606846976:")
+local before = descriptors_after_failure()
+print(descriptors_after_failure() - before)
+]]
+
+describe("a node whose thread cannot start", function ()
+  local has_no_limit = select(2, Cluster.sh "ulimit -H -s") == "unlimited\n"
+  local case = has_no_limit and it or pending
+
+  case("leaves no descriptor open", function ()
+    local cluster = Cluster.new { count = 1 }
+    local code, out = Cluster.sh(("%s -e '%s'"):format(
+      Cluster.COMMAND:match "%S+", PROGRAM:format(cluster:dir_of(1))))
+    cluster:close()
+    assert.same({ 0, "0\n" }, { code, out })
+  end)
+end)
