@@ -142,6 +142,9 @@ static void pull_piece (struct cluster_member *member,
   member->pull_fails_in -= member->pull_fails_in > 0;
   (void)raft_buffer_append (&request->bytes,
                             member->image.data + member->image_at, size);
+  request->hash = member->image_hash;
+  request->state.evidence = member->image_hash != 0 ? MACHINE_EVIDENCE_WEAK
+                                                    : MACHINE_EVIDENCE_NONE;
   member->image_at += size;
 }
 

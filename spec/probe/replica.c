@@ -396,6 +396,11 @@ static int cluster_l_skew (lua_State *L) {
   return 0;
 }
 
+static int cluster_l_set_image_hash (lua_State *L) {
+  member_at (L, 2)->image_hash = (uint64_t)luaL_checknumber (L, 3);
+  return 0;
+}
+
 static int cluster_l_set_vm (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   (void)snprintf (member->vm, sizeof member->vm, "%s",
@@ -550,6 +555,7 @@ static const luaL_Reg cluster_methods[] = {
   { "fail_pull", cluster_l_fail_pull },
   { "snapshot", cluster_l_snapshot },
   { "skew", cluster_l_skew },
+  { "set_image_hash", cluster_l_set_image_hash },
   { "set_vm", cluster_l_set_vm },
   { "set_version", cluster_l_set_version },
   { "fail_machine", cluster_l_fail_machine },

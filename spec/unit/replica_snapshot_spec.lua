@@ -46,6 +46,31 @@ describe("replica: a snapshot", function ()
     assert.equal(1, made:status(1).snapshots_taken)
   end)
 
+  it("is compared again if the others lack the newest hash", function ()
+    local made = desk.new({ members = 3, limits = SMALL }, 2)
+    local leader = desk.leader(made, 3)
+    local odd = leader % 3 + 1
+    local function set_hashes(own, others)
+      for id = 1, 3 do
+        made:set_image_hash(id, id == odd and own or others)
+      end
+    end
+    local function differing_after(time)
+      made:run(time)
+      return desk.client(made, leader):ask("status", {}).result
+        .state_differs_from
+    end
+    set_hashes(2, 1)
+    fill(made, leader, 20)
+    assert.same({ odd }, differing_after(2e6))
+    set_hashes(1, 0) -- the others miss the comparison after the restart
+    made:crash(odd)
+    made:start(odd)
+    assert.same({ odd }, differing_after(3e6))
+    set_hashes(1, 1)
+    assert.is_nil(differing_after(10e6))
+  end)
+
   it("leaves two complete files and no partial file", function ()
     local made = new()
     fill(made, 1, 90)
