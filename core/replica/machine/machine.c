@@ -205,6 +205,10 @@ void replica_machine_set_limits (struct replica *replica,
 #define X(name) all.name = limits.name;
   WIRE_SESSION_LIMITS (X)
 #undef X
+  if (replica_version_keeps_results (replica)
+      && all.entry_bytes < MACHINE_RESULT_MAX) {
+    all.entry_bytes = MACHINE_RESULT_MAX;
+  }
   replica->machine->sessions.bounds = replica_session_bounds (&all);
 }
 

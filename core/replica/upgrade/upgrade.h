@@ -62,6 +62,9 @@ raft_index replica_versions_since (const struct replica *replica);
 /* Returns the versions as encoded for a snapshot, without a new reference. The
 ** slice is empty if there is no version. */
 struct raft_slice replica_versions_stored (const struct replica *replica);
+/* Returns whether sessions keep results of every size. Before semantics 2, the
+** limit was entry_bytes, which can differ between members. */
+bool replica_version_keeps_results (const struct replica *replica);
 /* Takes over the encoded versions of a snapshot, which replica_code_load has
 ** accepted. */
 void replica_versions_adopt (struct replica *replica,

@@ -55,6 +55,10 @@ struct wire_session_limits replica_version_limits (
   return own;
 }
 
+bool replica_version_keeps_results (const struct replica *replica) {
+  return replica->upgrade->versions.current.code.semantics >= 2;
+}
+
 /* Warns if a session limit set in this member's options is overridden by the
 ** limit stored with the version in force. */
 static void warn_of_limits (struct replica *replica) {

@@ -134,6 +134,17 @@ describe("the directory of a member", function ()
     assert.equal(3, cluster:status(1).sessions)
   end)
 
+  it("keeps results above the member's entry_bytes", function ()
+    local given = { limits = { entry_bytes = "4KiB" },
+      machine = workshop.write(workshop.around "return ('x'):rep(5000)",
+        dir .. ".lua") }
+    start(given)
+    ledger.await(cluster, 1)
+    local request = { "a", assert(ask("open_session", {})), 1, 1 }
+    assert.equal(5000, #assert(ask("propose", request)))
+    assert.equal(5000, #assert(ask("propose", request)))
+  end)
+
   it("gets no entry for an invalid upgrade", function ()
     start { machine = ledger.write(cluster, 1) }
     propose "a"
