@@ -149,13 +149,12 @@ local function add_changes(list, path)
   end
 end
 
--- Expands a list of directories and files into C files. Subdirectories are not
--- searched.
+-- Expands a list of directories and files into C files, including those of
+-- subdirectories.
 local function files_of(places)
   local files = {}
   for _, place in ipairs(places) do
-    local pipe = place:find "%.c$" and shell.open("ls -- %s", place)
-      or shell.open("ls -- %s/*.c", place)
+    local pipe = shell.open("find %s -name '*.c' | LC_ALL=C sort", place)
     for path in pipe:lines() do
       files[#files + 1] = path
     end

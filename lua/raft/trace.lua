@@ -24,6 +24,7 @@
 -- logs of the members at that time, see trace.logs. 'dropped' says how many
 -- older records were not kept.
 
+local refusal = require "raft.support.refusal"
 local trace_fault = require "raft.trace.fault"
 
 ---@class Run see the top of this file
@@ -45,14 +46,11 @@ local trace = {}
 
 -- ---- operations -----------------------------------------------------------
 
--- Errors after which a proposal may still be applied.
-local DOUBTFUL = { unknown = true, timeout = true, cancelled = true }
-
 local function outcome_of(operation)
   local code = operation.code
   if code == "ok" or code == "result_lost" then
     return "ok"
-  elseif operation.kind == "write" and (not code or DOUBTFUL[code]) then
+  elseif operation.kind == "write" and not refusal.is_certain(code) then
     return "unknown"
   end
   return code and "fail" or "unknown"

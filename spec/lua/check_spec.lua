@@ -279,3 +279,12 @@ The longest order that explains what was seen:
     assert.matches("2 +lock 2 %-> true +|=", check_report.text(h:check()))
   end)
 end)
+
+describe("the counter model", function()
+  it("shows negative and large states exactly", function()
+    local counter = require("raft.check.models").counter
+    for _, value in ipairs { 0, 200, -5, -256, 2 ^ 53 - 1, 1 - 2 ^ 53 } do
+      assert.equal(value, counter.shown(counter.initial(value)))
+    end
+  end)
+end)

@@ -19,6 +19,10 @@ describe("json", function()
     assert.equal("true", json.encode(true))
   end)
 
+  it("keeps every key of a table with a hole", function()
+    assert.equal('{"1":1,"3":3,"x":1}', json.encode { 1, nil, 3, x = 1 })
+  end)
+
   it("keeps whole numbers of 16 digits", function()
     assert.equal("9007199254740991", back "9007199254740991")
     assert.equal("-9007199254740991", back "-9007199254740991")

@@ -251,3 +251,17 @@ describe("trace: records of the simulator", function()
     assert.same({}, world:records(nil, #all + 1))
   end)
 end)
+
+describe("trace: a write that ends with an error", function()
+  it("has failed only if the error is a certain refusal", function()
+    local world = cluster()
+    for code, outcome in pairs { disk_full = "fail", result_lost = "ok",
+      timeout = "unknown", session_expired = "unknown",
+      no_memory = "unknown" } do
+      function world.operations()
+        return { { kind = "write", code = code } }
+      end
+      assert.equal(outcome, trace.of(world).operations[1].outcome, code)
+    end
+  end)
+end)

@@ -74,7 +74,7 @@ describe("§5.4.2 entries of earlier terms", function()
     function()
       local t = round_table.new {
         members = 5,
-        logs = { { 1, 2 }, { 1, 2 }, { 1 }, { 1 }, { 1, 3 } },
+        logs = { { 1, 2 }, { 1, 2 }, { 1, 2 }, { 1 }, { 1, 3 } },
         terms = { 3, 3, 3, 3, 3 },
       }
       for id = 2, 4 do t:cut(5, id) end
@@ -99,8 +99,16 @@ describe("§5.4.2 entries of earlier terms", function()
       t:drop()
       t:heal()
       t:wait(1000 * MS)
-      t:run(3000 * MS)
-      assert.is_truthy(t:leader())
+      assert.same({ 1, 2 }, t:terms(2))
+      assert.same({ 1, 2 }, t:terms(3))
+      for _ = 1, 2 do -- the first attempt may only teach member 5 of term 4
+        t:timeout(5)
+        t:settle()
+      end
+      assert.equal("leader", t:role(5))
+      for id = 2, 5 do
+        assert.same({ 1, 3, 5 }, t:terms(id))
+      end
     end)
 
   it("Figure 8 (e): with an entry of the own term the older one commits too",

@@ -65,11 +65,11 @@ describe("luaraft query --read #once", function ()
     local dir = cluster:dir_of(leader)
     assert.equal(0, (luaraft("propose --to %s '[\"set\",\"x\",7]'",
       table.concat(cluster.addresses, ","))))
-    local code, out, err = luaraft("members --dir %s --lease 300ms"
+    local code, out, err = luaraft("members --dir %s --lease 300500us"
       .. " --drift 1000", dir)
     assert.same({ 0, "" }, { code, err })
     assert.matches('^{"index":%d+}\n$', out)
-    assert.matches("leases of 300 ms", select(2, luaraft("members --dir %s",
+    assert.matches("leases of 300%.5 ms", select(2, luaraft("members --dir %s",
       dir)))
     cluster:wait("a lease", function ()
       return status(leader).has_lease

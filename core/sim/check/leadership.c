@@ -62,7 +62,7 @@ static void check_transfer (struct simulation *sim,
       > own->transfer_us + HEARTBEATS * engine.heartbeat_us) {
     sim_violate (sim, "transfer_ends",
                  "leader %llu of term %llu transfers leadership to member "
-                 "%llu for longer than an election timeout",
+                 "%llu for longer than the vote timeout",
                  (number)member->id, (number)status->term,
                  (number)status->transferee);
   }

@@ -203,12 +203,14 @@ local function shown_elements(bytes, ids)
   return list
 end
 
+-- Decodes a signed 64-bit number. The sign comes first, because a float would
+-- round the unsigned value of a negative number.
 local function shown_sum(bytes)
-  local value = 0
+  local value = bytes:byte(8) < 128 and 0 or -1
   for i = 8, 1, -1 do
     value = value * 256 + bytes:byte(i)
   end
-  return value < 2 ^ 63 and value or value - 2 ^ 64
+  return value
 end
 
 local function shown_value(bytes)

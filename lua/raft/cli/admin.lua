@@ -103,7 +103,7 @@ local function show(console, now)
   console.out(("configuration %s%s%s%s\n"):format(now.index,
     now.joint and ", joint" or "",
     now.committed and "" or ", not committed",
-    now.lease_us > 0 and (", leases of %d ms"):format(now.lease_us / 1000)
+    now.lease_us > 0 and (", leases of %.14g ms"):format(now.lease_us / 1000)
       or ""))
   for _, member in ipairs(now.members) do
     local words = { ("%-4d %-22s %-8s"):format(member.id, member.address,

@@ -293,7 +293,8 @@ function replay.test_growth(drive)
   end
   if least >= 1 then
     return drive:found("grows", ("the state grows with every command, by %d"
-      .. " bytes or more, also when it is only repeated"):format(least))
+      .. " bytes or more, also when it is only repeated")
+      :format(math.floor(least)))
   end
   return true
 end

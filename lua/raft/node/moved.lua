@@ -55,6 +55,27 @@ local function complete(moves, members)
   end
 end
 
+--- Replaces a file. A failure or crash leaves either the old or the new text.
+---@param path string
+---@param text string
+---@return true?
+---@return string? message
+---@return string? code
+local function replace(path, text)
+  local new = path .. ".new"
+  os.remove(new) -- an interrupted call may have left it
+  local is_stored, message, code = core.file_store(new, text, false)
+  if not is_stored then
+    return nil, message, code
+  end
+  local is_renamed, why = os.rename(new, path)
+  if not is_renamed then
+    os.remove(new)
+    return nil, ("%s: %s"):format(path, why), "io"
+  end
+  return true
+end
+
 --- raft.move: stores new member addresses in the directory of a stopped member.
 --- They replace the addresses of any earlier call that the cluster has not
 --- committed yet.
@@ -73,8 +94,7 @@ function moved.move(given)
   if problem then
     return nil, o.dir .. ": " .. problem, "invalid"
   end
-  os.remove(o.dir .. FILE)
-  return core.file_store(o.dir .. FILE, json.encode(o.addresses) .. "\n", false)
+  return replace(o.dir .. FILE, json.encode(o.addresses) .. "\n")
 end
 
 ---@param value any

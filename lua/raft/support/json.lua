@@ -55,6 +55,20 @@ local function number_json(value)
   return number.text(value)
 end
 
+--- Returns whether the keys of a table are 1 to 'count'. The length operator
+--- cannot tell, because it may skip holes.
+---@param value table
+---@param count integer the number of keys
+---@return boolean
+local function is_sequence(value, count)
+  for i = 1, count do
+    if value[i] == nil then
+      return false
+    end
+  end
+  return true
+end
+
 local encode
 
 local function table_json(value, depth)
@@ -62,7 +76,7 @@ local function table_json(value, depth)
   if depth > DEPTH then
     error(("a value deeper than %d cannot be written as JSON"):format(DEPTH), 0)
   end
-  if #keys == #value and not (#keys == 0 and getmetatable(value)) then
+  if is_sequence(value, #keys) and not (#keys == 0 and getmetatable(value)) then
     for i = 1, #value do
       parts[i] = encode(value[i], depth + 1)
     end

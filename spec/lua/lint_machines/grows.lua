@@ -11,6 +11,9 @@ end
 
 function Machine:apply(command)
   self.held[#self.held + 1] = command
+  if #self.held % 7 == 0 then -- the average growth is not a whole number
+    self.held[#self.held] = { command }
+  end
   return #self.held
 end
 
