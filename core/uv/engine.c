@@ -305,6 +305,7 @@ static void act_on_notices (struct real_server *server) {
 static void call_flush (struct real_server *server, void *argument) {
   (void)argument;
   replica_flush (server->replica);
+  real_server_expire_moved (server);
 }
 
 static void call_time (struct real_server *server, void *argument) {
@@ -321,10 +322,8 @@ static void on_time (uv_timer_t *timer) {
 static void set_timer (struct real_server *server) {
   raft_time deadline = replica_deadline (server->replica);
   raft_time now = real_server_now (server);
-  uint64_t wait = deadline <= now
-                    ? 0
-                    : (deadline - now + RAFT_MILLISECOND - 1)
-                        / RAFT_MILLISECOND;
+  raft_time left = deadline <= now ? 0 : deadline - now;
+  uint64_t wait = (left + RAFT_MILLISECOND - 1) / RAFT_MILLISECOND;
   if (deadline >= RAFT_TIME_MAX) {
     (void)uv_timer_stop (&server->time);
   } else {

@@ -88,6 +88,34 @@ static void discard_loop (struct real_server *server) {
   (void)uv_loop_close (&server->loop);
 }
 
+void real_server_expire_moved (struct real_server *server) {
+  struct real_server_options *options = &server->options;
+  const struct raft *raft = replica_raft (server->replica);
+  struct raft_status status;
+  raft_term term;
+  uint32_t kept = 0;
+  if (options->moved_count == 0 || raft == NULL) {
+    return;
+  }
+  /* An uncommitted configuration may be truncated. Until an entry of the
+  ** current term is committed, outdated configurations may still arrive. */
+  raft_get_status (raft, &status);
+  if (status.commit < status.configuration_index
+      || status.leader == RAFT_ID_NONE
+      || raft_term_of (raft, status.commit, &term) != RAFT_OK
+      || term != status.term) {
+    return;
+  }
+  for (uint32_t i = 0; i < options->moved_count; i++) {
+    struct real_moved moved = options->moved[i];
+    const char *stored = replica_address_of (server->replica, moved.member);
+    if (stored == NULL || strcmp (stored, moved.address) != 0) {
+      options->moved[kept++] = moved;
+    }
+  }
+  options->moved_count = kept;
+}
+
 int real_server_start (struct real_server **made,
                        const struct real_server_options *options) {
   struct real_server *server = calloc (1, sizeof *server);

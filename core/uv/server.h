@@ -64,6 +64,10 @@ RAFT_HIDDEN_BEGIN
 const char *real_server_moved (const struct real_server *server,
                                raft_id member, const char *address);
 
+/* Removes the addresses from options.moved that the cluster has committed, so
+** that later changes of these addresses take effect. */
+void real_server_expire_moved (struct real_server *server);
+
 /* Starts the member's thread, which recovers the log and then listens.
 ** Errors: RAFT_ENOMEM. */
 int real_server_start (struct real_server **server,

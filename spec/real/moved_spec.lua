@@ -87,6 +87,31 @@ describe("a cluster that moves to other addresses #once", function ()
     end
   end)
 
+  it("follows a later change of an address without a restart", function ()
+    local cluster = Cluster.new { steady = true,
+      member = { machine = "raft.kv" } }
+    local host = Cluster.host()
+    finally(function () cluster:close() end)
+    for id = 1, 2 do
+      assert(raft.move { dir = cluster:dir_of(id),
+        addresses = { [3] = host .. ":7103" } })
+      cluster:start(id)
+    end
+    cluster:wait("both members to have committed the address", function ()
+      return Cluster.sh(("ls %s/*/moved.json"):format(cluster.dir)) ~= 0
+    end)
+    cluster:wait("the address of member 3 to be changed back", function ()
+      return raft.admin(cluster:dir_of((cluster:leader()))):set {
+        voters = ("1,2,3=%s"):format(cluster.addresses[3]) }
+    end)
+    -- Member 3 cannot connect to the others, so they must connect to it.
+    cluster:start(3, nil, { addresses = { host .. ":7101", host .. ":7102" } })
+    cluster:wait("member 3 to hear from a leader", function ()
+      local status = cluster:status(3)
+      return status and status.leader ~= 0
+    end)
+  end)
+
   it("also connects with serve --addresses #full", function ()
     local dir = Cluster.folder()
     finally(function () Cluster.sh("rm -r " .. dir) end)
