@@ -202,7 +202,7 @@ describe("nemesis: composition", function ()
     end
   end)
 
-  it("everything: every fault, and the same for the same seed", function ()
+  it("everything: all faults, equal for equal seeds #once", function ()
     local everything = nemesis.everything { every = "100ms",
                                             lasts = "50ms" }
     local log = attack(everything, { leader = 1, lasts = "60s" })
