@@ -46,8 +46,13 @@ describe("a busy machine", function ()
       local mebibytes = helper.full and 500 or 100
       local growing_us = timed(client, { "grow", mebibytes })
       assert.is_true(select(2, client:query { "memory" }) >= mebibytes)
-      return math.max(growing_us,
-        timed(client, { "collect", helper.full and 10 or 3 }))
+      -- The command must take much longer than a stall of the computer.
+      local times, took_us = helper.full and 10 or 3
+      repeat
+        took_us = math.max(growing_us, timed(client, { "collect", times }))
+        times = times * 2
+      until took_us > 1e6
+      return took_us
     end)
   end)
 

@@ -22,7 +22,9 @@ describe("progress on a terminal #once", function()
     file:write [[
 return require "raft".scenario { members = 1, run = function(cluster)
   cluster:await_leader()
-  cluster:sleep "700ms"
+  for _ = 1, 3 do -- one stall could use up a single long sleep
+    cluster:sleep "250ms"
+  end
 end }
 ]]
     file:close()

@@ -186,8 +186,9 @@ end }
 
   it("saves the location and time of a failure", function ()
     local path = runs:scenario("wrong", [[
-local workload = { model = "register" }
-function workload:client(cluster)
+local workload = { model = "register", client = function() end }
+-- Unlike a client, setup is not stopped when the duration is over.
+function workload:setup(cluster)
   local history, leader = cluster:history(), cluster:await_leader()
   local old = cluster:client(leader, { only = true })
   local function write(value)
@@ -202,7 +203,7 @@ function workload:client(cluster)
   history:ok(op, old:query({ "get", "x" }, { read = "stale" }),
     cluster:now())
 end
-return raft.scenario { nodes = 3, duration = "2s", concurrency = 1,
+return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
   workload = workload,
 }
 ]])

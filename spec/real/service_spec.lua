@@ -25,6 +25,19 @@ describe("luaraft chaos on other services #once", function ()
     runs:close()
   end)
 
+  -- Repeats a workload with longer durations until it makes more than 'count'
+  -- operations. A run that finds a violation is never repeated.
+  local function run_operations(path, count)
+    local code, said
+    for _, duration in ipairs { "1s", "4s", "16s" } do
+      code, said = runs:run(path .. " --time " .. duration)
+      if code == 1 or tonumber(said:match "(%d+) operations" or 0) > count then
+        return code, said
+      end
+    end
+    error("too few operations: " .. said)
+  end
+
   local it_on_redis = has "redis-server" and it or function () end
   local it_on_etcd = has "etcd" and it or function () end
 
@@ -52,13 +65,11 @@ describe("luaraft chaos on other services #once", function ()
 
   it_on_redis("finds nothing in Redis where nothing goes wrong", function ()
     local path = runs:scenario("calm", [[
-return raft.scenario { nodes = 3, driver = "redis", duration = "1s",
-  concurrency = 3,
+return raft.scenario { nodes = 3, driver = "redis", concurrency = 3,
   workload = raft.workload.register { keys = 2, pause = "5ms" } }
 ]])
-    local code, said = runs:run(path)
+    local code, said = run_operations(path, 50)
     assert.equal(0, code, said)
-    assert.is_true(tonumber(said:match "(%d+) operations") > 50, said)
   end)
 
   it_on_etcd("#full finds nothing in etcd while members die, stand still and"
@@ -120,7 +131,7 @@ end }
     local source = page:match "```\n(local lines.-)```"
     source = source:gsub('"my%-server"', ('%q, %q'):format(LUA,
       runs.dir .. "/server.lua"))
-    source = source:gsub("…", [[ duration = "1s", concurrency = 2,
+    source = source:gsub("…", [[ concurrency = 2,
       workload = raft.workload.register { keys = 2, pause = "5ms" },
       nemesis = raft.nemesis.pause { every = "300ms", lasts = "100ms" } ]])
     runs:write("server", [[
@@ -150,9 +161,8 @@ while true do
   end
 end
 ]])
-    local code, said = runs:run(runs:scenario("lines", source))
+    local code, said = run_operations(runs:scenario("lines", source), 50)
     assert.equal(0, code, said)
-    assert.is_true(tonumber(said:match "(%d+) operations") > 50, said)
   end)
 
   -- This server listens only after a delay, and serves writes and reads only
@@ -234,7 +244,7 @@ end }
   function ()
     local seconds, running = new_sleep()
     local path = runs:scenario("words", ([[
-return raft.scenario { nodes = 2, duration = "1s", concurrency = 2,
+return raft.scenario { nodes = 2, concurrency = 2,
   driver = require "raft.chaos.driver.command" {
     start = "cd {dir} && sleep %d; true",
     get = "test {id} = 1 || exit 75; cd {dir} && cat $(basename {key})"
@@ -246,19 +256,18 @@ return raft.scenario { nodes = 2, duration = "1s", concurrency = 2,
   workload = raft.workload.register { keys = 2, pause = "5ms" },
 }
 ]]):format(seconds))
-    local code, said = runs:run(path)
+    local code, said = run_operations(path, 10)
     assert.equal(0, code, said)
     assert.is_false(running())
-    assert.is_true(tonumber(said:match "(%d+) operations") > 10, said)
     local lossy = runs:scenario("lossy", [[
-return raft.scenario { nodes = 1, duration = "1s", concurrency = 1,
+return raft.scenario { nodes = 1, concurrency = 1,
   driver = require "raft.chaos.driver.command" {
     start = "sleep 1000", get = "echo 1", set = "true",
   },
   workload = raft.workload.register { keys = 1, pause = "5ms" },
 }
 ]])
-    code, said = runs:run(lossy)
+    code, said = run_operations(lossy, 10)
     assert.equal(1, code, said)
     assert.truthy(said:find("not linearizable", 1, true), said)
   end)

@@ -81,13 +81,13 @@ describe("real: states of members", function()
     return leader, status
   end
 
-  before_each(function()
-    cluster = Cluster.new { member = { machine = MACHINE,
+  local function start(steady)
+    cluster = Cluster.new { steady = steady, member = { machine = MACHINE,
       limits = { snapshot_bytes = "8KiB" } } }
     cluster:start_all()
     client = cluster:client { timeout = "60s" }
     await_agreement()
-  end)
+  end
 
   after_each(function()
     client:close()
@@ -95,6 +95,7 @@ describe("real: states of members", function()
   end)
 
   it("stop the minority, until its state is replaced", function()
+    start()
     local wrong, status = spoil_leader()
     -- Each large command triggers one state comparison. Repeat it only rarely,
     -- in case a busy member skipped the comparison: after more commands, the
@@ -142,7 +143,9 @@ describe("real: states of members", function()
   end)
 
   it("keep serving with three different results, and are repaired", function()
-    for _, id in ipairs { 2, 3, 3 } do
+    start(true) -- another leader would repair the members with its own state
+    cluster:ready() -- no comparison may fall between the drifts
+    for _, id in ipairs { 1, 3, 3 } do
       ask(id, "drift")
     end
     local leader, status
@@ -165,11 +168,12 @@ describe("real: states of members", function()
     await_agreement()
     assert.is_false(select(2, cluster:leader()).diverged)
     for id = 1, 3 do
-      assert.equal(leader - 1, ask(id, "value"))
+      assert.equal(1, ask(id, "value"))
     end
   end)
 
   it("are only reported without a majority, or without proof", function()
+    start()
     local leader = cluster:leader()
     local second, third = leader % 3 + 1, (leader + 1) % 3 + 1
     cluster:kill(third)

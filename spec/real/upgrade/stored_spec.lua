@@ -130,7 +130,7 @@ describe("the directory of a member", function ()
     await_snapshot(3)
     assert.equal(3, cluster:status(1).sessions)
     start { machine = path, limits = { sessions = 1 } }
-    cluster:leader()
+    cluster:ready()
     assert.equal(3, cluster:status(1).sessions)
   end)
 
