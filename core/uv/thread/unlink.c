@@ -113,7 +113,7 @@ int real_unlink (struct real_unlinker *unlinker, int directory,
                  const char *name) {
   int file = may_free_later (unlinker->waiting, directory, name)
                  && ensure_thread (unlinker, directory)
-               ? openat (directory, name, O_RDWR | O_CLOEXEC) : -1;
+               ? openat (directory, name, O_RDWR | O_CLOEXEC | O_NONBLOCK) : -1;
   int result = unlinkat (directory, name, 0);
   int number = errno;
   if (file >= 0) {

@@ -230,7 +230,7 @@ function calls.resume(client, task, ...)
 end
 
 -- Empties a queue of the client and calls fn(client, item) for each item in it.
--- If fn raises, the remaining items stay for the next iteration.
+-- An error in fn propagates; the next dispatch handles the remaining items.
 local function drain(client, queue_name, fn)
   local queue = client[queue_name]
   if #queue == 0 then
