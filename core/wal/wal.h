@@ -34,8 +34,8 @@ struct wal_identity {
   raft_id member;
 };
 
-/* Identifies a durable batch by its number and by the random start number of
-** the process that wrote it. A log can lack such a batch only if its directory
+/* Identifies a durable batch by its number and by a random id that the writing
+** process drew at startup. A log can lack such a batch only if its directory
 ** was replaced by an older copy. */
 struct wal_position {
   uint64_t start; /* 0: no position */

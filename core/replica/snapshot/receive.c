@@ -2,9 +2,9 @@
 **
 ** receive.c - receives a leader's snapshot, block by block, into a file.
 **
-**   idle ─► open ─► … ─► whole ─► (the engine decides) ─► install.c
+**   idle ─► open ──────► whole ─► (the engine decides) ─► install.c
 **            ▲  │                        └─► cancelling ─► idle
-**            └──┘ a block, in its order
+**            └──┘ each block except the last
 **
 ** Rule: only blocks from the leader of the current term are accepted, in order
 **       and once. Other blocks are dropped, or answered with the number of the
