@@ -4,10 +4,11 @@
 -- fail after each write, sync, rename, creation and removal. Everything that
 -- was acknowledged must survive the restart.
 --
--- For each such point, the scenario runs again from its seed up to that point.
--- Then one member or all lose power, and their disks keep none or all of the
--- unsynced data. Segments are small, so that the log starts new ones during the
--- scenario. The members begin in stored format 1 and agree on format 2.
+-- For each of these disk changes, the scenario runs again with the same seed
+-- and stops after that change. Then one member or all lose power, and their
+-- disks keep none or all of the unsynced data. Log segments are small, so that
+-- several are created. During the scenario, the members also switch from disk
+-- format 1 to format 2.
 
 local sim = require "raft.sim"
 

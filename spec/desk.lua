@@ -3,15 +3,16 @@
 -- desk.lua - a test harness ("desk") that runs members of core/replica in the
 -- spec's process, under the spec's control.
 --
--- It wraps the desk of raft.probe (spec/probe/replica.c), and converts requests
--- and answers from and to Lua values.
+-- This module wraps probe.desk (spec/probe/replica.c). It encodes requests from
+-- Lua values, and decodes the answers.
 
 local core = require "raft.core"
 local probe = require "raft.probe"
 
 local desk = {}
 
-desk.FORMAT_2 = 31 -- the feature bits of a build with stored format 2
+-- The feature bits of a build that supports disk format 2.
+desk.FORMAT_2 = 31
 
 local function encode(value)
   return select(2, assert(core.encode(value)))
@@ -56,8 +57,8 @@ for name, row in pairs(core.errors) do
   CODES[row.number] = name
 end
 
--- Decodes an answer into { id, result } or { id, code, message, detail }. For a
--- notification, the result contains the method.
+-- Decodes an answer into { id, result } or { id, code, message, detail }. A
+-- notification is decoded into { method }.
 local function read_answer(raw)
   if raw.hang_up then
     return { hang_up = true, connection = raw.connection, from = raw.from }
@@ -101,8 +102,8 @@ function Client:next_request()
   return self.request
 end
 
---- Sends the client's greeting, after which errors include details. 'more'
--- holds additional fields of the greeting.
+--- Sends the client's "hello" message, with the additional fields in 'more'. A
+-- member includes error details only for clients that have sent this message.
 function Client:greet(more)
   local greeting = { role = "client", protocol = 1 }
   for key, value in pairs(more or {}) do

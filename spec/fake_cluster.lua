@@ -46,7 +46,7 @@ for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
   end
 end
 
---- The mock treats every condition as already true.
+--- Returns immediately, without evaluating the condition.
 function Fake.wait_until()
 end
 

@@ -15,7 +15,8 @@ helper.full = os.getenv "RAFT_FULL" == "1"
 --- One seed for a whole run; scripts/spec prints it first.
 helper.seed = tonumber(os.getenv "SPEC_SEED" or "1")
 
---- The quorum index of an empty voter set, which is above any real log index.
+--- The index that counts as replicated on a majority when there are no voters.
+-- It is above any real log index.
 helper.NO_LIMIT = 2 ^ 53 - 1
 
 -- ---- random numbers ------------------------------------------------------
@@ -43,8 +44,9 @@ local function stream(seed)
   return draw
 end
 
--- A Random either generates choices and records them, or replays a record.
--- Shrinking may shorten the record, so a missing choice counts as 0.
+-- A Random object records the numbers ("choices") that it generates, or replays
+-- such a recording. Shrinking may shorten the recording, so choices past its
+-- end are 0.
 local Random = {}
 Random.__index = Random
 
@@ -152,8 +154,8 @@ local function fails(property, record)
   return problem, random.choices
 end
 
--- A record is simpler if it is shorter, or equally long and lexicographically
--- smaller.
+-- Compares two lists of recorded choices. The shorter list is simpler; lists of
+-- equal length are compared lexicographically.
 local function is_simpler(a, b)
   if #a ~= #b then
     return #a < #b
@@ -166,7 +168,8 @@ local function is_simpler(a, b)
   return false
 end
 
--- Calls try(candidate) with simpler records until it returns true.
+-- Calls try(candidate) with simplified copies of the recorded choices, until
+-- try returns true.
 local function each_simpler(record, try)
   local size = #record
   while size >= 1 do
@@ -205,7 +208,7 @@ local function shrink(property, record, problem)
     return false
   end
   while tries <= SHRINK_TRIES and each_simpler(record, try) do
-    -- each round starts from the simpler record
+    -- try() has replaced 'record' with a simpler failing input.
   end
   return record, problem
 end

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- members_desk.lua - helpers for membership changes on a desk (desk.lua): they
--- send admin requests and read the resulting configuration.
+-- members_desk.lua - helpers for membership changes in the test cluster of
+-- desk.lua. They send admin requests and read the resulting configuration.
 
 local desk = require "spec.desk"
 

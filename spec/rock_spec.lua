@@ -46,7 +46,8 @@ describe("the rock #once", function ()
       dir = Cluster.folder()
       write(dir .. "/cc", COMPILER)
       run("chmod +x %s/cc", dir)
-      -- A checkout with one module and one source, to be quick.
+      -- Keeps the spec quick: this checkout has only one module and one source
+      -- file.
       local source, module = "bindings/module.c", "lua/raft/init.lua"
       local rockspec = run "cat luaraft-scm-1.rockspec"
       local files = { source, module, "scripts/rock", "scripts/luaraft",

@@ -64,8 +64,8 @@ function wal_desk.fresh(options)
   return wal_desk.opened(disk, options), disk
 end
 
---- Writes entries first … last of one term and size under a ticket, and lets
---- the disk finish. Returns the status of persist.
+--- Writes the entries of 'range' with the given term, and runs the disk until
+-- it is idle. 'ticket' numbers the write. Returns the status of log:persist.
 -- @param range { first, last, size }
 function wal_desk.write(log, disk, ticket, term, range)
   local entries = {}

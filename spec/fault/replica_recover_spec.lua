@@ -113,7 +113,8 @@ local function die_at_each(has_base, how)
   refused[UNFINISHED] = nil
   for text, times in pairs(refused) do
     assert.matches("^expected a directory made by init, got ", text)
-    -- The "unfinished" marker was not durable yet.
+    -- These few kills came before the recovery had durably marked the new
+    -- directory as unfinished.
     assert.is_true(times <= 5, times)
   end
 end

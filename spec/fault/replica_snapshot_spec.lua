@@ -118,7 +118,8 @@ describe("a snapshot is taken while", function ()
     end)
   end
 
-  -- The failed sync may also have lost the directory entry of the next segment.
+  -- The member must stop, because the failed sync could have lost any new
+  -- directory entry, including that of a log segment.
   it("the directory sync fails: the member stops",
     function ()
       local ends = {}

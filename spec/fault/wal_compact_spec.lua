@@ -139,7 +139,8 @@ describe("wal: compact", function()
         assert.equal("corrupt", status)
         assert.truthy(text:find("the file is missing", 1, true))
       end
-      -- If the sync of a removal failed, the file reappears after a power loss.
+      -- A gap is accepted if a snapshot covers it. Such a gap arises when a
+      -- power loss undoes the removal of an older segment.
       log = desk.opened(disk, { covered = 30 })
       assert.equal(30, log:told().last)
       assert.is_true(log:told().base > 4)

@@ -31,7 +31,8 @@ describe("wal: a closed log", function ()
     -- The short run flips every seventh bit, which still touches each byte.
     local result = run("flip", "told", helper.full and 1 or 7)
     assert.is_true(result.refused > 10000)
-    -- Flips in the zeros after the last batch are harmless.
+    -- The log still opens if the flipped bit is in the unused space after the
+    -- last batch.
     assert.is_true(result.opened > 10000)
   end)
 

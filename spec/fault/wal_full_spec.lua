@@ -104,7 +104,8 @@ describe("wal: a full disk", function ()
         desk.write(log, disk, i, 2, { i, i, 1900 })
         i = i + 1
       end
-      desk.write(log, disk, i, 2, { i, i, 1900 }) -- a batch of its own
+      -- This entry gets its own batch.
+      desk.write(log, disk, i, 2, { i, i, 1900 })
       log:persist { ticket = i + 1, term = 7, vote = 3 }
       disk:drain()
       assert.equal(i + 1, log:events().voted)

@@ -20,7 +20,8 @@ local function new_disk()
   return disk
 end
 
--- Adds each piece when the writer is ready. @return the writer's final state
+-- Writes a snapshot file from the strings in 'pieces', stopping at the first
+-- error. Returns the writer's final state.
 local function write(disk, head, pieces)
   local writer = probe.snapshot_writer(disk, head)
   disk:drain()

@@ -136,8 +136,8 @@ static void try_body (struct wire_view body) {
   raft_buffer_free (&params);
 }
 
-/* A snapshot's list of machine versions must stay readable after a version is
-** added. */
+/* Decodes the input as a snapshot's list of machine versions. If that succeeds,
+** the list must also decode after one more version is appended. */
 static void try_versions (struct wire_view view) {
   struct wire_earlier_version added = { 1, 2, 3 };
   struct wire_machine_version version;

@@ -168,8 +168,8 @@ static uint64_t transmit (const uint8_t *data, size_t size, size_t step,
 static void perform (struct machine *machine, struct machine_request *request) {
   (void)machine;
   if (request->operation == MACHINE_QUERY || request->entry_count > 0) {
-    /* The member would catch a failed raft_assert and hide it from the
-    ** fuzzer. */
+    /* No input may reach the state machine. Use abort, because the member would
+    ** catch a failed raft_assert and hide it from the fuzzer. */
     abort ();
   }
   request->status = RAFT_OK;

@@ -45,7 +45,7 @@ struct opening {
   uint64_t durable;
 };
 
-/* ---- a log and its owner ----------------------------------------------- */
+/* ---- the log and its callbacks ----------------------------------------- */
 
 static raft_time clock_now (struct port_clock *clock) {
   (void)clock;
@@ -173,7 +173,7 @@ static void close_log (struct opening *opening, struct sim_disk *disk) {
   raft_assert (opening->is_closed);
 }
 
-/* ---- bytes that pass for a log ----------------------------------------- */
+/* ---- making the input look like a log ---------------------------------- */
 
 /* Corrects the checksums of those records that fit inside the batch. */
 static void seal_records (uint8_t *batch, size_t size, uint64_t salt) {
@@ -201,7 +201,8 @@ static void seal_records (uint8_t *batch, size_t size, uint64_t salt) {
                   raft_checksum (batch + WAL_BATCH_HEAD, heads, salt));
 }
 
-/* Seals each batch, adjusting its size to whole sectors inside the segment. */
+/* Gives each batch a valid header and checksums. The batch size is adjusted to
+** a whole number of sectors that fits in the segment. */
 static void seal_batches (uint8_t *segment, uint64_t *number, uint64_t salt) {
   size_t at = WAL_SECTOR;
   while (at < SEGMENT && segment[at] != 0) {

@@ -50,7 +50,8 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
   struct session_bounds bounds = { 1000, RAFT_MIB, RAFT_MIB, RAFT_SECOND };
   struct session_table table;
   struct raft_arena arena;
-  /* Larger results would be encoded as separate parts. */
+  /* Skip large inputs. They could hold a result of SNAPSHOT_SHARED bytes or
+  ** more, which the encoder would not copy into its output buffer. */
   if (size == 0 || size > SNAPSHOT_SHARED) {
     return 0;
   }

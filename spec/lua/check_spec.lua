@@ -182,7 +182,8 @@ describe("a counterexample", function ()
   it("has only the relevant operations of the shortest failing prefix",
       function ()
     local found = stale().counterexample
-    -- Two operations suffice to show that the value 7 had been overwritten.
+    -- The stale read of 7 needs at most two other operations to show that 7 had
+    -- been overwritten.
     assert.is_true(#found.operations <= 3)
     assert.equal(41, found.blocked.number)
     assert.equal(41 - #found.operations, found.others)

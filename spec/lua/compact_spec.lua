@@ -89,7 +89,7 @@ describe("a compact map", function()
       for n = 1, 600 do map[2 * n] = nil map[2 * n - 1] = text end]]
     assert.is_false(is_forked)
     assert.is_true("v" .. expected == bytes)
-    -- This snapshot is never finished.
+    -- Start a snapshot and leave it unfinished. Restoring must still work.
     assert(machine:snapshot(true) and machine:pull())
     assert(machine:restore { bytes })
     assert.is_true(expected == machine:view "state")

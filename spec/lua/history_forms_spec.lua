@@ -214,7 +214,8 @@ describe("values", function ()
         '["nuts" "SEEN"]' } }
     assert.equal("linearizable", (verdict_of(text:gsub("SEEN", "many"))))
     assert.equal("not", (verdict_of(text:gsub("SEEN", "few"))))
-    -- In a history without keys, a cas with three elements is invalid.
+    -- A cas of three elements means [key old new], so it is invalid if the
+    -- other operations have no keys.
     local ok, message = pcall(verdict_of, edn_of { { "write", "1" },
       { "cas", "[1 2 3]" } })
     assert.is_false(ok)

@@ -106,7 +106,7 @@ describe("raft.kv", function()
     assert.same({ "b" }, query("keys", "aa"))
     assert.same({ "aa", "b" }, query("keys", "a"))
     apply("delete", 10)
-    -- Also works when the start key no longer exists.
+    -- Listing the keys after 10 works although 10 was deleted.
     assert.same({ "a" }, query("keys", 10, 1))
   end)
 

@@ -23,8 +23,9 @@ local function command(...)
   return command_line.run { "lint", ... }
 end
 
--- Each row has a machine's name and the kind, text and position of the expected
--- finding. With 'plain', the machine runs without the sandbox.
+-- Each row has a machine's name and the expected finding: its kind, its text
+-- and optionally the index at which lint reports it. With 'plain', the machine
+-- runs without the sandbox.
 local BAD = {
   { "order", "diverges", "another member answers differently", plain = true },
   { "memory", "diverges", "answer alike, but their states differ", 1,

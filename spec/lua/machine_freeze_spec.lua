@@ -165,7 +165,7 @@ describe("the hash of a snapshot", function()
       apply(machine, { STATE })
       local taken = take(machine)
       assert.equal(case[1], taken.evidence)
-      if case[1] ~= "none" then -- members of all builds compare this number
+      if case[1] ~= "none" then -- the hash must be equal in all builds
         assert.equal("034beca35550ca42", taken.hash)
       end
       apply(machine, { 1 })

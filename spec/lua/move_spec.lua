@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests the file that raft.move writes, and the task that commits its content.
+-- Tests the file of new addresses that raft.move writes, and the background
+-- task that commits those addresses as a membership change.
 
 local core = require "raft.core"
 local moved = require "raft.node.moved"
@@ -15,8 +16,9 @@ describe("raft.move", function()
     return raft.move { dir = dir, addresses = { address } }
   end
 
-  -- Takes one step of the task on member 1, which has this address in the log.
-  -- Returns the membership change that the task ordered, if any.
+  -- Runs the address-change task once on a mock of member 1, whose
+  -- configuration lists it at 'address'. Returns the membership change that the
+  -- task requested, if any.
   local function step(address, commit, leader)
     local handle, change = {}, nil
     function handle.phase() return "open" end

@@ -2,7 +2,7 @@
 
 local number = require "raft.support.number"
 
--- A program that uses luaraft under a locale with a decimal comma.
+-- Tests luaraft in a program whose locale uses a decimal comma.
 local PROGRAM = [[
 assert(os.setlocale "de_DE", "no such locale")
 local json = require "raft.support.json"

@@ -50,8 +50,8 @@ describe("raft.recover: inspection", function ()
       end)
   end)
 
-  -- A survivor with a damaged snapshot may complete a majority, in which case
-  -- the members only need to be restarted.
+  -- A survivor with a damaged snapshot still counts towards a majority. If a
+  -- majority survives, the members need only a restart and no recovery.
   it("counts a survivor without state, but recovers from another", function ()
     local lost = told(1, 4, 90)
     lost.damage = "snapshot-0000000000000064: the block at offset 512 is"
@@ -222,7 +222,9 @@ describe("raft.recover: a server that still answers", function ()
 
   it("is refused once if its cluster was already recovered",
     function ()
-      for _, id in ipairs { "1", "2" } do -- the same survivor, then another
+      -- The recovered cluster answers at this survivor's address, and then at
+      -- another member's address.
+      for _, id in ipairs { "1", "2" } do
         answers = { [id] = { status = { cluster = "c9", name = "told" },
           first_entry = first_entry(77) } }
         assert.same({ nil, ("cluster c9 answers at 127.0.0.1:700%s, and was "

@@ -256,7 +256,8 @@ describe("machine: memory", function()
     assert(machine:apply { {
       command = { "set", "a", ("x"):rep(1e6) } } })
     local after = machine:status()
-    -- Less than 1e6, because garbage was also collected.
+    -- Memory may grow by less than the 1e6 bytes stored, because garbage is
+    -- collected meanwhile.
     assert.is_true(after.bytes > before.bytes + 6e5)
     assert.is_true(after.peak >= after.bytes)
     machine:close()

@@ -185,7 +185,7 @@ describe("raft.scenario: a mistake in run", function()
       "local t = {} while true do t[#t + 1] = {} cluster:sleep '1us'"
         .. " t[#t + 1] = ('x'):rep(99999) .. #t end",
     } do
-      collectgarbage() -- garbage from earlier specs would count, too
+      collectgarbage() -- garbage from earlier specs would count as used memory
       collectgarbage()
       assert.matches("^FILE:[45]: more than 64 MiB of memory: a table or a"
         .. " string without end%?$", refusal(in_run(body)))

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A stored machine version must always compute the same results. If a change
--- breaks one of these specs, undo the change or add a new semantics number for
--- it (lua/raft/machine/semantics.lua).
+-- Machine code stored in a log must compute the same results in every release.
+-- If a change breaks one of these specs, undo the change, or enable it only
+-- under a new version number in lua/raft/machine/semantics.lua.
 
 local calls = require "spec.fixture.semantics.calls"
 local core = require "raft.core"

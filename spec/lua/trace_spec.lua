@@ -56,8 +56,8 @@ describe("trace: messages", function()
   end)
 
   it("that were randomly dropped match the loss counter", function()
-    -- older = 14 makes members 1 to 3 run an older build, which sends no
-    -- probes.
+    -- 'older' is a bit mask of member ids. With 14, members 1 to 3 run an older
+    -- build, which sends no messages to measure round-trip times.
     local world = cluster { loss = 200, older = 14 }
     world:run_for(3000 * 1000)
     local lost = world:result().lost

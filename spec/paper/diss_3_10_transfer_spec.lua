@@ -174,7 +174,8 @@ describe("Diss. §3.10 leadership transfer", function()
   it("no transfer happens if all members are stalled", function()
     local t = led_by_1()
     t:step(1, { kind = "stalled", yes = true })
-    -- Followers learn of a commit after the leader, so they also stall later.
+    -- Followers apply a slow command later than the leader does, so their state
+    -- machines stall later.
     t:run(100 * MS)
     for id = 2, 3 do t:step(id, { kind = "stalled", yes = true }) end
     t:run(1000 * MS)

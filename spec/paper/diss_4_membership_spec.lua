@@ -42,7 +42,8 @@ describe("Diss. §4.1 one voter at a time", function()
     t:configure(1, { voters = { 1, 2, 3, 4 } })
     t:cut(4, 1)
     t:settle()
-    -- Two members have entry 4, which was a majority only of the old voters.
+    -- The leader knows of two copies of entry 4. Two were a majority of three
+    -- voters, but are not a majority of four.
     assert.equal(3, t:commit(1))
     t:heal()
     t:run(100 * MS)
@@ -341,7 +342,8 @@ describe("Diss. §4.3 joint consensus", function()
     t:isolate(5)
     t:settle()
     t:run(300 * MS)
-    -- Members 1, 2 and 3 are all the old voters, but only one new voter.
+    -- Members 1, 2 and 3 have the entry. They include all old voters, but only
+    -- one of the new voters.
     assert.equal(3, t:commit(1))
     t = changing()
     t:isolate(2)
@@ -363,7 +365,7 @@ describe("Diss. §4.3 joint consensus", function()
     t:crash(2)
     t:wait(600 * MS)
     t:timeout(3)
-    -- Members 3, 4 and 5 are all the new voters, but only one old voter.
+    -- Members 3, 4 and 5 include all new voters, but only one old voter.
     t:settle()
     assert.is_nil(t:leader())
     t:start(2)

@@ -19,7 +19,8 @@ local function leased(options)
   t:elect(1)
   t:propose(1, 1)
   t:settle()
-  -- Followers that have the configuration grant a lease on this heartbeat.
+  -- By now the followers have the configuration that enables leases, so their
+  -- responses to this heartbeat grant a lease.
   t:timeout(1)
   t:settle()
   assert.is_true(t:status(1).has_lease)
@@ -179,7 +180,8 @@ describe("Diss. §6.4.1 a voter within a lease", function()
   it("prevents lease reads after another leader has committed", function()
     local t = leased()
     t:isolate(1)
-    -- The leader is alive, although its host refuses connections.
+    -- Make the followers believe that the leader's process is gone, although it
+    -- still runs.
     for id = 2, 3 do
       t:step(id, { kind = "link_down", member = 1, gone = true })
     end

@@ -63,7 +63,8 @@ describe("Diss. §6.4 a follower", function()
       assert.equal(1, #t:waiting("read"))
       t:deliver(function(m) return m.kind == "read" end)
       while not t:waiting("read")[1] do assert(t:deliver()) end
-      -- The first request covered only read 1.
+      -- The follower's first request to the leader was sent before reads 2 to 5
+      -- arrived, so the response completes only read 1.
       assert.equal("ok", t.reads[1].status)
       assert.is_nil(t.reads[2])
       t:settle()

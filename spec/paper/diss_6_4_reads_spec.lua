@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Diss. §6.4: linear reads without a log entry.
+-- Diss. §6.4: linearizable reads without a log entry.
 
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS

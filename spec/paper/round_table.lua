@@ -169,7 +169,8 @@ function Table:step(id, event)
   return effects
 end
 
--- The engine accepted an entry if its log has the entry's term at that index.
+-- Caches the received entries that the engine accepted. An entry was accepted
+-- if the engine's log now has the entry's term at the entry's index.
 function Table.take_incoming(_, member)
   for index, entry in pairs(member.incoming or {}) do
     if member.engine:term_of(index) == entry.term then

@@ -133,7 +133,7 @@ describe("§5.3 log replication", function()
     assert.same({ 1, 2, 2, 2, 2 }, t:terms(2))
     t:step(2, { kind = "message", message = late })
     assert.same({ 1, 2, 2, 2, 2 }, t:terms(2))
-    -- A heartbeat that matches at an earlier index does not truncate either.
+    -- A heartbeat with an old prevLogIndex must not truncate the log.
     t:step(2, { kind = "message", message = {
       kind = "append", from = 1, to = 2, term = 2, previous_index = 2,
       previous_term = 2, commit = 2, round = 1, entries = {},
@@ -214,7 +214,8 @@ describe("§5.3 log replication", function()
       local first = t:deliver(is_append_to(2))
       assert.is_not_nil(first)
       t:deliver(function(m) return m.kind == "append_result" end)
-      -- The window has room for one message, which carries all waiting entries.
+      -- The acknowledgement allows one more message in flight. That message
+      -- carries all waiting entries.
       assert.equal(3, #entries_to(t, 2))
       t:settle()
       assert.equal(12, t:commit(1))
@@ -256,7 +257,8 @@ describe("§5.3 log replication", function()
       end
       left = 2 -- the two initial entries of a new cluster
       t:elect(1)
-      -- One of the 11 commands was already passed to the state machine.
+      -- The limit allows 10 waiting commands. One more is accepted because the
+      -- first was already passed to the state machine.
       assert.same({ 11, "overloaded" }, { fill() })
       left = 4
       t:free(1)
@@ -287,7 +289,8 @@ describe("§5.3 log replication", function()
       perform.load = answer
       assert.equal(1, #asked)
       t:heal()
-      -- The loaded entries are no longer needed.
+      -- Complete the disk read. Member 3 has meanwhile acknowledged index 30,
+      -- so the leader must continue at 31.
       answer(t, t.members[1], asked[1])
       assert.equal(31, entries_to(t, 3)[1].previous_index + 1)
     end)
@@ -312,7 +315,7 @@ describe("§5.3 log replication", function()
       t:hold(2)
       t:step(2, { kind = "message", message = {
         kind = "append", from = 3, to = 2, term = 3, previous_index = 2,
-        -- The next leader starts again at round 1.
+        -- A new leader numbers its heartbeat rounds from 1.
         previous_term = 2, commit = 2, round = 1,
         entries = { { term = 3, kind = "command", size = 100 } },
       } })

@@ -192,7 +192,8 @@ describe("§7 InstallSnapshot", function()
     assert.equal(1, t:status(3).leader)
     t:drop()
     t:install(3)
-    local answer = t:waiting("append_result")[1] -- sent without a request
+    -- The member reports the finished installation without being asked.
+    local answer = t:waiting("append_result")[1]
     assert.same({ 3, 10 }, { answer.from, answer.match_index })
     t:release(3)
     t:run(100 * MS)
@@ -279,7 +280,8 @@ describe("§7 InstallSnapshot", function()
     t:settle()
     t:snapshot(1)
     t:crash(3)
-    -- Member 3 has all entries, but has not matched them with the leader.
+    -- After the restart, member 3 has all entries but does not know that they
+    -- match the leader's log.
     t:start(3)
     t:arrive { from = 1, to = 3, term = 2,
       image = t.members[1].disk.snapshot }

@@ -6,7 +6,7 @@
 
 local table_effects = {}
 
--- Maps each configuration entry to its configuration.
+-- Maps each configuration entry to the table that lists its members.
 local VALUES = setmetatable({}, { __mode = "k" })
 table_effects.VALUES = VALUES
 

@@ -118,8 +118,9 @@ static void fail_inside (struct raft_guard *inner, bool also_outside) {
   }
 }
 
-/* guarded (also_outside) -> the assertions that the inner and the outer guard
-** have caught; "" for none */
+/* guarded (also_outside): fails an assertion inside two nested raft_guards.
+** Returns the assertion text that the inner and the outer guard caught, or ""
+** for a guard that caught nothing. */
 static int base_guarded (lua_State *L) {
   struct raft_guard outer, inner;
   bool also_outside = lua_toboolean (L, 1) != 0;
@@ -144,7 +145,7 @@ static int push_status (lua_State *L, int status) {
   return 1;
 }
 
-/* store () -> an empty store */
+/* store () -> a userdata with an arena, an empty buffer and empty slices */
 static int base_store (lua_State *L) {
   struct store *store = lua_newuserdata (L, sizeof *store);
   memset (store, 0, sizeof *store);

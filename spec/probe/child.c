@@ -11,7 +11,8 @@
 #include "bindings/compat.h"
 #include "bindings/machine/freeze/child.h"
 
-/* Polls of the child before a spec gives up. They take at least 30 s. */
+/* How often a spec polls the child process before giving up. That many polls
+** take at least 30 s. */
 #define READS_MAX 30000
 
 static time_t seconds;

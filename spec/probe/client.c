@@ -64,7 +64,7 @@ struct probe_client {
   struct raft_slice held;
   bool cancels_next;      /* the next completion cancels the call after it */
   bool calls_again;       /* the next completion makes another call */
-  int again_status;       /* status of that call */
+  int again_status;       /* status of the call caused by calls_again */
 };
 
 /* ---- network and clock ------------------------------------------------- */

@@ -321,7 +321,7 @@ void cluster_link_down (struct cluster *cluster, raft_id at, raft_id id,
   }
 }
 
-/* Ends the member's links at both ends. */
+/* Closes all connections of member 'id', and notifies the connected peers. */
 static void unlink_all (struct cluster *cluster, raft_id id) {
   raft_id other;
   for (other = 1; other <= cluster->count; other++) {

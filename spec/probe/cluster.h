@@ -69,9 +69,11 @@ struct cluster_member {
   raft_index skew_from;   /* first index with wrong results; 0: none */
   int machine_fails;      /* status of the next apply; 0: it succeeds */
   char vm[16];
-  /* The client identity that accompanies the next request, if it has a name. */
+  /* The authenticated sender of the next request. Unused if its name is
+  ** empty. */
   struct raft_client client;
-  /* Protocol 0 selects this build's protocol with stored format 1. */
+  /* The version that the member announces. If version.protocol is 0, it
+  ** announces this build's protocol and disk format 1. */
   struct wire_version version;
   struct machine_request *requests[CLUSTER_REQUESTS_MAX];
   size_t request_count;

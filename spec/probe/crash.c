@@ -172,8 +172,9 @@ static void lose_power (struct crash_run *run, const struct sim_disk *disk,
     sim_keep_mask_init (&keep,
                         unsynced > bits ? raft_mix (mask) : mask);
     sim_disk_crash (image, &keep.policy);
-    /* Duplicates are tracked separately for the two kinds of check, because an
-    ** image that passed check_image has not been through further crashes. */
+    /* Skip disk images that were already passed to the same callback. Each
+    ** callback counts separately, because check_image alone does not test
+    ** crashes during recovery. */
     if (!run->has_failed
         && is_new (run, image, valid, then == check_image ? 1 : 2)) {
       run->images++;
@@ -183,7 +184,7 @@ static void lose_power (struct crash_run *run, const struct sim_disk *disk,
   }
 }
 
-/* ---- a second process, with power loss at each of its moments ---------- */
+/* ---- reopening the log, with power loss around each disk request ------- */
 
 static const struct scenario_step extra_writes[EXTRA_WRITES] = {
   { SCENARIO_WRITE, 9, 3, 0, 1, 700, 0 },
@@ -219,9 +220,9 @@ static bool repeat_lost_write (const struct crash_run *run,
   return true;
 }
 
-/* Submits the next write of the second process. Its first write repeats the
-** lost entries or appends a new entry. Its second write replaces the last
-** entry. */
+/* Submits the next write of the process that reopened the log. Its first write
+** repeats the lost entries or appends a new entry. Its second write replaces
+** the last entry. */
 static void submit_extra (struct crash_run *run,
                           struct second_process *second) {
   uint64_t number = second->extra_submitted;
@@ -261,8 +262,8 @@ static void update_valid (struct crash_run *run,
   }
 }
 
-/* Opens the log again and writes to it. The disk must have been checked;
-** 'found' is the state of its log. */
+/* Reopens the log on 'image' and writes to it. 'found' is the log state that
+** the caller found when it checked that disk image. */
 static void write_again (struct crash_run *run, struct sim_disk *image,
                          const struct crash_states *valid,
                          const struct scenario_state *found) {
@@ -288,8 +289,8 @@ static void write_again (struct crash_run *run, struct sim_disk *image,
   (void)test_log_end (&second.log);
 }
 
-/* Checks a disk, and then every disk that a power loss during its recovery
-** leaves. */
+/* Checks the log on a disk. Then cuts the power at each point of that log's
+** recovery, and checks each resulting disk. */
 static void check_with_crashes (struct crash_run *run, struct sim_disk *image,
                                 const struct crash_states *valid) {
   struct sim_disk *copy = sim_disk_copy (image);
@@ -301,8 +302,8 @@ static void check_with_crashes (struct crash_run *run, struct sim_disk *image,
 }
 
 /* Opens the log with a sync that fails after 'after' successful syncs, and then
-** checks the resulting disk. Returns false if no sync failed because opening
-** needs too few. */
+** checks the resulting disk. Returns false if the log opened before the failing
+** sync was reached. */
 static bool recover_failing (struct crash_run *run, struct sim_disk *image,
                              const struct crash_states *before,
                              struct sim_keep_mask *keep, uint64_t after) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** crash.h - what crash.c and damage.c share: a run with its states, counters
-** and first failure. */
+** crash.h - what crash.c and damage.c share: the expected log states, the
+** counters and the first failure of a test run. */
 
 #ifndef RAFT_SPEC_PROBE_CRASH_H
 #define RAFT_SPEC_PROBE_CRASH_H
@@ -35,7 +35,7 @@ struct crash_run {
   uint32_t most_unsynced; /* the peak number of unsynced changes */
   bool has_failed;
   struct raft_detail failure;
-  /* the state after each ticket; states[0] is that of the new log */
+  /* states[n] is the expected log after write n; states[0] is the new log. */
   struct scenario_state states[SCENARIO_STATES];
   /* The step that led to each state. */
   struct scenario_step steps[SCENARIO_STATES];

@@ -256,7 +256,8 @@ static int disk_pending (lua_State *L) {
 
 /* ---- crashes and faults ------------------------------------------------ */
 
-/* Changes that the fault layers hold are lost with the process. */
+/* Discards the changes that fault_fs buffers in memory, as the death of the
+** process would. */
 static void drop_held (struct probe_disk *self) {
   struct fault_fs *fault = self->fault;
   struct fault_disk *trouble = self->trouble;

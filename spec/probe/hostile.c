@@ -48,7 +48,7 @@ struct hostile {
   struct raft_buffer samples[32];
   uint8_t input[INPUT_MAX];
   size_t size;
-  struct raft_buffer again; /* the value encoded again by the inner state */
+  struct raft_buffer again; /* the input, re-encoded by the Lua codec */
   const uint8_t *block;     /* the input in a block of its exact size */
 #define X(name) uint64_t name;
   COUNTERS (X)

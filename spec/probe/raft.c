@@ -214,7 +214,7 @@ static int log_evict (lua_State *L) {
   return 0;
 }
 
-/* log:write () -> ticket */
+/* log:write (): begins a disk write -> the number ("ticket") of that write */
 static int log_write (lua_State *L) {
   struct probe_log *probe = log_at (L);
   if (raft_log_reserve (&probe->log, 0, 0) != RAFT_OK) {

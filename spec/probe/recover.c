@@ -35,7 +35,7 @@ struct recovering {
   int status;
   struct raft_detail detail;
   struct replica_survivor survivor;
-  uint64_t before;        /* hash of the old disk */
+  uint64_t before;        /* hash of the old disk before the recovery */
   char panic[220];
 };
 

@@ -114,7 +114,7 @@ static void on_trial_tick (uv_timer_t *tick) {
       submit_next (plan);
     } else if (plan->blocked == 'b') {
       submit_next (plan);
-      uv_sleep (2); /* lets a faulty worker start that job too early */
+      uv_sleep (2); /* gives a faulty worker time to start the new job early */
       plan->blocked = 0;
     } else if (plan->blocked == 'q') {
       (void)uv_timer_stop (tick);
@@ -150,8 +150,9 @@ static void start_plan (lua_State *L, struct trial *trial, int at) {
 }
 
 static int runner_jobs (lua_State *L) {
-  /* An abandoned worker's thread may still use its trial, so trials are static
-  ** and such a trial is never reused. */
+  /* The thread of an abandoned worker may access its struct trial after this
+  ** function returns. The structs are therefore static, and one with an
+  ** abandoned worker is never reused. */
   static struct trial trials[ABANDONED_MAX];
   static struct trial *trial = trials;
   luaL_argcheck (L, trial < trials + ABANDONED_MAX, 1, "too many abandoned");

@@ -69,8 +69,8 @@ static struct raft_slice make_entry (struct test_log *log, raft_index index,
   envelope.payload = payload;
   envelope.payload_size = entry->payload;
   envelope.payload_checksum = raft_checksum (payload, entry->payload, 0);
-  /* The entry format switches to compact at index 4, and back for index 6
-  ** only. */
+  /* Commands from index 4 on use the compact entry format, except at index 6,
+  ** so that the log changes format in both directions. */
   envelope.is_compact = entry->kind == COMMAND && index >= 4 && index != 6;
   slice = raft_slice_of (block, 0, wire_entry_encode (&envelope, block->bytes));
   return slice;

@@ -19,7 +19,7 @@
 #define SCENARIO_STATES 24
 
 struct scenario_entry {
-  uint8_t serial;    /* 0: none */
+  uint8_t serial;    /* determines the entry's bytes; 0: no entry */
   uint8_t kind;
   raft_term term;
   uint32_t payload;  /* in bytes */
@@ -47,8 +47,8 @@ enum scenario_kind {
   SCENARIO_WRITE,
   SCENARIO_PEER,
   SCENARIO_FINISH, /* the disk performs all requests */
-  /* The idle log writes a mark: a batch that proves the previous one
-  ** durable. */
+  /* The log is left idle, so it writes an extra batch (a "mark"). That batch
+  ** shows recovery that the preceding batch was synced. */
   SCENARIO_IDLE,
   SCENARIO_CLOSE
 };
@@ -71,8 +71,8 @@ extern const struct scenario_step scenario_steps[];
 
 /* Fills in the state after the log was made. */
 void scenario_first_state (struct scenario_state *state);
-/* Updates the state by a step. 'serial' is the serial number of its first
-** entry. */
+/* Applies a step to the model 'state'. The step's entries get consecutive
+** serial numbers, starting at 'serial'. */
 void scenario_advance (struct scenario_state *state,
                        const struct scenario_step *step,
                        uint8_t serial);
@@ -80,7 +80,8 @@ void scenario_advance (struct scenario_state *state,
 /* Returns the bytes of entry 1. The caller releases them. */
 struct raft_slice scenario_first_entry (struct test_log *log);
 
-/* Submits a WRITE or PEER with that ticket. 'state' is the state after it. */
+/* Submits a SCENARIO_WRITE or SCENARIO_PEER step as write number 'ticket'.
+** 'state' is the expected log after that step. */
 int scenario_submit (struct test_log *log, const struct scenario_step *step,
                      uint64_t ticket, const struct scenario_state *state);
 

@@ -44,7 +44,7 @@ struct field {
 
 static const struct field engine_fields[] = {
   RAFT (memory, OTHER), RAFT (options, OTHER),
-  /* These three fields belong to the current event. */
+  /* now, wall and random are inputs of the event being processed. */
   RAFT (now, NUMBER), RAFT (wall, OTHER), RAFT (random, OTHER),
   RAFT (term, NUMBER), RAFT (vote, NUMBER), RAFT (durable_term, NUMBER),
   RAFT (durable_vote, NUMBER), RAFT (hard_ticket, NUMBER),
@@ -186,7 +186,7 @@ static void check_change (struct mutation *mutation, const char *list,
                           const char *name) {
   if (raft_hash (mutation->raft) == mutation->before) {
     lua_pushfstring (mutation->L, "%s%s", list, name);
-    /* the string stays on the stack */
+    /* The string stays on the Lua stack, which keeps this pointer valid. */
     mutation->missed = lua_tostring (mutation->L, -1);
     return;
   }
@@ -329,7 +329,8 @@ static int state_gaps (lua_State *L) {
   return 1;
 }
 
-/* state_names () -> the names of all rows that are part of the hash */
+/* state_names () -> the names of the engine fields that must affect
+** raft_hash */
 static int state_names (lua_State *L) {
   int count = 0;
   lua_newtable (L);

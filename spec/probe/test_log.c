@@ -202,7 +202,8 @@ void test_log_write_mark (struct test_log *log) {
   sim_disk_drain (log->disk);
 }
 
-/* Used by other parts; has no functions of its own for Lua. */
+/* Registers no Lua functions. Only other C files of raft.probe use this
+** file. */
 void raft_probe_test_log (lua_State *L) {
   (void)L;
 }

@@ -36,17 +36,18 @@ struct test_log {
   struct raft_detail detail; /* describes the last error */
   bool has_failed;
   int fail_status;
-  uint64_t durable;         /* ticket of the latest durable write */
+  uint64_t durable;         /* number of the latest durable write */
   uint64_t durable_calls;
   bool is_full;
   uint64_t full_calls;
-  /* The ticket of a vote that became durable ahead of pending entries. */
+  /* The number of a write whose vote became durable while earlier entries were
+  ** still unwritten. */
   uint64_t voted;
   bool has_closed;
   bool init_done;
   int init_status;
   bool load_done;
-  /* Reported by 'opened': */
+  /* The following fields hold what the 'opened' callback reported. */
   struct wal_identity identity;
   raft_term term;
   raft_id vote;
@@ -69,21 +70,23 @@ void test_log_begin (struct test_log *log, struct sim_disk *disk,
 /* Frees the log. Returns the number of leaked bytes. */
 size_t test_log_end (struct test_log *log);
 
-/* The identity that all specs use. */
+/* Fills in the fixed cluster and member ids that all test logs use. */
 void test_log_identity (struct wal_identity *identity);
 
-/* Begins to make the log. The caller steps the disk until init_done. */
+/* Starts creating the log. The caller runs disk requests until log->init_done
+** is set. */
 int test_log_init (struct test_log *log, struct raft_slice entry);
-/* Begins to open the log. The caller steps the disk until has_opened. */
+/* Starts opening the log. The caller runs disk requests until log->has_opened
+** is set. */
 int test_log_open (struct test_log *log);
 
-/* Reads entries, stepping the disk. The caller frees *load with
-** wal_load_free. */
+/* Reads entries, running disk requests until the read completes. The caller
+** frees *load with wal_load_free. */
 void test_log_read (struct test_log *log, struct wal_load *load,
                     raft_index first,
                     uint32_t count);
 
-/* Closes the log, stepping the disk and the clock. */
+/* Closes the log, running disk requests and advancing the clock as needed. */
 void test_log_close (struct test_log *log);
 
 /* Leaves the log idle until its next deadline, and performs the disk

@@ -35,14 +35,15 @@ static int push_record (lua_State *L, const struct tree_record *record) {
   return 2;
 }
 
-/* set (key, value or nil, is_shared) -> old value. The first allocation of the
-** first attempt fails, then the second one of the next attempt, and so on. */
+/* set (key, value or nil, is_shared) -> old value. Retries until the change
+** succeeds, making the nth allocation fail in attempt n. */
 static int set (lua_State *L) {
   struct run *run = lua_touserdata (L, 1);
   struct wire_view key = view_at (L, 2), value = view_at (L, 3);
   struct tree_record *old;
   for (uint64_t nth = 1;; nth++) {
-    /* Sharing the root again makes every attempt start like the first. */
+    /* With is_shared, copy the tree before each attempt, so that every attempt
+    ** has to duplicate the shared nodes. */
     struct tree before = lua_toboolean (L, 4) ? tree_copy (&run->tree)
                                               : (struct tree){ 0 };
     int status;
@@ -104,7 +105,8 @@ static int height_of (lua_State *L, const struct tree_node *node,
   return height;
 }
 
-/* status () -> count, height, bytes beyond those of the tree, failures */
+/* status () -> number of keys, height, allocated bytes that the tree does not
+** account for, number of failed attempts */
 static int status (lua_State *L) {
   struct run *run = lua_touserdata (L, 1);
   lua_pushinteger (L, run->tree.count);

@@ -74,7 +74,7 @@ static int probe_scan (lua_State *L) {
     lua_pushnil (L);
   } else {
     lua_pushstring (L, raft_error_name (status));
-    at = at < step ? 0 : at - step; /* without the step that failed */
+    at = at < step ? 0 : at - step; /* exclude the chunk that failed */
   }
   lua_pushnumber (L, (lua_Number)at);
   return 3;

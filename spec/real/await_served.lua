@@ -16,7 +16,8 @@ local core = require "raft.core"
 
 local NO_PARAMS = "\144"
 
--- Returns the line of a running member that has not caught up.
+-- Returns the line of the LIST file for a running member that has not caught
+-- up, or nil.
 local function lagging()
   local lasts = {}
   for line in io.lines(arg[1]) do

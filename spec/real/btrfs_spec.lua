@@ -28,7 +28,7 @@ local SCRIPT = [[
   umount $dir/m]]
 
 describe("a member on a full copy-on-write disk #once", function ()
-  -- Runs 'before' before the disk is full, and 'commands' afterwards.
+  -- Runs the shell code 'before', fills the disk, and then runs 'commands'.
   local function run(before, commands)
     if Cluster.sh "command -v mkfs.btrfs && grep btrfs /proc/filesystems"
         ~= 0 or Cluster.sh "unshare -m losetup -f" ~= 0 then

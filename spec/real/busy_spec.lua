@@ -46,7 +46,8 @@ describe("a busy machine", function ()
       local mebibytes = helper.full and 500 or 100
       local growing_us = timed(client, { "grow", mebibytes })
       assert.is_true(select(2, client:query { "memory" }) >= mebibytes)
-      -- The command must take much longer than a stall of the computer.
+      -- Lengthen the command until it takes over 1 s, so that scheduling delays
+      -- cannot be mistaken for waiting on the command.
       local times, took_us = helper.full and 10 or 3
       repeat
         took_us = math.max(growing_us, timed(client, { "collect", times }))

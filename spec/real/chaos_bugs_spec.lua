@@ -86,7 +86,7 @@ local LONG = {
   { "read_without_round", ALONE }, { "truncate_always", CROWD },
 }
 
--- Maps bundled scenarios to the bugs that only they can trigger.
+-- For each bundled scenario, the bugs that need that scenario to be found.
 local READY = {
   extremes = { "compact_too_far", "block_out_of_order", "lease_of_old_round",
     "lease_forgotten", "sender_unchecked", "entry_time_forgotten" },

@@ -24,7 +24,7 @@ run = function(cluster)
     fn(1)
     fn(2)
   end
-  -- A member has read its faults when it answers on a later connection.
+  -- Once a member answers a status request, it has read earlier fault commands.
   local function await_faults(id)
     assert(cluster:wait_until(function() return cluster:status(id).term end))
   end
@@ -63,7 +63,7 @@ local FAULTS = {
   { "clocks jump, and are as wrong when their members start again", [[
   each(function(id) cluster:clock(id, { jump = "300s" }) end)
   each(await_faults)
-  -- The leader follows its clock once a probe has confirmed the jump.
+  -- Entry timestamps jump only after the follower's clock confirms the jump.
   local jumped, ends = client:propose "x", cluster:now() + 60e6
   while jumped - before < 300e6 do
     assert(cluster:now() < ends)
@@ -74,7 +74,7 @@ local FAULTS = {
   each(function(id) cluster:kill(id) end)
   each(function(id) cluster:restart(id) end)
   cluster:sleep "200ms"
-  -- With clocks that went back, the time of entries would run at 15/16.
+  -- If restarts undid the jump, entry timestamps would advance 1/16 slower.
   assert(cluster:wait_until(function()
     local passed = cluster:now() - from
     return client:propose "x" - jumped >= passed * 0.99

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- What long commands show on a terminal while they run.
+-- Tests the progress line that long-running commands show on a terminal.
 
 local command_line = require "spec.command_line"
 
@@ -22,7 +22,7 @@ describe("progress on a terminal #once", function()
     file:write [[
 return require "raft".scenario { members = 1, run = function(cluster)
   cluster:await_leader()
-  for _ = 1, 3 do -- one stall could use up a single long sleep
+  for _ = 1, 3 do -- one long sleep might show no progress under load
     cluster:sleep "250ms"
   end
 end }

@@ -65,7 +65,7 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:partition({ 3 }, { 1, 2 })
   local client = cluster:client()
   client:propose { "set", "x", 1 }
-  assert(cluster:snapshot(3)) -- although it has applied nothing yet
+  assert(cluster:snapshot(3)) -- member 3 has applied nothing yet
   cluster:heal()
   assert(cluster:wait_until(function()
     return (cluster:status(3).snapshot_index or 0) > 0

@@ -12,7 +12,7 @@ describe("a client of three real members", function()
 
   before_each(function()
     cluster = Cluster.new { member = { machine = "raft.kv",
-      -- A leader without a majority keeps accepting commands.
+      -- Keeps the leader from stepping down when it loses its majority.
       check_quorum = "1h" } }
     cluster:start_all()
     cluster:ready()

@@ -29,7 +29,7 @@ local function now()
 end
 Cluster.now = now
 
---- An address in 127.0.0.0/8 that nobody else is likely to use.
+--- Returns a random address in 127.0.0.0/8, to avoid port conflicts.
 function Cluster.host()
   local file = assert(io.open("/dev/urandom", "rb"))
   local a, b, c = file:read(3):byte(1, 3)
@@ -214,8 +214,8 @@ function Cluster:kill(id, signal)
   if self.pids[id] then
     self.signals[id] = signal or "KILL"
     if id == 1 then
-      -- Member 1 may fall behind, so members started later need normal
-      -- timeouts.
+      -- Member 1 may now be unable to lead, so stop giving long election
+      -- timeouts to the other members when they start.
       self.steady_count = 0
     end
     Cluster.sh(("kill -%s %s"):format(self.signals[id], self.pids[id]))
@@ -238,7 +238,7 @@ function Cluster:is_running(id)
   return self.pids[id] ~= nil and not has_ended(self.pids[id])
 end
 
---- Connects to member 'id' and greets it as member 'as', which never ran.
+--- Connects to member 'id', posing as member 'as', which must never have run.
 -- @return a descriptor of raft.probe
 function Cluster:greet(id, as)
   local probe = require "raft.probe"

@@ -77,7 +77,7 @@ describe("core/uv, counted", function ()
       put()
     end
     local each = (turns() - before) / (3 * COUNT)
-    -- Iterations per command that heartbeats cause.
+    -- Heartbeat timers add this many loop iterations per command.
     local timers = (Cluster.now() - began) / 0.05 / (3 * COUNT)
     client:close()
     assert.is_true(each > 2.9 and each < 3.4 + timers, each)

@@ -64,7 +64,7 @@ describe("a data directory", function ()
     assert(raft.init { id = 1, dir = dir,
       members = { address, (address:gsub("1$", "2")) } })
     node = assert(raft.node { dir = dir, machine = "raft.kv" })
-    repeat -- wait for an election timeout, when the startup writes are done
+    repeat -- by the first election timeout, the startup writes are done
       assert(node:step "10ms")
     until select(2, assert(node:status())).role ~= "follower"
     Cluster.sh("rm -r " .. dir)

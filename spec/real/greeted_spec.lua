@@ -29,7 +29,7 @@ describe("a connection that greets as a member", function ()
 
   local function is_dropped(bytes, code)
     -- Send repeatedly, because the member ignores a peer's messages until it
-    -- has durably stored the peer's incarnation.
+    -- has durably stored the id of the peer's data directory (its incarnation).
     cluster:wait("the end of the connection", function ()
       probe.socket_send(socket, bytes)
       return probe.socket_receive(socket, 20) == ""

@@ -78,7 +78,7 @@ local function kill_round(cluster, load, draw)
   end
 end
 
--- The acknowledged writes that a linear read does not find.
+-- Returns the acknowledged writes that a linearizable read does not find.
 local function lost(cluster, load)
   local missing, asked = {}, 0
   local client = cluster:client { deadline = "20s" }

@@ -17,8 +17,9 @@ describe("luaraft members #once", function ()
     return { all[first], all[last] }
   end
 
-  -- Starts a cluster and returns its leader. Without 'given', the leader is
-  -- stable.
+  -- Starts a cluster with the raft.node options 'given', and returns its
+  -- leader. Without options, timeouts are set so that member 1 stays the
+  -- leader.
   local function new(count, given)
     local member = given or {}
     member.machine = "raft.kv"
@@ -380,7 +381,8 @@ describe("luaraft members #once", function ()
     local codes = {}
     cluster:wait("a full queue", function ()
       local _, _, code = raft.core.ask(dir, "members", "\144", 1e3)
-      -- The member answers until the signal has stopped all its threads.
+      -- Early requests may succeed, because SIGSTOP takes a moment to stop all
+      -- threads.
       if code then
         codes[code] = true
       end

@@ -42,7 +42,8 @@ while threads() > 1:
 print("went on")
 ]]
 
--- Only Lua may load the sanitizer runtime that LD_PRELOAD names.
+-- LD_PRELOAD may name a sanitizer runtime. The script unsets it for the system
+-- tools and restores it for Lua.
 local ALONE = [[cd %s && env -u LD_PRELOAD runtime="$LD_PRELOAD" DIR=$PWD \
   unshare -m -n sh -e -c '
     mount --bind names /etc/resolv.conf

@@ -166,7 +166,7 @@ end }
   it_with_namespaces("removes the leftovers of finished runs", function ()
     local alive = Cluster.sh "sh -c 'exit 0'" == 0
       and select(2, Cluster.sh "echo $PPID"):match "%d+"
-    -- Above the largest possible pid.
+    -- This number is above Linux's largest pid, so no such process exists.
     local dead = 4194304 + math.random(1000000)
     for _, number in ipairs { alive, dead } do
       Cluster.sh(("ip netns add luaraft-%s-9"):format(number))

@@ -59,8 +59,8 @@ end
 function page.run(commands)
   local dir = Cluster.folder()
   workshop.write(SHIM, dir .. "/luaraft")
-  -- After starting a member in the background, wait until it is listed in
-  -- "served".
+  -- After each "luaraft serve … &", insert a wait until the wrapper script has
+  -- written the member's pid to the file "served".
   workshop.write(commands:gsub("(luaraft serve [^&]* &)\n",
     '%1\nuntil grep -q "^$! " served; do sleep 0.01; done\n'), dir .. "/page")
   local code, out = Cluster.sh(RUN:format(Cluster.COMMAND:match "%S+", dir))

@@ -160,7 +160,7 @@ describe("luaraft recover #once", function ()
       .. "voter, or its id in the list of lost members, got neither for %d "
       .. "(invalid)\n")
       :format(lost[2]) }, { code, out, err })
-    -- Two of three are a majority.
+    -- Two survivors of three are a majority, so recovery is refused.
     code, out, err = luaraft("recover --dir %s --dir %s --into %s/new "
       .. "--lost %d --accept-loss", cluster:dir_of(leader),
       cluster:dir_of(lost[1]), cluster.dir, lost[2])

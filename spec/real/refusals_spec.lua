@@ -129,7 +129,7 @@ describe("luaraft init and serve", function ()
     refuses(1, "expected a loopback address such as 127.0.0.1, or insecure = "
       .. "true (serve --insecure), got 0.0.0.0:7199",
       "serve raft.kv --listen 0.0.0.0:7199 --dir", dir)
-    -- Other specs run meanwhile, at ports outside this range.
+    -- Pick a port from a range that concurrently running specs do not use.
     local anywhere = "0.0.0.0:" .. 10000 + math.random(9000)
     local node = assert(raft.node { dir = dir, machine = "raft.kv",
       listen = anywhere, insecure = true })

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A member releases old files and cached entries, without harm to others.
+-- Tests how a member frees removed files and cached entries.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"

@@ -46,7 +46,8 @@ describe("a real member with an older copy of its directory", function ()
     copy(restored)
     cluster:start(restored)
     cluster:ready()
-    -- Ensures that the other follower has stored the greeting's log position.
+    -- On reconnecting, the restarted member told its peers how far its log was
+    -- written. This write makes the other follower store that information.
     set "between"
     cluster:ready()
     stop(other)
@@ -94,8 +95,8 @@ describe("a real member with an older copy of its directory", function ()
     assert.equal(1, cluster:exit_code(restored))
     cluster:wait_end(restored)
 
-    -- The old copy acknowledged nothing, so the current directory is still
-    -- usable.
+    -- The member acknowledged nothing while it ran on the old copy, so it can
+    -- rejoin with its up-to-date directory.
     cluster.sh(("rm -r %s; mv %s %s"):format(cluster:dir_of(restored), right,
       cluster:dir_of(restored)))
     cluster:start(restored)

@@ -51,7 +51,7 @@ describe("luaraft chaos on other services #once", function ()
     assert.truthy(summary:find("partition 1 2 3", 1, true), summary)
     assert.truthy(summary:find("cannot come next, nor after any other order",
       1, true), summary)
-    -- The page marks the operations of the counterexample.
+    -- The trace flags the counterexample's operations for the HTML report.
     local marked = 0
     for line in runs:read "redis_failover-1-chaos/trace.jsonl"
       :gmatch "[^\n]+" do

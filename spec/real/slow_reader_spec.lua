@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A client that reads its answers late.
+-- Tests a client that reads its answers late.
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"

@@ -23,9 +23,9 @@ local function await_installed(cluster, id)
   cluster:wait("the snapshot to be installed", is_there)
 end
 
--- Measures the CPU time for copying half of all results under the current load.
--- This is the limit for one event loop iteration. A correct iteration takes
--- less than a tenth of the limit.
+-- Returns the CPU time limit for one event loop iteration: the time needed,
+-- under the current load, to copy half of the results that the sessions hold. A
+-- correct iteration takes less than a tenth of that.
 local function much_ms()
   local longest = 0
   for _ = 1, 3 do

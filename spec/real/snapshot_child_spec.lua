@@ -56,7 +56,7 @@ describe("real: the child process of a snapshot", function()
     cluster:start(1)
     assert.same({ true, 7 }, { client:query { "size" } })
 
-    for key = 1, 3 do -- old snapshots are freed by threads of their own
+    for key = 1, 3 do -- each new snapshot makes an older file obsolete
       cluster:wait("a snapshot", function()
         assert(client:propose { "get", key })
         return cluster:luaraft("snapshot --dir %s", cluster:dir_of(1)) == 0

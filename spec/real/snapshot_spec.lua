@@ -106,7 +106,8 @@ describe("luaraft snapshot #once", function ()
     assert.equal(1, rows[4].snapshots_installed)
     assert.is_true(rows[4].log_base > 10)
     assert.equal(1, cluster:status(leader).bulk_links_up)
-    -- A member that joined by snapshot can in turn serve a join.
+    -- Member 4 was initialised from a snapshot, and must still be able to
+    -- answer another member's join request.
     assert.equal(0, (luaraft("join --id 5 --dir %s --to %s",
       cluster:dir_of(5), at)))
   end)

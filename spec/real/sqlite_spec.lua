@@ -109,8 +109,8 @@ describe("sqlite: real members", function ()
     end
     start_all()
     local ok, message, code = pending:wait()
-    -- The result is lost if the database is ahead of the restored session
-    -- table.
+    -- The database may already contain the command while the restored session
+    -- table lacks its result. The client then gets result_lost.
     assert(ok or code == "result_lost", message)
     assert.equal(61, count_of(client))
     client:close()

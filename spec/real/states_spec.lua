@@ -97,9 +97,10 @@ describe("real: states of members", function()
   it("stop the minority, until its state is replaced", function()
     start()
     local wrong, status = spoil_leader()
-    -- Each large command triggers one state comparison. Repeat it only rarely,
-    -- in case a busy member skipped the comparison: after more commands, the
-    -- next leader would repair the corrupt member with a snapshot.
+    -- Each large command triggers one state comparison. A busy member may skip
+    -- it, so the command is repeated, but only every 10 s. Many commands would
+    -- make the next leader send a snapshot, which would repair the corrupt
+    -- member.
     local again_at = 0
     cluster:wait("the leader to stop", function()
       if Cluster.now() > again_at then
@@ -143,8 +144,12 @@ describe("real: states of members", function()
   end)
 
   it("keep serving with three different results, and are repaired", function()
-    start(true) -- another leader would repair the members with its own state
-    cluster:ready() -- no comparison may fall between the drifts
+    -- Keep the leader fixed. A new leader would repair the members with its own
+    -- state.
+    start(true)
+    -- Wait until the cluster is idle, so that no states are compared between
+    -- the "drift" queries below.
+    cluster:ready()
     for _, id in ipairs { 1, 3, 3 } do
       ask(id, "drift")
     end
@@ -193,7 +198,8 @@ describe("real: states of members", function()
     assert(client:propose "delete")
     await_agreement()
     await_agreement() -- ensures that the previous snapshot is durable
-    -- The restored state is equal, but is represented differently.
+    -- After the restart, this member's state has the same meaning but a
+    -- different encoding, because restoring drops the field 'deleted'.
     restart(third)
     write_until("a difference in form", function()
       return differing(third) == 2

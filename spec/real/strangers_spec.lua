@@ -124,7 +124,8 @@ describe("two real processes with copies of one directory", function ()
       node:close()
       cluster:close()
     end)
-    -- If the copy wrote first, the other members refuse the original member 3.
+    -- If the process on the copied directory writes first, the original member
+    -- 3 looks rolled back, and the other members refuse it.
     cluster:wait("the warning, or the end", function ()
       return cluster:log_of(3):find("another process with the id 3", 1, true)
         or cluster:log_of(3):find("rolled_back", 1, true)

@@ -23,14 +23,17 @@ describe("a member that replays its log #once", function ()
         cluster:start(id, nil, { options = cluster.dir .. "/absent" })
       end
       local leader = cluster:ready()
-      -- The member that would win a tie for successor.
+      -- Slow down the follower with the lowest id, which would otherwise be
+      -- preferred as the next leader.
       local slow = leader == 1 and 2 or 1
       assert(client:propose "hold")
       cluster:kill(slow)
       cluster:wait_end(slow)
       assert(io.open(held, "w")):close()
       cluster:start(slow, nil, { options = held })
-      assert(client:propose "hold") -- a snapshot may cover the first "hold"
+      -- Send "hold" again, because the restarted member skips the first one if
+      -- a snapshot covers it.
+      assert(client:propose "hold")
       cluster:wait("the restarted member to have all entries", function ()
         local row, other = cluster:status(slow), cluster:status(leader)
         return row and other and row.commit == other.last

@@ -86,7 +86,8 @@ describe("a member whose own name is a loopback address", function ()
     Cluster.sh("rm -rf " .. dir)
   end)
 
-  -- Returns the warnings of a member that starts.
+  -- Starts member 1 of a cluster with these addresses, and returns the warnings
+  -- that it logs.
   local function warnings(members)
     local log = {}
     assert(raft.init { id = 1, dir = dir .. "/1", members = members })

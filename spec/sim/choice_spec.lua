@@ -15,7 +15,8 @@ local function record(more)
   return result.schedule
 end
 
--- Maps the subject of each random decision of this kind to its outcome.
+-- Returns the outcomes of the schedule's random decisions of this kind. Each
+-- key names what was decided on, such as the nth message of a type on one link.
 local function by_matter(schedule, kind)
   local found = {}
   for _, row in ipairs(schedule.schedule) do

@@ -57,8 +57,9 @@ describe("sim: faults", function ()
   it("flip bits in messages, each of which is refused", function ()
     local sum = sum_of({ corrupt = 50, operation_us = 5000 }, 20)
     assert.is_true(sum.corrupted > 500)
-    -- A member does not even decode what arrives before the sender's greeting
-    -- is durable. Using a damaged message would fail the check "corruption".
+    -- The counts may differ slightly, because a member drops a peer's messages
+    -- undecoded until it has durably recorded that peer. Using a damaged
+    -- message would fail the check "corruption".
     assert.near(sum.corrupted, sum.refused, 5)
   end)
 

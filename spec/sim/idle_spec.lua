@@ -60,8 +60,8 @@ describe("an idle leader", function ()
         settle = false, run = function (cluster) cluster:sleep(time) end,
       }:run().messages
     end
-    -- In 10 s there are 20 heartbeats, and 2 probes on each of 6 links. Each of
-    -- these messages gets an answer.
+    -- In 10 s there are 20 heartbeats, and 2 round-trip measurements on each of
+    -- 6 links. Each of these messages gets an answer.
     assert.near(2 * (20 + 12), messages_until "20s" - messages_until "10s", 2)
   end)
 

@@ -12,7 +12,7 @@ local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 bulk = { 4, 30 }, contested = { 10, 30 }, members = { 10, 30 },
                 priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 } }
 
--- The profile "everything" need not reach these marks; other profiles do.
+-- Coverage points that only profiles other than "everything" have to reach.
 local BY_OTHERS = {
   apply_stall = true, peer_stalled = true, session_evicted = true,
   session_expired = true, overloaded = true,

@@ -108,7 +108,7 @@ describe("sim: members", function ()
   it("say where they listen as soon as they are told", function ()
     local world, leader = new { members = 3, spares = 1 }
     local away = leader % 3 + 1
-    -- Too brief for connections to time out.
+    -- This partition ends before any connection times out.
     world:partition(away, world:others(away))
     world:set_members(leader, { leader, away, 4 })
     assert(world:run_for(SECOND / 2))

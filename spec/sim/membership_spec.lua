@@ -29,7 +29,7 @@ end
 describe("chaos: membership", function ()
   it("demotes and promotes voters", function ()
     local sum = attack(nemesis.membership {}, 3, 0)
-    -- Each of up to seven faults makes two configurations.
+    -- A run has up to seven faults, and each appends two configurations.
     assert.is_true(sum >= 8 * SEEDS, sum)
   end)
 

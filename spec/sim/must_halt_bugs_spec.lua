@@ -12,8 +12,8 @@ local sim = require "raft.sim"
 local MEMBER = 1
 local WRITES = 70
 
--- Damages a log of six used segments and a spare. The last used segment has
--- several batches.
+-- Runs a simulation that damages a member's log. The log has six used segments
+-- and a preallocated empty one. The last used segment has several batches.
 local function damaged(row, place, bug)
   local rows = {}
   for i = 1, WRITES do

@@ -77,7 +77,8 @@ describe("luaraft sim #once", function ()
         out, 1, true)
       assert.equal(first, command:read(second))
       assert.not_equal(first, command:read(name))
-      out = select(2, command:sim(words .. 2)) -- nothing new, and no third file
+      -- A run with identical output must not create a third file.
+      out = select(2, command:sim(words .. 2))
       assert.matches(": " .. name .. "\n", out, 1, true)
     end
     local _, names = command:shell "ls"

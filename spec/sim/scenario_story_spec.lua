@@ -168,7 +168,7 @@ describe("scenario: members", function()
     tell(function(cluster)
       local leader = cluster:await_leader()
       cluster:client():propose { "set", "x", 1 }
-      -- All other members know the leader's old incarnation.
+      -- The other members will detect the wipe, as they know the old disk's id.
       assert(cluster:wipe(leader) == true)
       cluster:restart(leader)
       local ok, message = cluster:wipe(cluster:await_leader())

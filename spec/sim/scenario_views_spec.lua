@@ -179,7 +179,7 @@ return require "raft".scenario { options = { heartbeat_us = 1000 },
     assert.matches("VIOLATION scenario: long.lua:4: at the end",
       lines[#lines], 1, true)
     local before = tonumber(lines[#lines - 1]:match("^ *([%d.]+) ms"))
-    assert.is_true(before > 45900, before) -- records up to the end
+    assert.is_true(before > 45900, before) -- the trace reaches the run's end
     assert.matches('"violation":{', command:read "long.html", 1, true)
   end)
 
@@ -189,7 +189,7 @@ return require "raft".scenario { options = { heartbeat_us = 1000 },
     assert.matches("^wrong.lua: seed 1: linearizable", out)
     assert.equal(0, (command:sim "holds.lua --seeds 1..5 --twice --jobs 2"))
     command:write("differs.lua", [[
-local core = require "raft.core" -- the one way to a clock
+local core = require "raft.core" -- gives access to the real clock
 return require "raft".scenario { run = function(cluster)
   local leader = cluster:await_leader()
   if core.now() % 2 == 0 then cluster:kill(leader) end

@@ -5,8 +5,9 @@
 local helper = require "spec.helper"
 local sim = require "raft.sim"
 
--- The number of seeds per profile, without and with --full. Without --full,
--- half of the seeds suffice if everything in MUST has happened.
+-- The number of seeds per profile, without and with --full. Without --full, a
+-- profile stops after half of its seeds if all events listed in MUST have
+-- occurred.
 local COUNTS = {
   quiet = { 5, 100 },
   messages = { 30, 1000 },

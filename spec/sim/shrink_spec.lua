@@ -211,7 +211,8 @@ describe("shrink", function ()
     end)
     assert.equal(3, #best.schedule)
     assert.is_true(info.runs < 1000)
-    -- Members' random numbers depend on the time, not on earlier events.
+    -- The shrinker must set bits_by_time, which derives the members' random
+    -- numbers from the time, so that removing an event does not change them.
     assert.equal(1, by_time)
   end)
 
@@ -258,8 +259,8 @@ describe("shrink", function ()
       assert.equal(10, best.weather.loss) -- the failure needs message loss
     end)
 
-  -- Models a membership change that must come just before a leader's first
-  -- commit. Removing any message shifts that moment.
+  -- Models a failure that needs a membership change just before a leader's
+  -- first commit. Removing any message shifts the time of that commit.
   it("searches for new times for some actions, dropping the rest", function ()
     local whole = schedule_of(helper.random(1), 3000, {})
     for i = 1, 300 do

@@ -38,7 +38,7 @@ describe("timeouts", function ()
     end }
   end)
 
-  -- Both followers notice the end of the leader at the same moment.
+  -- Both followers notice at the same moment that the leader is gone.
   it("avoid a split vote when pre-votes cross within 50 ms", function ()
     holds { sim_options = { delay_min_us = 25000, delay_max_us = 25000 },
       run = function (cluster)

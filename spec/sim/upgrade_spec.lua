@@ -147,7 +147,8 @@ describe("sim: an upgrade", function ()
   it("is refused if only a minority has converted in time", function ()
     open()
     for _, id in ipairs(world:others(leader)) do
-      -- Followers see the commit at 200 ms.
+      -- The followers learn only after 200 ms that the upgrade entry is
+      -- committed, which is past the timeout of 150 ms.
       world:slow_link(leader, id, 100 * MS)
     end
     assert_refused(".* timeout of 150 ms %(member [^" .. leader .. "]", "third",

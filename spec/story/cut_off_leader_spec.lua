@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Goal: the majority serves while the leader is cut off, and the old leader
--- comes back as a follower without disturbing the new one.
--- Method: cut the leader's links both ways, write on the other side, heal.
+-- The majority must keep serving while the leader is cut off, and the old
+-- leader must rejoin as a follower without disturbing the new one. The spec
+-- cuts the leader's links, writes to the majority, and restores the links.
 
 local story = require("spec.story.story")
 

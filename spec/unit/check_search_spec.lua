@@ -175,7 +175,7 @@ describe("core/check: reductions", function ()
     h:ok(h:invoke(1, "get", "x"), "never")
     local result = h:check { counterexample = false }
     assert.equal("not", result.verdict)
-    -- About 2^9 subsets instead of 9! orders.
+    -- The search visits about 2^9 subsets of the operations, not all 9! orders.
     assert.is_true(result.states < 600)
   end)
 
@@ -211,7 +211,8 @@ describe("core/check: reductions", function ()
   end)
 
   it("tries the earlier-returning of two equal operations", function ()
-    -- 1 was written twice: before 2, and once more after it.
+    -- The only valid order puts one write of 1 before the write of 2, and the
+    -- other after it.
     assert.equal("linearizable", search({ { "write", "1" }, { "write", "1" },
       { "write", "2" }, { "read", "1" }, { "read", "2" }, { "read", "1" } },
       { 1, 2, 3, 4, -4, -3, -1, 5, -5, 6, -6, -2 }):run(1000))

@@ -70,7 +70,8 @@ describe("client: calls", function ()
     world.client:cancel(call)
     world:answer(endpoint, request.id, "late")
     assert.same({}, world:completed())
-    -- The earlier call is no longer awaited, so members may discard its result.
+    -- The next request tells the member that the cancelled call's result may be
+    -- discarded.
     world.client:propose(encode "y")
     local _, other = world:did_one "send"
     assert.same({ 3, 3 }, { other.params[3], other.params[4] })
@@ -188,7 +189,7 @@ describe("client: calls", function ()
     world.client:hold_next()
     world.client:propose(encode "first")
     local held = world.client:held()
-    for _ = 1, 5 do -- later calls must not reuse the block of the first
+    for _ = 1, 5 do -- later calls must not reuse the held message's buffer
       world:answer(endpoint, select(2, world:did_one "send").id, "done")
       world.client:propose(encode "other")
     end

@@ -7,7 +7,8 @@ local encode = World.encode
 local new = World.new
 local ready = World.ready
 
--- Leaves a call that cannot be retried waiting on a silent connection.
+-- Sends a status request, which the client never retries, and lets 450 ms pass
+-- without a response.
 local function stay_silent(world, endpoint)
   world.client:ask(endpoint, "status", encode {})
   world:did_one "send"
@@ -250,7 +251,7 @@ describe("client: retry", function ()
     assert.equal("unknown", world:completed_one().code)
     world.client:advance(10e6)
     assert.same({}, world:did())
-    -- The client does not resend the command to a silent member either.
+    -- If the member stays connected but silent, the command is not resent.
     world.client:propose(encode "y")
     endpoint = world:did_one "connect"
     world.client:connected(endpoint)

@@ -55,7 +55,8 @@ describe("helper.check", function ()
     end)
     assert.is_false(ok)
     assert.matches("seed=%d+", said)
-    -- The choices mean: a list of length 1, the middle range, and the value 17.
+    -- The choices mean: a list of one index, taken from the generator's second
+    -- size range, with the value 17.
     assert.matches("smallest choices {1, 1, 17}", said)
     assert.matches("the sum is 17", said)
   end)

@@ -16,7 +16,8 @@ local function led_by_1(options)
   return t
 end
 
--- Delivers reports[id] of each running member to all other running members.
+-- Tells each running member the round-trip time to each running peer, and the
+-- status that the peer reports about itself (reports[peer id]).
 local function report(t, reports, round_trip_us)
   for id = 1, 3 do
     for other = 1, 3 do

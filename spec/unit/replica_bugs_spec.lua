@@ -20,8 +20,8 @@ describe_bugs("replica: a member that has the bug", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
     local session = client:open_session()
-    -- Both attempts are in one batch, so the second does not wait for the
-    -- first.
+    -- Send both attempts in one batch. Otherwise the leader would find the
+    -- first in its log and not append the second.
     client:propose("once", session, 1, 1)
     client:propose("once", session, 1, 1)
     made:settle()
@@ -38,8 +38,9 @@ describe_bugs("replica: a member that has the bug", function ()
     assert.same({ "once", "once" }, desk.applied(made, 1))
   end)
 
-  -- The peers accept the wiped member's greeting, but its log lacks batches
-  -- that they know it had.
+  -- With the bug, the peers accept the wiped member's greeting. The wipe is
+  -- still detected, because the member's log lacks writes that the peers know
+  -- it made.
   it("wiped_accepted greets a wiped member", function ()
     probe.set_bug "wiped_accepted"
     local made = desk.new { members = 3 }

@@ -168,8 +168,8 @@ describe("replica: calls", function ()
     local after = made:status(1)
     assert.equal(before.last + 300, after.last)
     assert.equal(before.syncs + 1, after.syncs)
-    -- There are two apply batches, because a batch ends at index 256, where
-    -- sessions are trimmed.
+    -- The commands are applied in two batches, because applying pauses at index
+    -- 256 to enforce the session limits.
     assert.equal(2, select(2, made:traces():gsub("replica.applied ", "")))
   end)
 

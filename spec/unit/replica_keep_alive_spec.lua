@@ -63,7 +63,8 @@ describe("replica: keep-alives", function ()
       assert.is_nil(counts["2 unknown"])
       desk.cut_off(made, leader, false)
       made:run(2e6)
-      assert.equal(1, counted(made)["1 unknown"]) -- its entry was replaced
+      -- The new leader has overwritten the entry of the command "once".
+      assert.equal(1, counted(made)["1 unknown"])
       local total = 0
       for _, count in pairs(client:ask("status", {}).result.commands) do
         total = total + count

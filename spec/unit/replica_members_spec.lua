@@ -186,7 +186,7 @@ describe("replica: set_members", function ()
     for i = 1, 11 do
       client:propose(i)
       made:run(ELECTION + 50000)
-      client:propose(i) -- the log grows before the round ends
+      client:propose(i) -- the log grows during each catch-up round
       made:finish_disk(4)
       made:settle()
       for _, one in ipairs(desk.answers(made)) do

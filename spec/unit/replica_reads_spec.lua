@@ -218,8 +218,8 @@ describe("replica: stalls", function ()
       assert.is_true(made:step_machine(1))
     end
     made:run(700000)
-    -- 1.45 s have passed, but the remaining entries have waited only about 0.8
-    -- s.
+    -- The backlog began 1.45 s ago, but the entries that are still unapplied
+    -- have waited only about 0.8 s, which is not yet a stall.
     assert.is_false(made:status(1).stalled)
     made:run(300000)
     for _ = 1, 100 do -- new commands do not reset the stall

@@ -220,7 +220,7 @@ describe("replica: a survivor whose configuration is", function ()
     assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
       learners = learners }).result)
     made:run(1e6)
-    for id = 1, 3 do -- no other old member stores the configuration
+    for id = 1, 3 do -- of the old voters, only the leader stores the change
       made:hold_disk(id, id ~= leader)
     end
     operator:administer("set_members", { { voters = { 4, 5, 6 } } })
@@ -301,7 +301,7 @@ describe("replica: members of the old cluster", function ()
     assert.is_true(made:status(leader).last > found.last)
     -- The refusal does not depend on which member greets first.
     assert.equal(11, desk.client(made, leader):apply("more").result)
-    -- The old member follows no leader.
+    -- The member of the old cluster has no leader, so it applies nothing.
     assert.same({}, desk.applied(made, other))
   end)
 end)

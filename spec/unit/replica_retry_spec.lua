@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- A command that is sent again while its first attempt is in the log.
+-- Tests a command that is resent while its first attempt is still in the log.
 
 local desk = require "spec.desk"
 

@@ -2,8 +2,9 @@
 --
 -- replica_sender_spec - names of clients and idempotency keys in the log.
 --
--- The desk's machine answers "who" with entry.client, "big…" with 1000 bytes
--- for each letter, and other commands with the number of commands so far.
+-- The test machine answers "who" with entry.client, "big…" with 1000 bytes for
+-- each byte of the command, and other commands with the number of commands so
+-- far.
 
 local desk = require "spec.desk"
 
@@ -90,7 +91,7 @@ describe("replica: the name of a client", function ()
       made:start(id)
     end
     made:run(3e6)
-    made:crash(3) -- so that member 3 announces nothing to the next leader
+    made:crash(3) -- the next leader will not learn member 3's features
     for id = 1, 2 do
       made:crash(id)
       made:start(id)

@@ -106,7 +106,7 @@ describe("replica: sessions", function ()
       assert.equal(1, made:status(id).sessions)
     end
     assert.equal("session_expired", client:apply("x", idle, 1, 1).code)
-    made:run(2e6) -- no entry is appended, so the log's time does not advance
+    made:run(2e6) -- sessions expire only when an entry is appended
     assert.equal(1, made:status(1).sessions)
     assert.equal("session_expired", client:apply("x", busy, 9, 9).code)
     assert.equal(4, #desk.applied(made, 1))

@@ -41,7 +41,7 @@ local function damage(made, id, offset, fail)
 end
 
 describe("replica: a member whose snapshots are damaged", function ()
-  -- Offsets in the header and the first block.
+  -- Offset 40 is in the snapshot's header, and 520 is in its first block.
   for _, place in ipairs { 40, 520 } do
     it("recovers from damage at offset " .. place, function ()
       local made, leader, broken = new()
@@ -69,7 +69,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       made:cut(leader, broken, true)
       made:cut(other, broken, true)
       damage(made, broken)
-      made:run(1300 * MS) -- the member waits for the greetings of silent peers
+      made:run(1300 * MS) -- outlasts the startup wait for unreachable peers
       made:crash(other)
       made:hold_machine(leader, true) -- so that no snapshot is taken
       made:cut(leader, broken, false)
@@ -258,7 +258,8 @@ describe("replica: a member whose snapshots are damaged", function ()
     local made, leader, broken = new()
     change(made, leader, broken, { broken })
     made:crash(broken)
-    -- That configuration is uncommitted and may still be truncated.
+    -- After the restart, the member does not know that its demotion is
+    -- committed.
     made:start(broken)
     made:run(300 * MS)
     assert.is_true(made:status(broken).awaits_snapshot)
@@ -274,8 +275,8 @@ describe("replica: a member whose snapshots are damaged", function ()
     assert.equal("removed", select(2, made:state(broken)))
   end)
 
-  -- Only the damaged snapshots show which entries may have been compacted
-  -- (snapshot/choose.c).
+  -- At a restart, only the damaged snapshot files show that the log's missing
+  -- entries were compacted and not lost (snapshot/choose.c).
   it("keeps the damaged files until it has a new snapshot", function ()
     local made, leader, broken = new()
     made:snapshot(broken)

@@ -63,7 +63,7 @@ describe("replica: a snapshot", function ()
     set_hashes(2, 1)
     fill(made, leader, 20)
     assert.same({ odd }, differing_after(2e6))
-    set_hashes(1, 0) -- the others miss the comparison after the restart
+    set_hashes(1, 0) -- 0: the other members report no state hash
     made:crash(odd)
     made:start(odd)
     assert.same({ odd }, differing_after(3e6))

@@ -164,7 +164,7 @@ describe("sim_disk: a failed sync", function ()
         file = it_.file }
       assert.equal("io", result.status)
       assert.equal("xy..", it_:seen())
-      assert.equal(0, it_.disk:unsynced()) -- the pages are clean
+      assert.equal(0, it_.disk:unsynced()) -- the failed sync left no dirty page
       it_:ask { operation = "sync", file = it_.file }
       local expected = ({ [0] = "....", "x...", ".y..", "xy.." })[mask]
       assert.equal(expected, it_:stored())
@@ -278,7 +278,7 @@ describe("sim_disk: requests", function ()
     assert.is_nil(it_.disk:result(id))
     assert.equal("....", it_:seen())
     assert.equal("io", it_.disk:perform { operation = "sync",
-      file = it_.file }.status) -- the handle is gone too
+      file = it_.file }.status) -- the kill closed the file handle
   end)
 
   it("fail as planned, the Nth of a kind", function ()

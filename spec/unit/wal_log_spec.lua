@@ -124,7 +124,7 @@ describe("wal: open", function ()
   it("refuses a kind of entry below 128 that it does not know", function ()
     local log, disk = desk.fresh()
     log:persist { ticket = 1, term = 2, first = 2,
-      -- An unknown entry kind that may be skipped.
+      -- Kind 200 is unknown, but kinds from 128 on may be skipped.
       entries = { desk.entry(2, 2, 10, 200) } }
     disk:drain()
     desk.close(log, disk)

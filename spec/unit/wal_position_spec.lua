@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_position_spec - log positions reveal that a directory is an older copy.
+-- wal_position_spec - a log position (the id of a process start and a batch
+-- number) reveals that a directory was replaced by an older copy.
 
 local desk = require "spec.wal_desk"
 

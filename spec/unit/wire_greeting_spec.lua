@@ -184,7 +184,7 @@ describe("wire_greeting", function ()
     end
     assert.matches("too large for a greeting",
       refusal(with(LEAST_CLIENT, "x", deep)))
-    -- 30 arrays of 2^31 values each
+    -- 30 nested array headers, each announcing 2^31 - 1 elements.
     local bomb = ("\221\127\255\255\255"):rep(30)
     local ok, _, code = probe.greeting_decode("\145\129\161x" .. bomb)
     assert.is_nil(ok)

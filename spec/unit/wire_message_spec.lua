@@ -12,7 +12,8 @@ local function room()
 end
 
 local function encode(message, entries)
-  -- Entry metadata for the engine, which is not encoded.
+  -- The message table needs metadata for each entry. Dummy values suffice,
+  -- because only the bytes in 'entries' are encoded.
   for i = 1, entries and #entries or 0 do
     message.entries = message.entries or {}
     message.entries[i] = { term = 1, kind = "command", size = 80 }
@@ -376,7 +377,8 @@ describe("wire_message: scratch memory", function ()
       end
       assert.equal(0, probe.message_room_free(shared))
     until ok
-    -- One allocation each for entries, views and configurations.
+    -- The decoder allocates three arrays: entry metadata, pointers to the
+    -- entries' bytes, and configurations.
     assert.equal(3, failures)
   end)
 

@@ -154,7 +154,7 @@ describe("wire_scan: what is too large", function ()
   it("is detected from the header, before the body arrives", function ()
     for hex, limits in pairs {
       ["dbffffffff"] = { bytes = 1000 },     -- a string of 4 GiB
-      -- Too large once the header is counted.
+      -- 4096 bytes of data plus the header exceed the limit.
       ["c600001000"] = { bytes = 4096 },
       ["ddffffffff"] = { elements = 1000 },  -- an array of 2^32 - 1 elements
       -- Each element needs at least one byte.

@@ -81,7 +81,7 @@ class Browser:
             {"name": "prefers-color-scheme", "value": scheme}])
 
     def screenshot(self, name):
-        """Saves one if the variable SPEC_SCREENSHOTS names a folder."""
+        """Saves a screenshot if $SPEC_SCREENSHOTS names a folder."""
         if folder := os.environ.get("SPEC_SCREENSHOTS"):
             with open(f"{folder}/{name}.png", "wb") as file:
                 file.write(base64.b64decode(

@@ -79,7 +79,7 @@ def abandon():
 
 
 def near_header_limit(header, sizes):
-    """What becomes of a query with headers of each size."""
+    """Sends a query per header size, and returns the distinct outcomes."""
     query = POST.replace(b"/propose", b"/query?timeout=30s")
     found = [outcome(connect(query + b"Content-Length: 8\r\n" + header(size)
                              + b'\r\n\r\n["size"]')) for size in sizes]

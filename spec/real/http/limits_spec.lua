@@ -65,7 +65,8 @@ describe("HTTP refuses", function ()
           ["bad length"] = "400", ["bad chunk"] = "400",
           ["control in URL"] = "400 malformed", ["HTTP/2"] = "505",
           abandoned = "closed" })
-        -- The earlier bodies no longer count towards http_bytes.
+        -- The requests above have ended, so their bodies must no longer count
+        -- towards the memory limit http_bytes.
         expect(cluster, { ["large value"] = "413 too_large" })
         expect(cluster, { crowd = "503 overloaded" })
       end)

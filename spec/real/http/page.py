@@ -26,11 +26,13 @@ CONTRAST = """(() => {
   }));
 })()"""
 
-# On a busy computer, any answer may lack a member that was too slow.
+# Saves a cluster view that has every member's status. On a busy computer, some
+# views lack a member that answered too slowly.
 KEEP_COMPLETE = """Boolean(window.complete
   ??= samples.findLast(view => view.members.every(m => m.status)))"""
 
-# Renders the saved answer with failures added and HTML in every text field.
+# Renders the saved cluster view with failures added and HTML in every text
+# field.
 TROUBLES = """{
   const view = structuredClone(complete);
   const markup = "<img src=x onerror=alert(1)></script>" + "W".repeat(40);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
-"""waiting.py ADDRESS - lets commands wait on 300 connections, two on each,
-after 20 others were reset as they waited. Counts the results."""
+"""waiting.py ADDRESS - resets 20 connections that have a pending command.
+Then sends two commands on each of 300 connections, and counts the results."""
 
 import json
 import re

@@ -65,7 +65,7 @@ function web.write(path, text)
   return path
 end
 
---- Starts members of raft.kv whose leader stays, also on a busy computer:
+--- Starts a cluster of raft.kv that keeps its leader even on a busy computer:
 -- only member 1 has a short election timeout.
 -- @param options_of (id, cluster) -> further options of raft.node
 function web.cluster(count, options_of)

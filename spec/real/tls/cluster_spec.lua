@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Whole clusters: the change to TLS, administration, joining and recovery.
+-- Tests whole clusters with TLS: migrating from plain text, administration,
+-- joining and recovery.
 
 local Site = require "spec.real.tls.site"
 local command_line = require "spec.command_line"

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Relays ports 7101-7103 to 7201-7203 with a delay: distance.py HOST SECONDS
 
-SECONDS is the round trip. A new connection waits for one, as for TCP's own
-handshake.
+SECONDS is the round-trip time. A new connection is delayed by one round trip,
+to simulate the TCP handshake.
 """
 import asyncio, contextlib, sys
 

@@ -77,7 +77,9 @@ describe("a client with a certificate", function ()
     assert.equal("denied", (select(3, thief:query {})))
     local last = site:status(1).last
     local _, message, code = thief:propose {}
-    assert.equal("denied", code) -- not "unknown", although it was sent
+    -- The command was sent, but its outcome is certain, so the code must not be
+    -- "unknown".
+    assert.equal("denied", code)
     assert.matches("thief/tls.crt: subject CN=robbed,OU=write,O=spec: the other"
       .. " side refuses this certificate: it was revoked", message, 1, true)
     assert.equal("denied", (select(3, site:ask(first, "status"))))

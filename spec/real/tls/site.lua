@@ -248,7 +248,8 @@ function Site:occupy(attempts)
   return pipe
 end
 
---- The greeting of a member that never ran, in hexadecimal.
+--- Returns, in hexadecimal, a "hello" message that claims to come from member
+-- 'id'. That member must never have run.
 function Site:greeting(id)
   local status = self:status(1)
   return (require("raft.probe").greeting_encode { role = "member", protocol = 1,

@@ -158,7 +158,7 @@ describe("a real member", function ()
     assert.equal(1, assert_compared(1))
     assert(admin:snapshot())
     assert.equal(1, assert_compared(1))
-    propose(("b"):rep(3e5)) -- so the entries need more than one request
+    propose(("b"):rep(3e5)) -- too large to fetch the log in one request
     assert(admin:snapshot())
     propose "c"
     assert.equal(3, assert_compared(2))

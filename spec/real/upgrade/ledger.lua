@@ -10,7 +10,8 @@ local workshop = require "spec.workshop"
 
 local ledger = {}
 
--- Each version has its own name for the field with the state.
+-- Each version keeps its state in a differently named field, so it cannot use
+-- another version's state without a migration.
 local SOURCE = [[
 local M = { version = %d }
 M.__index = M

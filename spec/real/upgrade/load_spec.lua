@@ -155,7 +155,8 @@ describe("a new cluster without older builds", function ()
     ledger.await(cluster, 1)
     assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, "string.rep('x', 2^22)") }))
-    -- The member's last message can be lost with its connection.
+    -- Member 3 reports its failure to the leader just before it exits. That
+    -- message can be lost, so restart the member until the leader has it.
     cluster:wait("trouble in the status", function ()
       cluster:start(3, nil, { memory = "2MiB" })
       assert.equal(1, cluster:exit_code(3))

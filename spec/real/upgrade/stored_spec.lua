@@ -227,7 +227,8 @@ describe("the directory of a member", function ()
     local second = workshop.write(OWN_FILE .. "\n", cluster.dir .. "/two.lua")
     start(member)
     assert.equal(1, propose(1))
-    -- Kill the member after the migration, but before the upgrade is decided.
+    -- Kill the member after migrate has changed the file, but before the
+    -- upgrade is accepted or refused.
     workshop.write("", path .. ".hang")
     local command = assert(io.popen(("%s upgrade %s --dir %s 2>&1"):format(
       Cluster.COMMAND, second, dir)))
