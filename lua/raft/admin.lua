@@ -25,8 +25,8 @@ Admin.__index = Admin
 
 local ANSWER_TIMEOUT_US = 10 * 1000 * 1000
 local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
--- If a change makes no progress, the leader abandons it before this timeout
--- expires.
+-- How long to wait for a membership change. If a change makes no progress, the
+-- leader abandons it before this timeout expires.
 local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 
 ---@class raft.admin.Change
@@ -35,14 +35,14 @@ local CHANGE_TIMEOUT_US = 600 * 1000 * 1000
 --- the membership does not change
 ---@field learners string|table? all members without a vote, in the same form,
 --- or "none"
----@field expected integer? index of the configuration that the change is based
---- on; if another configuration is current, the change is refused
+---@field expected integer? log index of the configuration that the change is
+--- based on; if another configuration is current, the change is refused
 ---@field remove_several boolean? false refuses the removal of more than one
 --- member, as `luaraft members` does by default
 ---@field lease string? how long a leader may answer reads without a round of
 --- heartbeats: "200ms"; "on" means 200 ms, "off" or "0ms" means never
----@field drift integer? by how much clocks may run too fast or too slow, in
---- parts per million
+---@field drift integer? the maximum error of a clock's rate that leases allow
+--- for, in parts per million
 ---@field priorities string|table? "1=200,3=0" or { { 1, 200 }, { 3, 0 } }:
 --- leadership moves to the voter with the highest priority, 0 to 1000; members
 --- that are not in the list keep their priority, which is initially 100
@@ -113,9 +113,9 @@ function admin.open(given)
 end
 
 ---@class raft.admin.Members
----@field index integer log entry that contains the configuration
+---@field index integer index of the log entry with this configuration
 ---@field committed boolean
----@field joint boolean old and new voters both vote, until the change ends
+---@field joint boolean joint consensus: old and new voters both vote
 ---@field used integer the highest member id that was ever used
 ---@field leader integer
 ---@field members table[] { id = 1, address = "…", voter = true, learner =
@@ -150,8 +150,8 @@ end
 
 -- Refuses a change that would remove several members, because the operator may
 -- have left some out of the list by mistake. The check is skipped if the
--- request will be refused anyway. It is also skipped while a change is in
--- progress, because the request may be a retry of that change.
+-- request will be refused anyway, as on a follower. It is also skipped while a
+-- change is in progress, because the request may be a retry of that change.
 ---@return true?
 ---@return string? message
 ---@return string? code
@@ -243,13 +243,15 @@ end
 
 ---@class raft.admin.Upgrade
 ---@field machine string a module name, or the path of a Lua file
----@field machine_options any? default: the options of the active version
----@field sandbox boolean? default: the setting of the active version
+---@field machine_options any? default: the options of the running machine
+--- version
+---@field sandbox boolean? default: the setting of the running machine version
 ---@field limits table? new values for the limits sessions, session_bytes and
 --- session_expire
----@field replaces integer? the upgrade is refused unless this version is active
----@field close_first boolean? members close the old machine before they convert
---- its state
+---@field replaces integer? the upgrade is refused unless the running machine
+--- version has this number
+---@field close_first boolean? members free the old machine before they build
+--- the new one, so that only one state is in memory
 ---@field timeout string? how long members may take to convert their state;
 --- default "60s"
 ---@field dry_run boolean? changes nothing, and returns a raft.upgrade.Report
@@ -294,8 +296,8 @@ function Admin:upgrade(given)
 end
 
 -- Checks that no member has ever had this id. A follower that lacks the latest
--- configuration may miss a used id, but the leader will then refuse to add the
--- member.
+-- configuration may wrongly accept a used id, but the leader will then refuse
+-- to add the member.
 ---@return true?
 ---@return string? message
 ---@return string? code

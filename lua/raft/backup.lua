@@ -17,8 +17,8 @@ local backup = {}
 -- The timeout for each answer. It is long because the member writes a whole
 -- snapshot before its first answer.
 local TIMEOUT_US = 60e6
--- ROUNDS attempts with a pause of PAUSE_US between them take long enough for an
--- election to finish.
+-- A backup is attempted up to ROUNDS times, PAUSE_US apart. The total of 5 s
+-- lets a cluster without a leader finish its election.
 local PAUSE_US, ROUNDS = 100e3, 50
 local NAME_BYTES = 63
 -- Error codes of temporary refusals: a later attempt may succeed.
@@ -32,7 +32,8 @@ local PASSING = { busy = true, not_leader = true, overloaded = true }
 ---@field index integer index of the last entry that the state contains
 ---@field time_us integer time of the entry at 'index', in microseconds since
 --- 1970
----@field machine_version integer? nil: the cluster had no machine version yet
+---@field machine_version integer? nil: the machine's code was not yet stored in
+--- the log
 ---@field machine_hash string?
 ---@field bytes integer
 ---@field checksum string
@@ -84,7 +85,8 @@ end
 ---@field to string|string[] addresses of members; the first member that can
 --- send a backup is used
 ---@field file string an earlier backup of this name is replaced
----@field stale boolean? accepts a state that no leader confirms as current
+---@field stale boolean? saves a member's state even if no leader can confirm
+--- that it is up to date
 ---@field timeout string|number? how long to wait for each answer; default "60s"
 ---@field tls string? a folder of certificates
 
@@ -243,7 +245,7 @@ local RESTORE = {
   name = { "string" },
 }
 
----@param o table checked options, with a name
+---@param o table the validated options of backup.restore
 ---@param old_name string
 ---@return string? mistake
 local function check_cluster(o, old_name)

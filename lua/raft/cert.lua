@@ -22,8 +22,8 @@ local TLS = { "path", required = true }
 local YEAR = { "string", default = "365d" }
 
 ---@class raft.cert.Made
----@field certificate string path
----@field key string path
+---@field certificate string path of the certificate file
+---@field key string path of the private key file
 ---@field expires integer seconds since 1970
 
 --- Parses the option o[name]. An invalid value raises an error that points to
@@ -67,14 +67,15 @@ local function store(made, key, certificate)
   check(core.file_store(made.key, key, true))
   local ok, message, code = core.file_store(made.certificate, certificate)
   if not ok then
-    os.remove(made.key) -- the unused key would block the next attempt
+    os.remove(made.key) -- a leftover key file would make a retry fail
   end
   check(ok, message, code)
 end
 
 ---@param dir string
 ---@param stem string
----@param order table for core.cert_issue, without the key
+---@param order table the request for core.cert_issue; this function adds the
+--- private key
 ---@param renew boolean?
 ---@return raft.cert.Made
 local function issue(dir, stem, order, renew)
@@ -94,7 +95,7 @@ local function issue(dir, stem, order, renew)
 end
 
 ---@class raft.cert.Authority
----@field tls string the folder; it is made if necessary
+---@field tls string the folder for certificates; it is made if necessary
 ---@field name string? name of the cluster, as for raft.init; default "raft"
 ---@field valid string? validity period; default "3650d"
 
@@ -126,7 +127,8 @@ end
 ---@class raft.cert.Member
 ---@field tls string the folder of the authority
 ---@field id integer
----@field hosts string|string[]? names and IP addresses; default: loopback
+---@field hosts string|string[]? the member's host names and IP addresses;
+--- default: loopback
 ---@field valid string? default "365d"
 ---@field renew boolean? replaces the certificate; the key stays
 

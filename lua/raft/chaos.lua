@@ -4,8 +4,8 @@
 --
 --   local result = chaos.run(scenario, { seed = 1, dir = "/tmp/x" })
 --
--- If a scenario needs something that real processes cannot do, the run ends as
--- not applicable; nothing is left out silently.
+-- If a scenario needs something that real processes cannot do, the run ends
+-- with the result "not applicable" instead of skipping that step.
 
 local chaos_hosts = require "raft.chaos.hosts"
 local chaos_cluster = require "raft.chaos.cluster"
@@ -70,8 +70,8 @@ local OF_MEMBER = { heartbeat_us = "heartbeat",
 local OF_NETWORK = { "loss", "duplicate", "reorder", "reorder_us", "corrupt",
   "delay_min_us", "delay_max_us", "tail", "tail_us" }
 
--- Options of the simulator that can be ignored, because they do not change
--- what a scenario tests.
+-- Simulator options that need no equivalent on real processes, because they do
+-- not change what a scenario tests.
 local IGNORED = { apply_us = true, bug = true, calm_us = true, checks = true,
   clients = true, deadline_us = true, duration_us = true, events_max = true,
   hash_interval = true, inspect_disk = true, keep_traces = true,
@@ -83,7 +83,8 @@ local IGNORED = { apply_us = true, bug = true, calm_us = true, checks = true,
   read_ahead_bytes = true }
 
 local REORDER_US, TAIL_US = 50000, 500000 -- defaults of the simulator
-local PRIORITIES = { 100, 200, 0, 100, 300 } -- by id, as in the simulator
+-- Leader priorities by member id, the same as in the simulator.
+local PRIORITIES = { 100, 200, 0, 100, 300 }
 
 local function not_applicable(text)
   error({ not_applicable = text }, 0)
@@ -126,7 +127,7 @@ local function member_of(given, machine, asked)
   ---@type table<string, any>
   local member = { limits = limits_of(given), bug = asked.bug,
     insecure = asked.namespaces,
-    idle_after = "0s", -- as in the simulator
+    idle_after = "0s", -- never slow the heartbeats, as in the simulator
     level = asked.level, machine = machine.machine,
     options = machine.options, sandbox = machine.sandbox,
     memory = machine.memory, instructions = machine.instructions }
@@ -139,7 +140,8 @@ local function member_of(given, machine, asked)
 end
 
 ---@param given table options of the simulator
----@return table? settings parameters of set_members; nil: there are none
+---@return table? settings the lease and priority settings, as parameters of the
+--- request set_members; nil: the scenario has none
 local function settings_of(given)
   local settings = { lease_us = given.lease_us,
     drift_ppm = given.lease_drift_ppm }
@@ -236,8 +238,8 @@ local function maker(asked, own)
   end
 end
 
--- A history without any successful operation during the faults proves nothing,
--- so the result becomes "unknown".
+-- Changes a passing result to "unknown" if no client operation succeeded while
+-- faults were injected, because such a history proves nothing.
 local function check_answers(result)
   local any
   for _, one in ipairs(result.history and result.history.operations or {}) do

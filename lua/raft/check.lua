@@ -2,9 +2,10 @@
 --
 -- check.lua - decides whether a history is linearizable.
 --
--- Each key is searched separately. The verdict is "not" if the operations on
--- any key have no valid linearization. Otherwise it is "unknown" if any search
--- reached a limit.
+-- The search for a valid order of operations runs separately for each key. The
+-- verdict is "not" if the operations on any key have no valid linearization.
+-- Otherwise it is "unknown" if any search reached its limit of states, memory
+-- or time.
 
 local check_jepsen = require "raft.check.jepsen"
 local check_counterexample = require "raft.check.counterexample"
@@ -23,8 +24,10 @@ local check = {}
 --- true
 ---@field counterexample boolean? whether to find a counterexample if the
 --- verdict is "not"; default: true
----@field states integer? limit of states for one search; default: 20000000
----@field bytes string? limit of memory for one search; default: "1GiB"
+---@field states integer? how many states the search of one key may visit;
+--- default: 20000000
+---@field bytes string? memory limit for the history plus one search; default:
+--- "1GiB"
 ---@field time string? limit of processor time for all searches; default: none
 
 local SCHEMA = {
@@ -136,9 +139,10 @@ end
 
 -- ---- whole histories ------------------------------------------------------
 
-local FIRST_STATES = 10000 -- limit of the first, short search of each key
+local FIRST_STATES = 10000 -- states to visit in the first pass over each key
 
--- Adds the result of one part to the total.
+-- Adds the search result of one part of the history (normally one key) to the
+-- overall result.
 local function add(total, part, one)
   total.states = total.states + one.states
   total.peak_bytes = math.max(total.peak_bytes, one.peak_bytes)

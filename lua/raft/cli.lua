@@ -29,7 +29,7 @@ cli.REMOVED, cli.ROLLED_BACK, cli.DIVERGED = 5, 6, 7
 cli.INTERRUPTED = 130
 
 -- Error codes after which a proposed command may still be applied. For a query
--- these codes mean plain failure, since it changes nothing.
+-- these codes mean plain failure, since a query changes nothing.
 local UNKNOWN_CODES = { cancelled = true, timeout = true, unknown = true }
 
 --- The output streams of a subcommand.

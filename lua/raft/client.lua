@@ -36,16 +36,16 @@ local track, type = calls.track, type
 ---@field addresses string[] addresses of the members
 ---@field deadline integer default timeout of requests, in microseconds
 ---@field calls (raft.Call|false)[] calls that are pending, by number
----@field numbers integer[] numbers of the successful calls that were last
---- fetched, as one batch, from the C client
----@field results any[] the results of these calls
+---@field numbers integer[] ids of the successful calls whose results the C
+--- client returned in its latest batch
+---@field results any[] the results of the calls in 'numbers'
 ---@field batch_size integer
----@field finished integer how many calls of the batch have been delivered
+---@field finished integer how many of 'results' have been delivered
 ---@field count integer how many calls have not ended
 ---@field refused table[] calls that the C client refused, with their results
 ---@field waiters table<integer|raft.Call, thread[]> the coroutines that wait
---- for each call. The key is the call's number, or the call itself if it has no
---- number. The lists are reused for later calls
+--- for each call. The key is the call's number, or the call itself if the C
+--- client refused it. The lists are reused for later calls
 ---@field ready thread[] coroutines that can continue
 ---@field tasks table<thread, string> coroutines of client:go: "running" or
 --- "waiting"

@@ -8,7 +8,8 @@
 --   h:check().verdict                                  -- "linearizable"
 --
 -- Events are ordered by the sequence in which they are added. Timestamps are
--- only for display, unless stale reads have a maximum age (history:allow_age).
+-- only for display, except that they are needed to check the maximum age of
+-- stale reads (history:allow_age).
 --
 -- Each event is a table, which is stored as one line in a JSON Lines file:
 --
@@ -74,7 +75,8 @@ local function begin(self, process, event, line)
   local number, call = #self.operations + 1, #self.list + 1
   event.process, event.type, event.operation = process, "invoke", number
   self.list[call] = event
-  -- All fields are listed here, so that the table is never resized.
+  -- Even the nil fields are listed, so that Lua reserves space for them and
+  -- need not resize the table later.
   self.operations[number] = {
     number = number, process = process, f = event.f, key = event.key,
     input = event.value, call = call, call_time = event.time, line = line,
@@ -216,7 +218,7 @@ function History.bytes(_)
 end
 
 --- Iterates over all operations. An operation's table may lack timestamps and
---- event positions, and is valid only until the next iteration.
+--- the fields 'call' and 'finish', and is valid only until the next iteration.
 ---@return fun(): (integer?, table?) next returns a number and its operation
 function History:each()
   local number = 0
@@ -230,7 +232,8 @@ end
 
 --- Returns an operation: { number, process, f, key, input, outcome, output,
 --- line, call, finish, … }. 'outcome' is "ok", "fail", "info" or nil; 'call'
---- and 'finish' are positions among the events.
+--- and 'finish' are the indexes of its invocation and completion in
+--- history:events().
 ---@param number integer from 1
 ---@return table
 function History:operation(number)

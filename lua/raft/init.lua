@@ -35,7 +35,7 @@ local core = require "raft.core"
 ---@field report table HTML pages that show a run
 ---@field scenario table tests of a whole cluster
 ---@field schedule table recorded runs of the simulator, as Lua source
----@field shrink table makes a failing schedule smaller
+---@field shrink table reduces a failing recorded run to a small one
 ---@field sim table the simulator
 ---@field textbook table scenarios from the Raft paper
 ---@field trace table collects what happened in a run, for raft.report

@@ -81,8 +81,8 @@ end
 
 -- Reads all snapshots.
 ---@return integer covered last entry that a snapshot covers: the log may begin
---- after it. A damaged snapshot counts, since its file name still contains the
---- index (core/replica/open.c)
+--- after it. This includes damaged snapshots, since its file name still
+--- contains the index (core/replica/open.c)
 local function read_snapshots(self, indexes, with_blocks)
   for i, index in ipairs(indexes) do
     local one = self.survey:snapshot(index, with_blocks)
@@ -109,8 +109,9 @@ local function add_payload_problem(self, segment)
   end
 end
 
--- Stores the contents read so far in self.log. Only the first call has an
--- effect, so self.log describes the log up to the first damage.
+-- Stores the term, vote, configuration and index range read so far in self.log.
+-- Only the first call has an effect, so self.log describes the log up to the
+-- first damage.
 local function keep_contents(self)
   if not self.log then
     self.log = self.survey:contents()
@@ -123,7 +124,7 @@ local function keep_contents(self)
 end
 
 -- Reads and checks all segments. After a damaged or missing segment the checks
--- start again, as if the log began there.
+-- continue as if the log began with the next segment.
 local function read_segments(self, numbers, covered)
   local survey = self.survey
   survey:begin(numbers[1] or 1, covered)
@@ -298,8 +299,8 @@ end
 
 -- Reads the directory again if a running member has changed it.
 ---@return raft.inspect.Directory?
----@return integer|string last position of the last readable segment; or the
---- error message
+---@return integer|string last index in self.segments of the last readable
+--- segment; or the error message
 ---@return string? code
 local function up_to_date(self)
   local message, code

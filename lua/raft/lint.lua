@@ -2,9 +2,9 @@
 --
 -- lint.lua - tests whether a machine computes the same state on every member.
 --
--- The tests apply random commands to three instances of the machine, apply them
--- again to a new one, and restore snapshots (lint/drive.lua). Then they run a
--- simulated cluster whose members crash, restart and pause.
+-- The tests apply random commands to three instances of the machine, replay
+-- them on a fresh instance, and restore snapshots (lint/drive.lua). Then they
+-- run a simulated cluster whose members crash, restart and pause.
 --
 -- The tests end with the first problem, since later ones usually follow from
 -- it. The same files, seed and number of commands give the same report, unless
@@ -59,8 +59,8 @@ local function inject_fault(cluster, generator)
   end
 end
 
--- Returns the scenario's 'run' function, which counts the commands in
--- progress.count.
+-- Returns a scenario function that proposes random commands and injects faults.
+-- It counts the commands in progress.count.
 local function new_run(commands, generator, has_time, progress)
   return function(cluster)
     local client = cluster:client()
@@ -149,7 +149,8 @@ end
 --- 7, command = the value, shown = the value as JSON }
 ---@field machine string path of the machine's file
 ---@field seed integer
----@field commands integer number of commands applied to the three instances
+---@field commands integer number of commands applied to the three machine
+--- instances that are compared
 ---@field errors integer how many of these commands raised an error
 ---@field cluster_commands integer number of commands applied in the simulated
 --- cluster

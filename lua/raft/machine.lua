@@ -4,7 +4,7 @@
 --
 -- This module runs in the machine's own lua_State (bindings/machine/machine.c),
 -- outside the sandbox. A sandboxed machine must load all its files before the
--- first command, so that they can be stored in the log as a version (code.lua).
+-- first command, so that they can be stored in the log (machine/code.lua).
 --
 -- Lua error messages begin with a file name, and a machine may store such a
 -- message in its state. The name must therefore be the same on every member, so
@@ -164,7 +164,7 @@ local function prepare_plain(loader, options)
     source = loader.sources[name] or source
     if source then
       return load_source(loader, name, source, path), path
-    -- Only version 1 may load a neighbouring file that it does not list.
+    -- After an upgrade, a module must be one whose hash is in the log.
     elseif (options.number or 1) > 1 and files.search(name, origin.beside) then
       refuse("require: ", path, "; require it at the top of the file")
     end
@@ -252,13 +252,13 @@ end
 
 ---@class raft.machine.Options
 ---@field machine string? a module name or the path of a Lua file
----@field code raft.machine.Code? a stored version to run instead of 'machine'
+---@field code raft.machine.Code? code from the log, to run instead of 'machine'
 ---@field number integer? the version number of 'code'
 ---@field is_repair boolean? the file 'machine' replaces the sources in 'code'
 ---@field options any? passed to the machine's new()
 ---@field sandbox boolean false: this member may run code without the sandbox
 ---@field semantics integer? sandbox revision for 'machine' (semantics.lua)
----@field unversioned boolean? 'machine' runs with kv_1.lua and semantics 1
+---@field unversioned boolean? use the oldest raft.kv and sandbox revision
 ---@field counted boolean? instructions are counted
 ---@field unsteady integer? seed for machine/nondeterminism.lua, in simulations
 ---@field commands boolean? opens the machine's command generator, for lint
@@ -270,7 +270,7 @@ end
 ---@field error_text fun(value: any): string converts a raised value to text
 ---@field sources string the sources as one string
 ---@field code string? the loaded files as an encoded raft.machine.Code
----@field renewed string? like 'code', with the newest raft.kv and semantics
+---@field renewed string? 'code' with the newest raft.kv and sandbox revision
 ---@field sandbox boolean
 ---@field label string the field 'version' of the machine's table, encoded
 ---@field has_files boolean the machine stores its state itself

@@ -30,7 +30,7 @@ local Nemesis = cycle.Nemesis
 local new, read_time = cycle.new, cycle.read_time
 local sleep = cycle.sleep
 
--- This file adds the combinators to the table of single faults.
+-- This module extends the table of nemesis/faults.lua with mix, sequence, etc.
 local nemesis = require "raft.nemesis.faults"
 
 --- Lists the faults of a run: { { name = "kill", targets = { 2 }, from =
@@ -103,9 +103,9 @@ local function check_weights(where, weights, count, level)
   return total
 end
 
--- Combines the 'lack' functions, which report what a cluster lacks for a
--- nemesis. The combined function returns the first unmet requirement, and
--- whether every nemesis has an unmet requirement.
+-- Each nemesis has a function lack(cluster) that says why it cannot run, such
+-- as too few members. Returns such a function for a whole list, which gives the
+-- first reason, and whether none of the nemeses can run.
 local function lack_of(list)
   return function (cluster)
     local first, count = nil, 0
@@ -117,8 +117,8 @@ local function lack_of(list)
   end
 end
 
--- Reports an unmet requirement only if none of the nemeses can act, because a
--- mix needs just one usable nemesis.
+-- Like lack_of, but gives a reason only if none of the nemeses can run, because
+-- nemesis.mix needs just one that can.
 local function lack_of_all(list)
   local lack = lack_of(list)
   return function (cluster)
@@ -147,10 +147,10 @@ function nemesis.mix(given)
   end }
 end
 
---- Runs several nemeses one after the other, each after its own pause, and
---- starts again.
+--- Runs several nemeses one after the other, each after its own pause, and then
+--- repeats the list.
 ---@param given table { a, b, every = "0s" }; every: the pause between two
----  rounds
+--- passes through the list
 ---@return Nemesis
 function nemesis.sequence(given)
   local list, o = split("nemesis.sequence", given, {
@@ -174,9 +174,9 @@ local function in_parallel(list, cluster, method, ...)
 end
 
 --- Runs several nemeses concurrently, each with its own pauses.
----@param given table { a, b, every = "1s" }. 'every' is the pause between
---- rounds. It applies only if a combinator such as nemesis.limit runs this
---- nemesis one round at a time.
+---@param given table { a, b, every = "1s" }. 'every' matters only inside a
+--- combinator such as nemesis.limit, which triggers one fault of each nemesis
+--- at a time. It is then the pause between two triggers.
 ---@return Nemesis
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {

@@ -81,8 +81,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field on_log fun(record: raft.node.Record)?
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info" (default), "debug" or "wire"
----@field format integer? 1 keeps stored format 1, which older builds can read;
---- 2 lets a new cluster adopt format 2 before all members have connected
+---@field format integer? the data format; 1 stays readable by older builds; 2
+--- lets a new cluster use format 2 before all members have connected
 ---@field replace_state boolean? discards the machine's state, and gets the
 --- leader's state
 ---@field mixed_vm boolean? allows members that run on different Lua versions

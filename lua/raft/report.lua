@@ -33,7 +33,8 @@ local function request_text(operation)
   return table.concat(parts, " ")
 end
 
--- Maps each kind of record to a function that formats the record's fields.
+-- Maps each kind of trace record to a function that formats the record's
+-- fields.
 local DESCRIBE = {}
 
 DESCRIBE["raft.role"] = function(fields)
@@ -196,8 +197,8 @@ local function line_of(what, item)
   return json.encode(line) .. "\n"
 end
 
--- A run has many records but few kinds of records, so the sorted field names of
--- each kind are cached. Encoded strings are cached too.
+-- A run has many trace records but few kinds of records, so the sorted field
+-- names of each kind are cached. Encoded strings are cached too.
 local function record_lines(lines, records)
   local names, known = {}, {}
   local function encode(value)

@@ -11,8 +11,8 @@
 -- (fault injector), or a recorded schedule (schedule.lua). With a schedule, the
 -- option 'of' names the file of the original scenario. The replay uses the
 -- machine of the original, and the original's workload checks the recorded
--- operations. With live = true the original's code runs again, and only the
--- simulator's random decisions come from the schedule.
+-- operations. With live = true the original scenario's code runs again, and
+-- only the simulator's random decisions come from the schedule.
 --
 -- A run depends only on the scenario, its machine and the seed.
 
@@ -82,13 +82,13 @@ local START_US = 1000000 -- clock value at the start of a run
 
 -- ---- the option 'of' ------------------------------------------------------
 
--- The maximum length of a chain of files linked by the option 'of'. Chains
--- arise when a replayed schedule is recorded again. The limit stops a file that
--- names itself.
+-- A recorded scenario file names its original in the option 'of', and the
+-- original may be a recording too. This limit on the length of the chain stops
+-- a file that names itself.
 local DEPTH_MAX = 8
 
--- Loads the scenario that the option 'of' names. Returns nil if the option is
--- not set.
+-- Loads the original scenario of a recording, which the option 'of' names.
+-- Returns nil if the option is not set.
 local function base_of(self)
   local path = self.options.of
   if path and not self.base then
@@ -121,8 +121,9 @@ end
 local OWN = { "nodes", "seed", "options", "schedule", "starts", "duration",
               "concurrency", "bug" }
 
--- Returns the scenario's options, including those inherited through the option
--- 'of'. Also returns the scenario whose directory is searched for the machine.
+-- Returns the scenario's options, including those inherited from the original
+-- scenario of a recording (the option 'of'). Also returns the scenario whose
+-- directory is searched for the machine.
 local function resolve(self)
   local base = base_of(self)
   if not base then
@@ -167,9 +168,9 @@ function Scenario:run(given)
     given and given.world)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
     runtime)
-  -- Machine upgrades need stored format 2, but simulations default to format 1
-  -- so that existing seeds still produce the same runs. If the scenario
-  -- attempted an upgrade, it is therefore run again with format 2.
+  -- Machine upgrades need data format 2 (docs/formats.md), but simulations
+  -- default to format 1 so that existing seeds still produce the same runs. If
+  -- the scenario attempted an upgrade, it is therefore run again with format 2.
   if runtime.versions.is_needed and not runtime.flat.format then
     runtime.handle:close()
     runtime.flat.format = 2

@@ -175,8 +175,8 @@ function schedule.read(rows, members)
   return read
 end
 
---- Decodes the commands in recorded rows, in place. A command stays encoded if
---- decoding it would lose information.
+--- Decodes the commands in the rows of a recorded schedule, in place. A command
+--- stays encoded if decoding it would lose information.
 ---@param rows table[]
 ---@return table[] rows
 function schedule.show(rows)
@@ -209,9 +209,9 @@ for _, row in ipairs(core.sim_options()) do
   UNUSED[row.name] = UNUSED[row.name] or row.unit == "weight" or nil
 end
 
--- Removes the rows that start all members at the beginning, because a replay
--- does so by itself. Returns false if the schedule does not begin with such
--- rows.
+-- Removes the schedule rows that start all members at the beginning, because a
+-- replay does so by itself. Returns false if the schedule does not begin with
+-- such rows.
 local function take_starts(rows, nodes)
   for id = 1, nodes do
     local row = rows[id]

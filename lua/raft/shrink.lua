@@ -46,8 +46,8 @@ for _, methods in ipairs { chance, sample } do
   end
 end
 
--- Gives a run a little more time, because a failure may come later when fewer
--- actions happen.
+-- Extends the duration of a candidate schedule, because the failure may come
+-- later once actions have been removed.
 local function with_more_time(candidate)
   local options = candidate.options
   if options.settle_us == 0 and options.duration_us then
@@ -58,15 +58,16 @@ local function with_more_time(candidate)
   return candidate
 end
 
---- Returns whether the limit of runs or events is reached.
+--- Returns whether the shrinker has used up its budget of runs or of simulator
+--- events.
 ---@return boolean
 function Shrinker:is_spent()
   return self.runs >= self.budget or self.events >= self.events_budget
 end
 
---- Runs a candidate and keeps it if it fails the same check. The schedule is
---- kept as recorded in that run, so it omits rows that had no effect and
---- includes any new random decisions.
+--- Runs a candidate schedule. If it fails the same check as the original, the
+--- recording of that run becomes self.best. The recording omits rows that had
+--- no effect and includes any new random decisions.
 ---@param candidate Schedule
 ---@param is_smaller (fun(made: Schedule, best: Schedule): boolean)? a further
 ---  condition for keeping it
@@ -89,16 +90,17 @@ end
 
 local EVENTS_PER_CANDIDATE = 20000
 
---- Returns how many seeds to try for a candidate. Shorter runs get more seeds.
+--- Returns how many seeds to try for a candidate schedule. Shorter runs get
+--- more seeds.
 ---@return integer
 function Shrinker:seeds()
   return math.max(4, math.min(40, math.floor(EVENTS_PER_CANDIDATE
     / (self.cost + 1))))
 end
 
---- Runs a candidate with several seeds, until one reproduces the failure. The
---- seed determines the members' random numbers and, if candidate.redraw is set,
---- the simulator's random decisions.
+--- Runs a candidate schedule with several seeds, until one reproduces the
+--- failure. The seed determines the members' random numbers and, if
+--- candidate.redraw is set, the simulator's random decisions.
 ---@param candidate Schedule
 ---@param seeds integer
 ---@param is_smaller function? see Shrinker:try
@@ -140,7 +142,8 @@ function Shrinker:try_without(is_dropped)
   return self:try(candidate, has_fewer_rows)
 end
 
---- Groups the rows into classes, and tries to remove each class as a whole.
+--- Groups the rows of the schedule into classes, such as all crashes, and tries
+--- to remove each class as a whole.
 ---@param key_of fun(row: table): any returns the class of a row, or false for a
 --- row that must stay
 function Shrinker:drop_classes(key_of)
@@ -162,7 +165,8 @@ function Shrinker:drop_classes(key_of)
   end
 end
 
---- Removes chunks of the selected rows, from halves down to single rows.
+--- Tries to remove the selected schedule rows in chunks, from halves down to
+--- single rows.
 ---@param is_meant fun(row: table): boolean
 function Shrinker:drop_chunks(is_meant)
   local size = math.ceil(count_of(self.best, is_meant) / 2)
@@ -226,8 +230,8 @@ end
 -- cut it down to a shorter time window and then shrinks it again.
 local LONG = 25
 
--- The first shrinking step tries each candidate with up to three extra seeds,
--- but only with as many as fit into this number of simulator events.
+-- Limits the extra seeds (at most three) with which Shrinker:calm_down is first
+-- tried. Their runs may cost this many simulator events per candidate schedule.
 local CALM_EVENTS = 50000
 
 function Shrinker:all()

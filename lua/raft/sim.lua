@@ -114,8 +114,8 @@ local function run(read)
   return result
 end
 
---- Runs one whole simulation: members, workload, faults, and a quiet phase at
---- the end.
+--- Runs one whole simulation: members, workload, faults, and a final phase
+--- without faults.
 ---@param given table? options, see sim.options() and sim.profiles
 ---@return SimResult
 function sim.run(given)

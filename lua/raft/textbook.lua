@@ -119,8 +119,8 @@ function perform.append(node, effect, data)
   end
 end
 
--- Merges all writes since the last ready() into one write that starts at their
--- lowest index.
+-- Handles the engine's request to write to disk. All such requests since the
+-- last ready() become one write, which starts at their lowest log index.
 function perform.persist(node, effect)
   node.ticket = effect.ticket
   node.hard_state = { term = effect.term, vote = effect.vote }
@@ -176,7 +176,8 @@ local function plain_entries(entries)
   return plain
 end
 
---- Passes an event to the engine and collects its effects.
+--- Passes an event to the engine and collects the work that it requests, such
+--- as writes and messages.
 ---@param event table see core/raft/event.h
 ---@param data any[]? the data of proposed entries
 ---@return true? ok

@@ -56,7 +56,7 @@ local function outcome_of(operation)
   return code and "fail" or "unknown"
 end
 
--- Converts an operation of a simulated client to an operation of a run. A
+-- Converts an operation of a simulated client to the format that reports use. A
 -- command such as { "set", "x", 1 } becomes f, key and value; other commands
 -- stay whole.
 local function operation_of(operation)
@@ -81,8 +81,8 @@ end
 
 -- ---- runs -----------------------------------------------------------------
 
--- Returns the highest id of a member. Spares count if they have sent or
--- received a message.
+-- Returns the highest id of a member. Members outside the initial configuration
+-- count if they have sent or received a message.
 local function highest(members, records)
   for _, record in ipairs(records) do
     members = math.max(members, record.member)
@@ -106,8 +106,8 @@ function trace.logs(handle)
   return handle.logs and handle:logs(LOG_ENTRIES)
 end
 
--- Adds the logs to a violation. These are the logs at the end of the run,
--- because a violation ends the run.
+-- Adds the members' Raft logs to the description of a failed check. These are
+-- the logs at the end of the run, because a violation ends the run.
 local function with_logs(violation, handle)
   return violation and { name = violation.name, text = violation.text,
     time = violation.time, logs = trace.logs(handle) }

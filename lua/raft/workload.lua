@@ -84,8 +84,8 @@ end
 
 -- ---- workloads -------------------------------------------------------------
 
--- The parentheses in the functions below prevent tail calls, which would make
--- errors point to the wrong caller.
+-- The parentheses around the returned calls below prevent tail calls, which
+-- would make errors point to the wrong caller.
 
 --- Clients read and write values of keys.
 ---@param given WorkloadOptions?

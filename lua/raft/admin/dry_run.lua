@@ -16,7 +16,7 @@ local dry_run = {}
 local ANSWER_US = 10 * 1000 * 1000
 
 ---@param member raft.Admin
----@param given table the options of admin:upgrade, checked
+---@param given table the validated options of admin:upgrade
 ---@return true?
 ---@return any report a raft.upgrade.Report, or the error message
 ---@return string? code

@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- remote_log.lua - copies what a dry run needs from a member on another
--- computer: its newest snapshot and the entries after it. If these contain too
--- few commands, the copy begins at the previous snapshot.
+-- remote_log.lua - copies what the dry run of an upgrade needs from a member on
+-- another computer: its newest snapshot and the entries after it. If these
+-- contain fewer commands than the dry run is to replay, the copy begins at the
+-- previous snapshot.
 --
 -- The copy can be used in place of a raft.inspect.Directory, but has only the
 -- fields that are needed to replay the log. Errors are raised as a
@@ -32,7 +33,7 @@ local PAST_THE_END = math.floor(2 ^ 50)
 local Log = {}
 Log.__index = Log
 
--- Sends a request, and retries while the member is busy with other readers.
+-- Sends a request, and retries while the member answers "overloaded".
 ---@param self raft.admin.RemoteLog
 ---@param method string
 ---@param params table
@@ -91,7 +92,7 @@ end
 -- that has already been copied.
 ---@param self raft.admin.RemoteLog
 ---@param base integer
----@return integer commands how many commands were added
+---@return integer commands how many commands were copied
 local function copy_entries(self, base)
   local first, position, commands = base + 1, 1, 0
   while first <= self.log.base do

@@ -43,15 +43,16 @@ function request.at(at, tls, method, params, timeout_us)
   return true, value
 end
 
---- The result of asking each member once.
+--- The result of one search for the leader, or for Target.member.
 ---@class raft.admin.Search
 ---@field found string? address of the wanted member
 ---@field other string? address of another member that answered
 ---@field problems string[]
 ---@field is_denied boolean?
 
---- Looks for the target member. Requests the member list from each given
---- address, and then from any new addresses in the answers.
+--- Looks for the leader, or for target.member if that is set. Asks the given
+--- addresses for the member list, and follows the address that an answer gives
+--- for the wanted member.
 ---@param target raft.admin.Target
 ---@return raft.admin.Search
 local function search(target)

@@ -3,7 +3,7 @@
 -- folder.lua - the files of a certificate authority.
 --
 -- Besides the files listed in core/uv/tls/files.h, the folder contains ca.key
--- and issued/. The latter keeps a copy of each certificate, so that revoking a
+-- and issued/. issued/ keeps a copy of each certificate, so that revoking a
 -- name can also revoke the earlier certificates with that name.
 --
 -- These functions report failures through folder.check, which raises, so they

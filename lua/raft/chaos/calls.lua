@@ -16,7 +16,7 @@ local core = require "raft.core"
 ---@field kept table[]
 ---@field clients table[]
 ---@field fds integer[]
----@field ready table filled by core.poll
+---@field ready table the readable descriptors, as core.poll reports them
 ---@field counts table<string, integer>
 ---@field longest integer longest time without an acknowledged write, in
 --- microseconds
@@ -28,7 +28,7 @@ local chaos_calls = {}
 local DEADLINE_US = 3 * 1000 * 1000 -- the default of the simulator
 local RETRY_US = 10 * 1000
 
---- Creates the table of clients.
+--- Creates an empty set of clients.
 ---@param given { addresses: string[], now: function, keep: integer,
 --- tls: string? } 'keep' is the number of operations to keep for reports
 ---@return Calls
@@ -88,7 +88,7 @@ local function begin(client, kind, value, deadline, max_age_us)
   return client.handle:query(value, READS[kind], deadline, max_age_us)
 end
 
---- Starts a call.
+--- Starts a client's write or read, without waiting for the answer.
 ---@param number integer number of the client
 ---@param kind string "write", "read", "stale", "bounded", "lease" or "follower"
 ---@param bytes string the encoded command or query

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- certificates.lua - the certificates of a run with TLS. They are renewed in
--- turn during the run, so that connections reopened after a fault use new
+-- certificates.lua - the certificates of a run with TLS. They are renewed one
+-- at a time during the run, so that connections reopened after a fault use new
 -- certificates.
 
 local cert = require "raft.cert"

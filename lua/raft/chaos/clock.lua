@@ -4,8 +4,8 @@
 --
 -- These methods mirror the simulator's interface. They are shared by
 -- chaos/cluster.lua (luaraft members) and chaos/service/cluster.lua (other
--- services). Each of the two must define listen(wait_us), which waits and
--- returns whether any call has finished, and check_members(), which detects
+-- services). Each of these two modules must define listen(wait_us), which waits
+-- and returns whether any call has finished, and check_members(), which detects
 -- processes that have exited. A run ends at the first violation, or when the
 -- user interrupts it.
 
@@ -18,14 +18,14 @@ local core = require "raft.core"
 ---@field progress fun(result: SimResult)?
 ---@field seed integer
 ---@field calls Calls|ServiceCalls
----@field counts table<string, integer> faults by kind
+---@field counts table<string, integer> how many faults of each kind occurred
 ---@field violation table? see SimResult
 ---@field listen fun(self, wait_us: number): boolean
 ---@field check_members fun(self)
 local RealClock = {}
 
 local CHECK_US = 5 * 1000 -- interval between checks of logs and processes
-local RECORDS_MAX = 60000 -- maximum number of records in a report
+local RECORDS_MAX = 60000 -- maximum number of trace records in a report
 local PROGRESS_US = 200 * 1000 -- interval between calls of 'progress'
 
 -- ---- time -----------------------------------------------------------------
@@ -36,7 +36,8 @@ function RealClock:now()
   return core.now() - self.began
 end
 
---- Runs one iteration of the loop.
+--- Waits once for answers to clients. Also checks the member processes and
+--- reports progress when these are due.
 ---@param wait_us integer longest time to wait
 ---@return boolean any whether calls have ended
 function RealClock:run_once(wait_us)
@@ -67,26 +68,27 @@ end
 
 -- ---- what happened --------------------------------------------------------
 
---- Returns the numbers of the oldest and the newest record in memory.
+--- Returns the sequence numbers of the oldest and the newest trace record in
+--- memory.
 ---@return integer first
 ---@return integer last
 function RealClock:trace_span()
   return self.records:span()
 end
 
---- Returns the text, time, member and term of a record, or nil if the record is
--- not in memory.
+--- Returns the text, time, member and term of a trace record, or nil if the
+-- record is not in memory.
 ---@param place integer number of the record
 function RealClock:trace(place)
   return self.records:at(place)
 end
 
---- Returns the last records of all members, sorted by time.
+--- Returns the latest trace records of all members, sorted by time.
 function RealClock:merged()
   return self.records:merged(RECORDS_MAX)
 end
 
---- Returns all records between two times.
+--- Returns all trace records between two times.
 ---@param from integer microseconds
 ---@param to integer microseconds
 function RealClock:around(from, to)
@@ -116,7 +118,7 @@ function RealClock:client(has_session, home, only)
   return self.calls:client(has_session, home, only)
 end
 
---- Starts a call.
+--- Starts a client's write or read; see chaos/calls.lua.
 function RealClock:invoke(number, kind, bytes, deadline_us, max_age_us)
   return self.calls:invoke(number, kind, bytes, deadline_us, max_age_us)
 end

@@ -6,8 +6,8 @@
 -- nemeses and workloads run on both. The rest of the implementation is in
 -- chaos/process.lua (one process), calls.lua (clients), records.lua (logs),
 -- faults.lua, clock.lua, membership.lua and quiet_phase.lua. close() ends all
--- processes, whatever the outcome of the run. It is a violation if a member
--- exits and no injected fault explains why.
+-- processes, whatever the outcome of the run. The run fails if a member exits
+-- and no injected fault explains why.
 
 local calls = require "raft.chaos.calls"
 local certificates = require "raft.chaos.certificates"
@@ -36,7 +36,8 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field keeps_copies boolean?
 ---@field certificates ChaosCertificates?
 ---@field founders integer how many members the first configuration has
----@field settings table? parameters of set_members that are not committed yet
+---@field settings table? lease and priority settings that the cluster has yet
+--- to commit
 ---@field tries_wrong_index boolean?
 local RealCluster = {}
 
@@ -50,7 +51,8 @@ local chaos_cluster = {}
 
 -- ---- ended processes ------------------------------------------------------
 
--- Error codes which mean that this computer could not run the member.
+-- Error codes that indicate a problem with the test setup, such as a port in
+-- use, rather than a bug in the member.
 local TROUBLE = { address_in_use = true, denied = true, invalid = true }
 
 local POLL_US = 1000
@@ -84,7 +86,7 @@ local function check_end(self, member)
   violate(self, member.code == "panic" and "assert" or "member", text)
 end
 
---- Reads the logs and notices processes that have ended.
+--- Reads the members' new trace output, and detects processes that have exited.
 function RealCluster:check_members()
   self.records:read()
   for _, member in ipairs(self.members) do
@@ -118,7 +120,8 @@ end
 
 -- ---- state ----------------------------------------------------------------
 
---- Returns the member that leads in the highest term, according to the logs.
+--- Returns the member that leads in the highest term, according to the members'
+--- trace output.
 ---@return integer? id
 function RealCluster:leader()
   local best
@@ -145,7 +148,8 @@ function RealCluster:status(id)
   return shown
 end
 
---- Sends an upgrade to a member, whose status then shows the outcome.
+--- Asks a member to upgrade the state machine, without waiting. The outcome
+--- appears later in status(id).upgrade_code.
 ---@param id integer
 ---@param code string an encoded raft.machine.Code
 ---@param how "beside"|"close_first"
@@ -212,7 +216,8 @@ end
 
 RealCluster.make_directory = make_directory
 
--- Processes a record of a member's log.
+-- Updates a member's state from one of its trace records. Fails the run if the
+-- member has started on a damaged log that it had to refuse.
 local function observe(self, record)
   local member = self.members[record.member]
   member:observe(record)

@@ -19,9 +19,10 @@ local trace = require "raft.trace"
 
 local directory = {}
 
-local BEFORE_US = 3 * 1000 * 1000 -- how much is shown before a failure
-local AFTER_US = 2 * 1000 * 1000 -- how much is shown after a failure
-local LONGEST_US = 30 * 1000 * 1000 -- longest time that a page shows
+local BEFORE_US = 3 * 1000 * 1000 -- time that a report shows before a failure
+local AFTER_US = 2 * 1000 * 1000 -- time that a report shows after a failure
+-- A report covers at most this much time of a long counterexample.
+local LONGEST_US = 30 * 1000 * 1000
 
 -- ---- collecting -----------------------------------------------------------
 
@@ -42,8 +43,8 @@ local function moment_of(result)
   return last and math.min(first or last, last), last
 end
 
--- If the failure is older than the records still in memory, returns the time
--- window { from, to } that the report should show. Otherwise returns nil.
+-- If the failure is older than the trace records still in memory, returns the
+-- time window { from, to } that the report should show. Otherwise returns nil.
 local function window_of(result, since)
   local first, last = moment_of(result)
   if last and math.max(first, last - LONGEST_US) - BEFORE_US < since then
@@ -114,8 +115,8 @@ local function near_faults(run, first, moment)
   return lines[1] and lines or { "    none" }
 end
 
--- For each member, the summary shows the last role change or the last record
--- with one of these levels.
+-- The summary shows one trace record per member: the latest that is a role
+-- change or has one of these log levels.
 local IMPORTANT = { error = true, warn = true }
 
 local function important_records(run, moment)
@@ -182,8 +183,8 @@ local function reason_of(text)
   return (text:match("^[^\n]*"):match("[^:]*$"):gsub("^%s+", ""):lower())
 end
 
---- Returns the path that serves as a lock on 'dir'. The command that succeeds
--- in creating this path owns the directory.
+--- Returns the path that serves as a lock on 'dir'. The luaraft process that
+-- succeeds in creating this path owns the directory.
 ---@param dir string
 ---@return string
 function directory.claim_of(dir)
@@ -196,7 +197,7 @@ end
 
 --- Creates and locks the directory in which runs will be saved. The directory
 --- must be empty, so that the files of two runs are not mixed. The lock is the
---- subdirectory members/, which only one command can create.
+--- subdirectory members/, which only one process can create.
 ---@param dir string
 ---@return true? ok
 ---@return string? message
@@ -227,13 +228,13 @@ end
 --- Releases the lock taken by directory.claim, without removing any files.
 ---@param dir string
 function directory.release(dir)
-  os.remove(directory.claim_of(dir)) -- has no effect if a run was saved there
+  os.remove(directory.claim_of(dir)) -- fails harmlessly unless it is empty
 end
 
 --- Creates the first of the directories NAME, NAME-2, NAME-3, … that does not
 --- exist.
 ---@param name string
----@return string name of the new directory; if none can be created, NAME
+---@return string name of the new directory; on failure, the last name tried
 function directory.new(name)
   local free, count = name, 1
   while not shell.finish("mkdir -- %s", free) do

@@ -3,9 +3,9 @@
 -- disk.lua - reads and damages the log of a stopped member.
 --
 -- This module parses only the parts of the segment format (core/wal/record.h)
--- that it needs. It corrupts only batches that are followed by a later batch.
--- Damage to the last batch would look like a write torn by a crash, which a
--- member must repair silently.
+-- that it needs. It corrupts only batches (groups of records written together)
+-- that are followed by a later batch. Damage to the last batch would look like
+-- a write torn by a crash, which a member must repair silently.
 
 local inspect = require "raft.inspect"
 
@@ -16,8 +16,8 @@ local ENTRY = 5
 
 local chaos_disk = {}
 
---- Returns the set of peers whose incarnation is recorded in the log in 'dir':
--- { [2] = true, … }.
+--- Returns the set of peers whose incarnation (the id of their data directory)
+-- is recorded in the log in 'dir': { [2] = true, … }.
 ---@param dir string
 ---@return table<integer, boolean>
 function chaos_disk.peers(dir)
@@ -45,7 +45,7 @@ local function read_all(path)
   return bytes
 end
 
--- Calls fn with the offset and size of each batch.
+-- Calls fn with the offset and size of each write batch in a log segment.
 local function each_batch(bytes, fn)
   local at = SECTOR
   while at + SECTOR <= #bytes
@@ -59,8 +59,8 @@ local function each_batch(bytes, fn)
   end
 end
 
--- Locates the entry bodies in all batches but the last. Returns { { at, size },
--- … }, where 'at' is the offset in the segment.
+-- Locates the entry bodies in all write batches of a log segment but the last.
+-- Returns { { at, size }, … }, where 'at' is the offset in the segment.
 local function proven_entries(bytes)
   local list, last = {}, 0
   each_batch(bytes, function (batch)
@@ -82,7 +82,8 @@ local function proven_entries(bytes)
 end
 
 -- Chooses a random entry to damage, and returns the path of its segment and its
--- location there. Segments are read only until one has a suitable entry.
+-- location there. Segments are read only until one has an entry outside its
+-- last write batch.
 local function draw_entry(dir, draw)
   local ok, found = inspect.open(dir)
   local segments = ok and found.segments or {}

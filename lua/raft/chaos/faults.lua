@@ -6,8 +6,8 @@
 -- send signals to the processes, or fault commands to the members
 -- (core/uv/faults.h). The command for an ongoing fault is sent again when a
 -- member restarts. A fault that cannot be injected into real processes ends the
--- run as "not applicable". Links that are cut in one iteration of the loop get
--- the same timestamp, so that reports show them as one fault.
+-- run as "not applicable". Links that are cut in one iteration of the event
+-- loop get the same timestamp, so that reports show them as one fault.
 
 local chaos_disk = require "raft.chaos.disk"
 local not_applicable = require("raft.chaos.process").not_applicable
@@ -55,7 +55,8 @@ function RealCluster:cut(from, to)
   self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
 end
 
---- Undoes one call of cluster:cut. The link heals when all its cuts are undone.
+--- Undoes one call of cluster:cut. A link that was cut twice stays blocked
+--- until it is mended twice.
 ---@param from integer
 ---@param to integer
 function RealCluster:mend(from, to)
@@ -128,8 +129,8 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
--- Records that a process has ended. Its log is read first, so that all its
--- records precede this one in the trace.
+-- Adds a trace record saying that a member was killed or crashed. The member's
+-- remaining output is read first, so that the new record comes last.
 local function ended(self, id, kind, count)
   self.records:read(id)
   self.records:note(self:now(), kind, id)
@@ -188,7 +189,7 @@ function RealCluster:jump(id, us)
   local member = self.members[id]
   member.wall = (member.wall or 0) + us
   member:send(("jump %.0f"):format(us))
-  -- A restarted process sees the real clock, so the offset is set again.
+  -- A restart resets the member's clock, so each start repeats the total jump.
   member:store_fault("jump", member.wall ~= 0
     and ("jump %.0f"):format(member.wall))
   self.counts.jumps = self.counts.jumps + 1
@@ -266,7 +267,8 @@ end
 
 --- Returns whether it is safe to destroy a member's disk. The other members
 --- must still form a quorum. They must also have stored this member's
---- incarnation, so that they can detect the loss.
+--- incarnation (the id of its data directory), so that they can detect that the
+--- directory was replaced.
 ---@param id integer
 ---@return boolean
 function RealCluster:may_lose(id)
@@ -283,8 +285,8 @@ function RealCluster:may_lose(id)
   return true
 end
 
---- Does nothing. Only the simulator needs this call; for real processes, wipe
---- and rot mark the member as lost themselves.
+--- Does nothing. The simulator needs this call to learn that a member has lost
+--- data. Here, the methods wipe and rot record that themselves.
 function RealCluster:lose() -- luacheck: no self
 end
 

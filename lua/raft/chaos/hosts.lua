@@ -7,11 +7,12 @@
 --   luaraft-PID-2 ─ eth0 10.77.0.2 ─┼─ br0 10.77.0.254, luaraft-PID-hub:
 --   luaraft-PID-3 ─ eth0 10.77.0.3 ─┘  this thread and its clients
 --
--- The original namespace of this process is not changed; it is only given the
--- name luaraft-PID-home. A link is cut at the receiver, which drops the packets
--- of the sender. TCP needs both directions, so cutting one direction stops the
--- other after a while, too. Namespace names contain the process id, so that the
--- next run can remove the namespaces that a dead process left behind.
+-- The original namespace of this process is named luaraft-PID-home, so that the
+-- process can return to it, and is otherwise left alone. A link is cut at the
+-- receiver, which drops the packets of the sender. TCP needs both directions,
+-- so cutting one direction stops the other after a while, too. Namespace names
+-- contain the process id, so that the next run can remove the namespaces that a
+-- dead process left behind.
 
 local core = require "raft.core"
 local output = require "raft.support.output"
@@ -31,9 +32,9 @@ Hosts.__index = Hosts
 local chaos_hosts = {}
 
 local CLIENTS = 0
-local HUB = 254 -- last byte of the hub's address
+local HUB = 254 -- last byte of the bridge's IP address, which clients use
 local NETWORK = "10.77.0."
--- Timeout for nft, long enough for a busy computer.
+-- Timeout for changing a firewall rule with nft; generous for busy computers.
 local ANSWER_US = 5 * 1000 * 1000
 local POLL_US = 1000
 

@@ -3,11 +3,11 @@
 -- member.lua - the program that each member process of luaraft chaos runs.
 --
 -- It reads commands that cause faults from its standard input
--- (core/uv/faults.h). On its standard output it writes one line per record:
--- wall clock time in microseconds, member, term, text and JSON, separated by
--- tabs. A member that exits without being killed writes chaos.ended as its last
--- record. If the output cannot be written, the process ends at once, because a
--- run without records cannot be checked.
+-- (core/uv/faults.h). On its standard output it writes one line per trace
+-- record: wall clock time in microseconds, member, term, text and JSON,
+-- separated by tabs. A member that exits without being killed writes
+-- chaos.ended as its last record. If the output cannot be written, the process
+-- ends at once, because a run without records cannot be checked.
 
 local core = require "raft.core"
 local node = require "raft.node"

@@ -8,10 +8,12 @@ local core = require "raft.core"
 ---@class RealCluster
 local RealCluster = {}
 
-local JOIN_US = 60 * 1000 * 1000 -- how long a spare waits for the first entry
+-- How long a joining member tries to fetch log entry 1 from member 1.
+local JOIN_US = 60 * 1000 * 1000
 local POLL_US = 10 * 1000
 
---- Creates the directory of a spare, as luaraft join does.
+--- Creates the directory of a spare (a member outside the initial
+--- configuration), as luaraft join does.
 ---@param member MemberProcess
 function RealCluster:join(member)
   local ends = self:now() + JOIN_US
@@ -29,7 +31,8 @@ function RealCluster:join(member)
 end
 
 --- Asks the leader to apply the scenario's lease and priority settings, unless
---- they are already committed. Simulated clusters start with these settings.
+--- they are already committed. Only real clusters need this request; simulated
+--- ones have the settings from the start.
 function RealCluster:maybe_configure()
   local leader = self.settings and self:leader()
   if leader and self.members[leader]:operate("set_members", { self.settings })
@@ -65,8 +68,8 @@ local function with_addresses(self, ids)
 end
 
 --- Requests a change based on an outdated configuration index, which the leader
---- must refuse. The initial configuration has no predecessor, so in that case
---- the request uses an index beyond the end of any log.
+--- must refuse. While the cluster has its initial configuration, no outdated
+--- index exists, so the request uses an index beyond the end of any log.
 ---@param self RealCluster
 ---@param leader MemberProcess
 ---@param change table

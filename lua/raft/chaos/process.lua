@@ -14,11 +14,11 @@ local output = require "raft.support.output"
 ---@class MemberProcess
 ---@field id integer
 ---@field dir string
----@field log string the file with its records
----@field listen string? the address of a spare, which is not in its log until
---- the spare is added to the cluster
+---@field log string the file that receives the process's trace output
+---@field listen string? the listen address of a member that joins later, and so
+--- cannot find its address in its Raft log
 ---@field state "down"|"opening"|"up"|"stopped"
----@field starts integer how often it was started
+---@field starts integer how often the process was started
 ---@field set_faults table<string, string|false> the commands for ongoing
 --- faults, which are sent again at each start
 ---@field names string[] the keys of set_faults, in order
@@ -250,7 +250,8 @@ function Process:operate(method, params)
   end
 end
 
---- Updates the state of the member from a record of its log.
+--- Updates the member's known role, term and state from one of its trace
+--- records.
 ---@param record table see chaos/records.lua
 function Process:observe(record)
   local text = record.text
@@ -265,7 +266,7 @@ function Process:observe(record)
   self.term = math.max(self.term, record.term)
 end
 
---- Returns the end of the member's log, for error messages.
+--- Returns the end of the member's trace output, for error messages.
 ---@return string
 function Process:last_lines()
   local file = io.open(self.log, "rb")

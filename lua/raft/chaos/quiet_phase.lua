@@ -3,8 +3,9 @@
 -- quiet_phase.lua - the end of a run on real processes: all faults end, and
 -- then the cluster must settle.
 --
--- Members that have lost their disks need not recover. It is always a violation
--- if two members report different result hashes for the same index.
+-- Members that have lost their disks need not recover. The run fails if two
+-- members report different hashes of their command results up to the same log
+-- index.
 
 local core = require "raft.core"
 
@@ -16,8 +17,8 @@ local PAUSE_US = 20 * 1000 -- pause between two checks
 
 -- ---- agreement ------------------------------------------------------------
 
--- Checks that this member's result hash equals the hash that other members
--- reported for the same index.
+-- Checks that this member's hash of all command results equals the hash that
+-- other members reported for the same log index.
 local function compare(self, status)
   local index = status.result_hash_index
   self.hashes = self.hashes or {}

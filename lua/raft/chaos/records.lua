@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- records.lua - collects the logs of all member processes into one list.
+-- records.lua - collects the trace logs of all member processes into one list.
 --
 -- The logs are read while they grow. The list also has records of the faults,
 -- as in the simulator. Records are numbered from 1, and only the newest stay in
@@ -14,7 +14,8 @@ local json = require "raft.support.json"
 ---@field nodes integer
 ---@field wall integer the wall clock when the run began
 ---@field keep integer how many records are kept
----@field path (fun(id: integer): string)? returns the log of a member
+---@field path (fun(id: integer): string)? returns the path of a member's trace
+--- log
 ---@field on_record fun(record: table)?
 
 ---@class Records: RecordsOptions
@@ -56,10 +57,10 @@ local function add(self, record)
   end
 end
 
---- Adds a record of a fault: note(time, "sim.kill", 2).
+--- Adds a trace record for an injected fault: note(time, "sim.kill", 2).
 ---@param time integer
 ---@param kind string
----@param member integer? default: 0, none
+---@param member integer? the affected member; default: 0, for no member
 ---@param fields table?
 function Records:note(time, kind, member, fields)
   local parts = { kind }
@@ -89,8 +90,8 @@ local function see_leader(self, record)
   end
 end
 
--- Converts a line of a log to a record. Returns nil if the line is not a
--- record.
+-- Converts a line of a member's trace log to a record. Returns nil if the line
+-- is not a record.
 local function record_of(self, line)
   local wall, member, term, text, rest = line:match(LINE)
   return wall and { member = tonumber(member), term = tonumber(term),
@@ -113,7 +114,7 @@ local function take_line(self, line)
   self.on_record(record)
 end
 
--- Reads what was added to one log.
+-- Reads the lines appended to a member's trace log since the last call.
 local function read_log(self, id)
   local file = self.files[id]
   if not file then
@@ -138,7 +139,7 @@ local function read_log(self, id)
   file:seek("cur", 0) -- clears the end-of-file state
 end
 
---- Reads what was added to the logs.
+--- Reads the lines appended to the members' trace logs since the last call.
 ---@param id integer? reads only this member's log; nil: all logs
 function Records:read(id)
   for one = id or 1, id or self.nodes do
@@ -157,15 +158,16 @@ end
 
 -- ---- access ---------------------------------------------------------------
 
---- Returns the numbers of the oldest and the newest record in memory.
+--- Returns the sequence numbers of the oldest and the newest trace record in
+--- memory.
 ---@return integer first
 ---@return integer last
 function Records:span()
   return self.first, self.last
 end
 
---- Returns the text, time, member and term of a record, or nil if the record is
--- not in memory.
+--- Returns the text, time, member and term of a trace record, or nil if the
+-- record is not in memory.
 ---@param place integer number of the record
 function Records:at(place)
   local record = self.list[place]
@@ -225,7 +227,7 @@ local function by_time(list)
   return made
 end
 
---- Returns the last records, sorted by time.
+--- Returns the latest trace records, sorted by time.
 ---@param most integer the maximum number of records
 ---@return table[] { { number, time, member, term, kind, level, fields }, … }
 ---@return number since no record after this time is missing from the list
@@ -254,7 +256,8 @@ local function add_around(self, list, id, from, to)
   end
 end
 
---- Returns all records between two times, sorted. It reads the logs again.
+--- Returns all trace records between two times, sorted by time. They are read
+--- from the members' files, because they may no longer be in memory.
 ---@param from integer microseconds
 ---@param to integer microseconds
 ---@return table[]

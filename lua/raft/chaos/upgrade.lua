@@ -2,8 +2,8 @@
 --
 -- upgrade.lua - sends an upgrade request to a real member. A helper process
 -- sends the request, so that clients and faults continue while the members
--- convert their state. The request and its outcome are passed in files next to
--- the member's directory.
+-- convert their state for the new code. The request and its outcome are passed
+-- in files next to the member's directory.
 
 local core = require "raft.core"
 local files = require "raft.machine.files"

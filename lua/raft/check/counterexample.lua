@@ -3,9 +3,10 @@
 -- counterexample.lua - finds the reason why a history is not linearizable.
 --
 -- It finds the shortest prefix of the history that is not linearizable, and
--- then removes irrelevant operations. A read is simply dropped. A write is
--- "freed", which means that it may take effect at any time or never. If the
--- prefix is still not linearizable, the freed write is irrelevant.
+-- then removes irrelevant operations. To test whether a read is relevant, it is
+-- dropped. To test a write, it is "freed": allowed to take effect at any time
+-- or never. If the prefix is still not linearizable, the operation is
+-- irrelevant.
 
 local parts = require "raft.check.parts"
 local search = require "raft.check.search"
@@ -14,19 +15,21 @@ local check_counterexample = {}
 
 local TRY_STATES = 5000 -- states to visit in one attempt at shrinking
 local ALL_STATES = 200000 -- states to visit in all attempts together
--- Only this many final steps of the longest valid order are kept.
+-- A counterexample shows the longest sequence of operations that the model
+-- accepts, but only this many operations from its end.
 local STEPS = 2000
 
--- A part with more than LARGE events is cut down to BEFORE events before and
--- AFTER events after the place where the search got stuck.
+-- If a key has more than LARGE events (calls and returns), only a window of
+-- them is examined: from BEFORE events before to AFTER events after the return
+-- that the search could not linearize.
 local LARGE, BEFORE, AFTER = 4000, 100, 1000
 
 -- ---- cutting large parts ---------------------------------------------------
 
--- Finds the shortest prefix of 'order' that contains every operation that
--- returned before the event 'first'. Returns the length of that prefix, the set
--- of its operations, and a list of the operations outside it that are still
--- pending at 'first'.
+-- Finds the shortest prefix of 'order', a partial linearization, that contains
+-- every operation that returned before the event 'first'. Returns the length of
+-- that prefix, the set of its operations, and a list of the operations outside
+-- it that are still pending at 'first'.
 local function before(part, first, order)
   local returned, taken, waiting, count = {}, {}, {}, 0
   local events = part:list(1, first - 1)
@@ -47,11 +50,11 @@ local function before(part, first, order)
   return count, taken, waiting
 end
 
--- Copies the part into a Slice. For a large part, only the events around the
--- event 'stuck' are copied. 'stuck' is the return event that the search could
--- not get past. The operations before the slice are replaced by the state that
--- they produce in the longest valid order. Returns the slice, its initial
--- state, and the number of earlier operations that were left out.
+-- Copies the operations of one key into Lua tables (a Slice). If there are
+-- many, only those around the event 'stuck' are copied, which is the return
+-- that the search could not linearize. Earlier operations are replaced by the
+-- state that they produce in the longest linearization found. Returns the
+-- slice, its initial state, and the number of operations replaced.
 local function slice_of(part, setting, furthest, count, stuck)
   local first, last, initial = 1, count, setting.initial
   local earlier, taken, waiting = 0, {}, {}
@@ -84,8 +87,8 @@ end
 
 -- ---- removing operations ---------------------------------------------------
 
--- Returns the slice entry that the operation would have if its outcome were
--- unknown. Returns false for a read, which can then be ignored.
+-- Converts an operation for the search as if it had never been answered.
+-- Returns false for a read, because an unanswered read constrains nothing.
 local function as_unknown(self, operation)
   local known = self.weak[operation]
   if known == nil then
@@ -102,8 +105,8 @@ local function as_unknown(self, operation)
   return known
 end
 
--- Returns the part up to its event 'last'. The operations in 'freed' get an
--- unknown outcome and may take effect at any time.
+-- Returns a copy of the examined history that ends at event 'last'. The
+-- operations in 'freed' get an unknown outcome and may take effect at any time.
 local function shortened(self, last, freed)
   local part = parts.slice({}, {})
   local at, returned = {}, {}
@@ -137,7 +140,8 @@ local function shortened(self, last, freed)
   return part
 end
 
--- Returns true if a search proves that the shortened part is not linearizable.
+-- Returns true if a search proves that the history up to event 'last' is not
+-- linearizable, even if the operations in 'freed' may take effect at any time.
 local function fails(self, last, freed)
   if self.spent >= ALL_STATES then
     return false
@@ -177,8 +181,10 @@ local function shortest(self, low)
   return high, true
 end
 
--- Moves as many operations as possible from 'left' to 'freed' while the prefix
--- stays non-linearizable. Large groups are tried first.
+-- Adds as many operations of the list 'left' as possible to 'freed', the set of
+-- irrelevant operations. An operation is irrelevant if the history stays
+-- non-linearizable when its timing and result are ignored. Large groups are
+-- tried first.
 local function free_some(self, last, left, freed)
   local size = #left
   while size >= 1 do
@@ -222,7 +228,7 @@ end
 -- Copies an operation for the result. Unless 'returned' is set, the copy has an
 -- unknown outcome.
 local function copy_of(operation, returned)
-  local output -- may be false
+  local output -- false is a valid output, so "and/or" cannot be used
   if returned then
     output = operation.output
   end
@@ -254,8 +260,8 @@ local function remaining(self, last, freed)
   return list, others
 end
 
--- Returns the final steps of the longest valid order, each with its resulting
--- state.
+-- Returns the last operations of the longest partial linearization, each with
+-- its resulting state.
 local function steps_of(self, part, furthest)
   local list, count = {}, #furthest.order
   for i = math.max(1, count - STEPS + 1), count do
@@ -268,7 +274,7 @@ local function steps_of(self, part, furthest)
   return list, count - #list
 end
 
--- Finds the position of an operation's return among the events of a slice.
+-- Returns the index in slice.events at which an operation returns.
 local function return_of(slice, number)
   for i, event in ipairs(slice.events) do
     if event < 0 and slice.entries[-event].operation.number == number then
@@ -287,13 +293,15 @@ end
 ---  matter
 ---@field earlier integer how many operations were cut off the start of a long
 --- history
----@field first_state any the state after the earlier operations; if there are
---- none, the initial state
----@field order table[] { operation = {…}, state = 3 }, …: the longest order
+---@field first_state any the state after the operations counted in 'earlier';
+--- if there are none, the initial state
+---@field order table[] { operation = {…}, state = 3 }, …: the longest partial
+--- linearization
 ---@field skipped integer how many steps were omitted from the start of 'order'
----@field state any the state after the longest order
+---@field state any the state after the last operation in 'order'
 
---- Makes the counterexample of a part that is not linearizable.
+--- Builds the counterexample for a part of a history (normally one key) that is
+--- not linearizable.
 ---@param part Part see check/parts.lua
 ---@param model table
 ---@param setting table see check_search.solve
@@ -301,7 +309,7 @@ end
 ---@return Counterexample?
 function check_counterexample.make(part, model, setting, furthest)
   if not furthest.blocked then
-    return nil -- the search ran out of memory before it could say why
+    return nil -- out of memory before the offending operation was found
   end
   local limits = {}
   for name, value in pairs(setting.limits) do

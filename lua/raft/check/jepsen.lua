@@ -52,9 +52,9 @@ local function balances_of(operation, first)
   return balances
 end
 
--- Applies the first read, which reveals the balances. Until then the state
--- tracks only each account's net change and the lowest value of that change,
--- which is enough to detect an earlier overdraft.
+-- Applies the first read of a bank, which reveals the initially unknown
+-- balances. Until then the state tracks only each account's net change and the
+-- lowest value of that change, which is enough to detect an earlier overdraft.
 local function read_first(state, balances)
   for account, sum in pairs(state.sums) do
     local balance = balances[account] or 0
@@ -99,7 +99,7 @@ end
 
 local function transfer(state, input, output)
   local from, to, amount = transfer_of(input.value)
-  if output and output.value == false then -- it was refused
+  if output and output.value == false then -- the transfer was refused
     return not state.balances or (state.balances[from] or 0) < amount, state
   end
   return add(state, from, -amount) and add(state, to, amount), state
@@ -120,8 +120,8 @@ end
 
 -- Scans the whole history. Returns the event position at which the first read
 -- of each bank (one per key) ended, and whether lists of balances start at
--- account 0 or 1. They start at 1 if a transfer names account N and the longest
--- list has N balances.
+-- account 0 or 1. If the longest list has N balances and a transfer names
+-- account N, the accounts must be numbered from 1.
 local function survey(iterator, list, start)
   local ends, longest, accounts = {}, 0, {}
   for _, operation in iterator, list, start do
@@ -222,8 +222,9 @@ function jepsen.bank(...)
       end
       return (state.balances and read or read_first)(state, output.value)
     end,
-    -- The first read sets the model's balances, so a read counts as read-only
-    -- only if another read ended before it began.
+    -- The first read changes the model's state by revealing the balances. So a
+    -- read is treated as read-only only if it cannot be the first, because
+    -- another read ended before it began.
     looks = { read = function (operation)
       return operation.call > (ends[name_of(operation.key)] or 0)
     end },

@@ -2,13 +2,15 @@
 --
 -- models.lua - the models that core/check knows: register, cas-register, kv,
 -- append, counter, set, queue and mutex. A model converts each operation of a
--- history to an action on bytes.
+-- history to an action: a primitive of the C checker, such as "read", whose
+-- arguments are byte strings.
 --
 -- A model is a table. 'keyed' says whether operations on different keys are
 -- independent. initial(value, ids) returns the first state as bytes.
 -- words[f](operation, ids) returns an action and its one or two arguments; nil
--- and a message if a value does not fit; or nothing if the operation can be
--- ignored. Failed operations, and reads without an answer, can be ignored.
+-- and a message if a value is invalid for the model; or nothing if the
+-- operation can be ignored. Failed operations, and reads without an answer, can
+-- be ignored.
 
 local core = require "raft.core"
 local messages = require "raft.support.messages"
@@ -117,8 +119,8 @@ end
 
 -- ---- words ----------------------------------------------------------------
 
--- Returns a function that converts a read to an action. encode(output, ids)
--- encodes the value that was read.
+-- Returns a function that converts a read to an action of the C checker.
+-- encode(output, ids) encodes the value that was read.
 local function reader(encode)
   return function (operation, ids)
     if operation.outcome ~= "ok" then
@@ -132,8 +134,8 @@ local function reader(encode)
   end
 end
 
--- Returns a function that converts a write to an action. encode(input, ids)
--- encodes the value that is written.
+-- Returns a function that converts a write to an action of the C checker.
+-- encode(input, ids) encodes the value that is written.
 local function writer(action, encode)
   return function (operation, ids)
     local bytes, message = encode(operation.input, ids)
@@ -144,9 +146,9 @@ local function writer(action, encode)
   end
 end
 
--- Returns a function that converts a compare-and-set to an action. The
--- operation's input is { old, new }, and its output is false if the state was
--- not 'old'.
+-- Returns a function that converts a compare-and-set to an action of the C
+-- checker. The operation's input is { old, new }, and its output is false if
+-- the state was not 'old'.
 local function cas(encode)
   return function (operation, ids)
     local pair = operation.input
@@ -203,8 +205,8 @@ local function shown_elements(bytes, ids)
   return list
 end
 
--- Decodes a signed 64-bit number. The sign comes first, because a float would
--- round the unsigned value of a negative number.
+-- Decodes a signed 64-bit number. The sum starts at -1 for a negative number.
+-- Subtracting 2^64 at the end instead would lose precision in a float.
 local function shown_sum(bytes)
   local value = bytes:byte(8) < 128 and 0 or -1
   for i = 8, 1, -1 do

@@ -2,8 +2,9 @@
 --
 -- parts.lua - converts a history to the form that core/check searches.
 --
--- The model converts each operation to an action. The operations on one key
--- form a "part", and each part is searched separately.
+-- The model converts each operation to an action of the C checker, such as
+-- "read". The operations on one key form a "part", and each part is searched
+-- separately.
 
 local core = require "raft.core"
 local models = require "raft.check.models"
@@ -14,7 +15,8 @@ local check_parts = {}
 
 local STEP = 50000 -- operations between two calls of 'watch'
 
---- A history divided into parts that are searched separately.
+--- A history divided into parts, normally one per key, that are checked
+--- separately.
 ---@class Parts
 ---@field count integer how many parts there are
 ---@field ids table see models.new_ids
@@ -46,8 +48,9 @@ function check_parts.unknown_word(model, f)
     table.concat(list, ", "), model.name), f)))
 end
 
--- Converts an operation to an action and up to two arguments. Returns nil if
--- the operation can be ignored, or nil and a message if it is invalid.
+-- Converts an operation to an action of the C checker, such as "read", and up
+-- to two arguments. Returns nil if the operation can be ignored, or nil and a
+-- message if it is invalid.
 local function convert(model, operation, ids)
   local word = model.word and model:word(operation)
     or model.words and model.words[operation.f]
@@ -62,7 +65,7 @@ local function convert(model, operation, ids)
   return action, first, second
 end
 
---- Converts an operation to an entry of a slice.
+--- Converts an operation to an element of Slice.entries.
 ---@param model table
 ---@param operation table
 ---@param ids table see models.new_ids
@@ -108,7 +111,7 @@ local function in_order(history)
   return moved
 end
 
--- Returns the key of an operation; nil if the model has one object only.
+-- Returns the key of an operation; nil if the model has no keys.
 local function key_of(model, operation)
   if not model.keyed then
     return nil
@@ -134,7 +137,7 @@ local function add(set, model, operation, ids)
   return true
 end
 
--- Adds the events to the parts, in their order.
+-- Adds each call and return event, in order, to the part for its key.
 local function add_events(set, history)
   local record = rawget(history, "record")
   if record then
@@ -162,7 +165,7 @@ end
 function check_parts.divide(history, model, unite, watch)
   local set, ids = core.parts(), models.new_ids()
   if history.has_ages then
-    history:events() -- makes the tables that in_order needs
+    history:events() -- builds the Lua tables of a history read from a file
   end
   for number, operation in history:each() do
     limits.step()
@@ -199,21 +202,21 @@ end
 
 -- ---- one part --------------------------------------------------------------
 
---- One part of a history. Its operations are stored in C (core/check).
+--- The operations of a history that are checked together, normally those on one
+--- key. They are stored in C (core/check).
 ---@class Part
 ---@field parts Parts
 ---@field index integer
 local Part = {}
 Part.__index = Part
 
---- Returns a part.
 ---@param index integer from 1
 ---@return Part
 function Parts:part(index)
   return setmetatable({ parts = self, index = index }, Part)
 end
 
---- Starts a search.
+--- Starts the search for a linearization of these operations.
 ---@param options table initial, states, bytes, …: see core.parts
 ---@return raft.core.Search?
 function Part:open(options)
@@ -233,15 +236,16 @@ function Part:key()
   return key_of(self.parts.model, self:operation(1))
 end
 
---- Returns the number of events, and the position of the given event.
----@param event integer see Slice
+--- Returns how many calls and returns this part has, and the index of 'event'
+--- among them.
+---@param event integer i for the call of operation i, -i for its return
 ---@return integer count
 ---@return integer? position
 function Part:events(event)
   return self.parts.set:place(self.index, event)
 end
 
---- Returns some events of the part, from 'first' to 'last'.
+--- Returns the calls and returns with the indexes 'first' to 'last'.
 ---@param first integer
 ---@param last integer
 ---@return integer[] events see Slice
@@ -249,7 +253,7 @@ function Part:list(first, last)
   return self.parts.set:list(self.index, first, last)
 end
 
---- Returns an operation with its action.
+--- Returns an operation together with the checker action that it converts to.
 ---@param position integer
 ---@return table entry see Slice
 function Part:entry(position)

@@ -15,7 +15,7 @@ local check_report = {}
 
 local WIDTH = 48 -- columns of the timeline
 local VALUE = 36 -- longest value, in characters
-local STEPS = 12 -- how many final steps of an order are shown
+local STEPS = 12 -- how many operations of a linearization are shown
 local ROWS = 24 -- how many final rows of the timeline are shown
 
 local function shown(value)

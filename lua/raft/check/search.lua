@@ -38,34 +38,37 @@ end
 
 --- How far a failed search got in ordering the operations.
 ---@class Furthest
----@field order integer[] positions of operations: the longest order
+---@field order integer[] the longest partial linearization, as indexes of
+--- operations
 ---@field blocked integer? position of the operation that could not be
 --- linearized; nil: the search ran out of memory before finding it
 ---@field search raft.core.Search must be closed
 ---@field states integer[]
 
---- Returns the state after step 'at' of the longest valid order, in the
---- encoding of core/check.
+--- Returns the state after the first 'at' operations of the longest partial
+--- linearization, in the encoding of core/check.
 ---@param furthest Furthest
 ---@param model table
 ---@param at integer
 ---@return any
 function check_search.state(furthest, model, at)
   local state = furthest.states[at]
-  -- For a built-in model, the search translates the state number back to bytes.
-  -- A Lua model assigns its own state numbers, so they are returned unchanged.
+  -- The search identifies states by number. For a built-in model, the C code
+  -- maps the number to the state's bytes. A Lua model keeps that mapping
+  -- itself, so it gets the number.
   return model.ask and state or furthest.search:state(state)
 end
 
---- Searches one part of a history.
+--- Searches for a linearization of one part of a history (normally one key).
 ---@param part Part|Slice see check/parts.lua
 ---@param model table see check/models.lua
 ---@param setting { initial: any, limits: table } 'limits' has the fields
 --- states, bytes, clock (the os.clock() value at which to stop), exact
---- (disables pruning, so that the longest order is not missed) and progress (a
---- function that is called periodically with the number of states)
----@param wants_order boolean? whether to return 'furthest' for the verdict
----  "not"
+--- (disables pruning, so that the longest partial linearization is not missed)
+--- and progress (a function that is called periodically with the number of
+--- states)
+---@param wants_order boolean? if no linearization exists, also return how far
+--- the search got, as 'furthest'
 ---@return { verdict: string, reason: string?, states: integer,
 ---  peak_bytes: integer, furthest: Furthest? }
 function check_search.solve(part, model, setting, wants_order)

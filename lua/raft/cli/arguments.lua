@@ -17,7 +17,7 @@ local FORMS = { "text", "json" }
 
 local a_number = parsers.number()
 local a_cluster = parsers.number(address.MEMBERS_MAX)
-local a_port = parsers.number(65000) -- members use the ports after it
+local a_port = parsers.number(65000) -- member N listens on this port plus N
 local directory, one_of = parsers.directory, parsers.one_of
 local one_address, one_duration = parsers.address, parsers.duration
 local named, seeds, whole_json = parsers.named, parsers.seed_range, parsers.json

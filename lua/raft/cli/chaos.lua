@@ -2,9 +2,10 @@
 --
 -- chaos.lua - the command luaraft chaos: runs scenarios on real processes.
 --
--- The scenario files run one after the other. After a failure the first line
--- says what failed. The directory of the members is removed at the end of each
--- run, whatever the outcome. Any files that are to be kept are copied first.
+-- The scenario files run one after the other. After a failure the first line of
+-- output says what failed. The directory of the members is removed at the end
+-- of each run, whatever the outcome. Any files that are to be kept are copied
+-- first.
 --
 -- Exit codes: 0: all hold; 1: one does not hold or could not run; 2: wrong
 --             usage, or a file cannot be read; 3: unknown, not applicable or
@@ -23,7 +24,7 @@ local totals = require "raft.cli.sim.totals"
 local cli_chaos = {}
 
 local OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
--- With several runs, the command exits with the code that ranks highest here.
+-- If runs have different exit codes, the one with the highest rank is used.
 local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 
 -- Runs longer than this do not log every message by default, because the logs
@@ -142,8 +143,8 @@ local function choose_directory()
     or fail(name == "" and "mktemp printed nothing" or name)
 end
 
--- Creates the directory. The cleanup shell (new_guard) is already running, so
--- the directory is removed even if a signal kills this process.
+-- Creates the temporary directory for the members. A cleanup shell (new_guard)
+-- was started earlier, and removes it even if a signal kills this process.
 local function make_directory(name)
   local ok, text = shell.finish("mkdir -m 700 -- %s", name)
   if not ok then
@@ -302,7 +303,7 @@ local function run_all(io, list, given)
   for _, subject in ipairs(list) do
     local ok, one = pcall(run_subject, io, subject, given)
     io.progress(nil)
-    if not ok and core.sim_interrupted() then -- the interrupt is the cause
+    if not ok and core.sim_interrupted() then -- Ctrl-C caused the error
       io.err("luaraft chaos: interrupted; " .. totals.last_line(given.all))
       return UNKNOWN
     elseif not ok then

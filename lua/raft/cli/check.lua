@@ -15,7 +15,7 @@ local workload = require("raft.workload")
 
 local cli_check = {}
 
--- With several files, the command exits with the code that ranks highest here.
+-- If files have different exit codes, the one with the highest rank is used.
 local RANK = { [0] = 0, [3] = 1, [1] = 2, [2] = 3 }
 local USAGE = 2
 local PROGRESS = 0.2 -- seconds of processor time between two reports

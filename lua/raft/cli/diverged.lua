@@ -2,12 +2,12 @@
 --
 -- diverged.lua - keeps a diverged member from serving again.
 --
--- After a restart, for example by a service manager, the member would answer
--- from its wrong state until the next divergence check. To prevent this,
--- `luaraft serve` writes the file "diverged" to the member's directory. The
--- file contains a line with the reason, followed by the machine's source. The
--- member may start again once the source has changed, since the change may fix
--- the bug.
+-- After a restart, for example by a service manager, a member whose state
+-- differs from the others would answer from that state until the members next
+-- compare their hashes. To prevent this, `luaraft serve` writes the file
+-- "diverged" to the member's directory. The file contains a line with the
+-- reason, followed by the machine's source. The member may start again once the
+-- source has changed, since the change may fix the bug.
 
 local output = require("raft.support.output")
 local shell = require("raft.support.shell")
@@ -32,8 +32,8 @@ local function path_of(given)
   return given.dir .. "/diverged"
 end
 
---- Records why the member stopped. If that fails, the member can restart, but
---- the next divergence check stops it again.
+--- Writes the file "diverged", which blocks a restart. If the write fails, the
+--- member can restart, but stops when the members next compare their hashes.
 ---@param given table the options of serve
 ---@param reason string
 function diverged.record(given, reason)

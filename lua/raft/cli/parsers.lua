@@ -49,7 +49,8 @@ function parsers.mark_numbers(words)
   return list
 end
 
---- Removes the MARK prefix from arguments that have no parser.
+--- Removes the byte MARK, which hid negative numbers from argparse, from all
+--- parsed arguments that still have it.
 ---@param given table the result of argparse, which is changed
 ---@return table given
 function parsers.remove_marks(given)
@@ -66,8 +67,9 @@ end
 local UNEXPLAINED = { "^a command is required", "^missing ", "^too many ",
   "^unknown " }
 
---- Formats an argparse error as one line, without MARK bytes. If the message
---- does not say what was expected, a pointer to --help is appended.
+--- Formats an argparse error as one line, without the MARK bytes put before
+--- negative numbers. If the message does not say what was expected, a pointer
+--- to --help is appended.
 ---@param text any
 ---@param subcommand string? the subcommand that the mistake is in
 ---@return string

@@ -6,7 +6,7 @@
 -- Without --into nothing is changed. With it, the new directory is printed to
 -- stdout as JSON, and an explanation of what may be lost to stderr.
 --
--- Ctrl-C takes effect between two steps of the recovery. The command then exits
+-- Ctrl-C lets the current step of the recovery finish. The command then exits
 -- with 130 and leaves no new directory. After the last step, Ctrl-C is ignored.
 
 local address = require "raft.support.address"
@@ -138,7 +138,7 @@ end
 
 -- ---- the subcommand --------------------------------------------------------
 
--- Calls raft.recover so that Ctrl-C interrupts it between two steps.
+-- Calls raft.recover with Ctrl-C deferred until its current step has finished.
 local function recover(raft, given)
   core.sim_interrupt(true)
   local ran, ok, found, code = pcall(raft.recover, { dir = given.dir,

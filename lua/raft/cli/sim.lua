@@ -3,8 +3,8 @@
 -- sim.lua - the command luaraft sim: runs scenarios in the simulator.
 --
 -- Files and seeds run one after the other, or in several processes
--- (cli/sim/jobs.lua). After a failure, the first line says what failed and
--- with which seed, and the second is the command that repeats it.
+-- (cli/sim/jobs.lua). After a failure, the first line of output says what
+-- failed and with which seed, and the second is the command that repeats it.
 --
 -- Exit codes: 0: all hold; 1: one does not hold; 2: wrong usage, or a file
 --             cannot be read; 3: unknown, not applicable or interrupted.
@@ -24,7 +24,7 @@ local cli_sim = {}
 
 local OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
 
--- With several runs, the command exits with the code that ranks highest here.
+-- If runs have different exit codes, the one with the highest rank is used.
 local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 
 -- ---- failures -------------------------------------------------------------
@@ -165,8 +165,8 @@ local function sweep(io, subject, seeds, total, given)
 end
 
 -- Returns whether the seed must be run again to produce a trace or other
--- output. A failed seed is normally rerun to shrink it. The exception is an
--- endless loop, which would only hang again.
+-- output. A failed seed is normally rerun to reduce the failure to a small
+-- scenario. The exception is an endless loop, which would only hang again.
 local function needs_output(given, failure)
   return given.trace or given.view or given.record or given.history
     or failure and failure.code == FAILED and not failure.is_endless

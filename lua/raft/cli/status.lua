@@ -128,7 +128,7 @@ local function machine_text(row)
 end
 
 -- Returns the lines below the status table that show the machine's version.
--- Member ids are listed only if the members do not all report the same.
+-- Member ids are listed only if the members report different versions.
 ---@param rows table[] the status of each member that answered
 ---@return string
 local function machine_lines(rows)
@@ -151,8 +151,9 @@ local function machine_lines(rows)
   return table.concat(lines)
 end
 
--- Rejected appends are reported only after this time, because a leader normally
--- needs a few round trips to find where a follower's log matches its own.
+-- A follower is reported as rejecting appends only after it has done so for
+-- this long, because a leader normally needs a few round trips to find where a
+-- follower's log matches its own.
 local REJECTING_US = 5 * 1000 * 1000
 
 local function trouble_text(row)
@@ -185,7 +186,8 @@ local function trouble_text(row)
   return #words > 0 and table.concat(words, "; ") or "none"
 end
 
--- Until a peer answers, the leader counts its silence from the election.
+-- For a peer that has not answered this leader yet, heard_ms_ago is the time
+-- since the election.
 ---@param peer table an element of 'members' in the leader's status
 ---@return string
 local function heard_text(peer)

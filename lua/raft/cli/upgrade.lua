@@ -102,8 +102,8 @@ local function report_text(report)
   return table.concat(lines)
 end
 
---- Prints the report of a replay. Changed answers are not a failure: an upgrade
---- may be meant to change them.
+--- Prints the outcome of replaying logged commands with new machine code.
+--- Changed answers are not a failure: an upgrade may be meant to change them.
 ---@param console raft.cli.Console
 ---@param report raft.upgrade.Report
 ---@param given table the parsed arguments

@@ -69,8 +69,8 @@ local function wake_tasks(client, tasks)
   end
 end
 
--- Completes a single call outside of a batch. The callback runs last because it
--- may raise an error.
+-- Stores the result of one call and wakes the coroutines that wait for it. The
+-- callback runs last because it may raise an error.
 local function finish(client, call, result)
   call.result = result
   client.count = client.count - 1
@@ -153,9 +153,9 @@ end
 
 -- ---- the event loop -------------------------------------------------------
 
--- Completes the remaining calls of the current batch of successful results. The
--- position in the batch is stored in the client, because a callback may raise
--- an error or re-enter the event loop.
+-- Delivers the rest of the results that take_batch fetched from the C client.
+-- The position in the batch is stored in the client, because a callback may
+-- raise an error or re-enter the event loop.
 ---@param client raft.Client
 local function finish_batch(client)
   local pending, numbers, results = client.calls, client.numbers, client.results

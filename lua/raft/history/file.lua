@@ -136,7 +136,8 @@ local function with_bands(events, bands)
   end
   local latest = 0
   for _, event in ipairs(events) do
-    latest = math.max(latest, event.time or 0) -- keeps the order of events
+    -- Times must not decrease, or sorting by time would reorder the events.
+    latest = math.max(latest, event.time or 0)
     put(event, latest)
   end
   for _, band in ipairs(bands) do

@@ -17,8 +17,8 @@ local function is_transaction(value)
     and PARTS[value[1][1]] ~= nil
 end
 
--- Returns whether a value is { nil, value }, which indicates a versioned
--- register.
+-- Returns whether a value is { nil, value }, the form of a Jepsen versioned
+-- register's { version, value } before the version is known.
 local function has_version(value)
   return type(value) == "table" and #value == 2 and value[1] == NIL
 end

@@ -12,12 +12,13 @@ local recorded = {}
 
 local History = history.History
 
--- Fields of a history that are built from the C record on first use.
+-- Fields of a history that are built from its compact C representation on first
+-- use.
 local LAZY = { operations = true, list = true, running = true }
 
--- Copies an operation from the record into a table. 'has_map' is set if the
--- output was a map, even if it looks like a list in Lua because its keys are 1,
--- 2, …
+-- Copies an operation from the history's C representation into a Lua table.
+-- 'has_map' is set if the output was a map, even if it looks like a list in Lua
+-- because its keys are 1, 2, …
 local function copy(record, number, into)
   into.number = number
   into.f, into.key, into.input, into.outcome, into.output, into.process,
@@ -25,15 +26,16 @@ local function copy(record, number, into)
   return into
 end
 
--- Like copy, but also copies timestamps and other fields that the search does
--- not need.
+-- Like copy, but also copies timestamps and other fields that the
+-- linearizability search does not need.
 local function copy_all(record, number, into)
   into.call, into.finish, into.call_time, into.end_time, into.age,
     into.reason = record:times(number)
   return copy(record, number, into)
 end
 
--- Builds the Lua tables of an ordinary history from the C record.
+-- Builds the Lua tables of an ordinary history from its compact C
+-- representation.
 local function load(self)
   local record = rawget(self, "record")
   local counts = record:counts()
@@ -65,7 +67,8 @@ local function load(self)
   return setmetatable(self, History)
 end
 
--- These methods read the C record directly, without building the Lua tables.
+-- These methods read the history's C representation directly, without building
+-- the Lua tables.
 local Methods = {}
 
 function Methods:count()
@@ -104,7 +107,7 @@ local Recorded = {
   end,
 }
 
---- Wraps a fully parsed C record as a history.
+--- Makes a History object from a file that the C reader has fully parsed.
 ---@param record raft.core.History
 ---@return History
 function recorded.new(record)

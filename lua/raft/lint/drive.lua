@@ -18,9 +18,11 @@ local shorten = require "raft.support.shorten"
 ---@field opened integer how many instances were made
 ---@field handles raft.core.Machine[] instances that are open
 ---@field entries table[] the log: { index, time, random, command }
----@field results table[] results of instance 1, by index
----@field answers string[] the same results in a form that can be compared
----@field states (string|false)[] state hashes of instance 1, by index
+---@field results table[] results of the first (reference) instance, by log
+--- index
+---@field answers string[] 'results' encoded as strings, for comparison
+---@field states (string|false)[] state hashes of the first instance, by log
+--- index
 ---@field errors integer how many commands raised an error
 ---@field first_error { index: integer, text: string }?
 ---@field worst { instructions: integer, index: integer? } the most expensive
@@ -114,7 +116,7 @@ local function shown_answer(result)
   return "the error " .. Drive.show(result.value)
 end
 
---- Sets self.finding.
+--- Records the problem that fails the lint, in self.finding.
 ---@param kind string "diverges", "halts", …
 ---@param text string
 ---@param index integer? index of the entry that shows the problem
@@ -182,7 +184,8 @@ function Drive:state_of(handle, index)
     .. " snapshot: " .. message:gsub("^.*the machine's answer ", "it "), index)
 end
 
---- Compares the result of an instance with that of instance 1.
+--- Compares a machine instance's result with that of the first instance, which
+--- serves as the reference.
 ---@param index integer
 ---@param result table
 ---@param instance_name string for the message: "a replay"
@@ -196,7 +199,8 @@ function Drive:compare_result(index, result, instance_name)
     index)
 end
 
--- Compares the result and the state of an instance with those of instance 1.
+-- Compares a machine instance's result and state with those of the first
+-- instance, which serves as the reference.
 local function compare(self, handle, first, index, result)
   if not self:compare_result(index, result, "another member") then
     return nil

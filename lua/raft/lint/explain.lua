@@ -16,10 +16,10 @@ local function difference(handle, original, view)
   return own and other and core.machine_difference(own, other)
 end
 
---- Returns a detail to append to a finding, such as '; dead[3].why is nil, not
--- "no"; see snapshot() at jobs.lua:112'. The fields of an instance may contain
--- caches, so they are compared only if digest() or snapshot() shows no
--- difference.
+--- Returns a text to append to the lint's error message, such as '; dead[3].why
+-- is nil, not "no"; see snapshot() at jobs.lua:112'. The fields of an instance
+-- may contain caches, so they are compared only if digest() or snapshot() shows
+-- no difference.
 ---@param handle raft.core.Machine
 ---@param original raft.core.Machine has applied the same commands
 ---@param method "apply"|"snapshot" the method that is suspected

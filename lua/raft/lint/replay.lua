@@ -13,12 +13,13 @@ local replay = {}
 
 local QUESTIONS = 100 -- random queries to run on a restored machine
 local REPEATS = 40 -- how often the test for growth repeats one command
-local SNAPSHOT_LATE = 5 -- commands between snapshot() and reading its pieces
+-- Commands applied between taking and reading a snapshot.
+local SNAPSHOT_LATE = 5
 
 -- ---- replays ----------------------------------------------------------------
 
 -- Applies the entries from first to last in batches, and compares the results
--- with those of instance 1.
+-- with those recorded in the first run (lint/drive.lua).
 local function apply_again(drive, handle, first, last, batch_size,
                            instance_name)
   for at = first, last, batch_size do
@@ -49,7 +50,8 @@ local function original_at(drive, last)
   return handle
 end
 
--- Compares the state with that of instance 1 after the same entry.
+-- Compares a machine's state hash with the hash that the first run recorded
+-- after the same entry.
 local function compare_state(drive, handle, index, instance_name, suspect)
   local state = drive:state_of(handle, index)
   if state == nil then
@@ -72,7 +74,7 @@ function replay.test_replay(drive)
     and compare_state(drive, handle, last, "a replay", "apply")
 end
 
--- Reads the pieces of the snapshot that an instance has taken.
+-- Reads the snapshot that a machine instance has taken, as a list of strings.
 local function pieces_of(drive, handle, index)
   local pieces = {}
   while true do
@@ -274,8 +276,8 @@ local function growth(drive, handle, index)
   return after and (after - before) / REPEATS
 end
 
---- Reports a state that grows with every command, even a repeated one. Such a
--- machine would eventually exhaust its memory.
+--- Reports a machine whose state keeps growing when one command is repeated.
+-- Such a machine would eventually exhaust its memory.
 ---@param drive raft.lint.Drive
 ---@return true? ok
 function replay.test_growth(drive)

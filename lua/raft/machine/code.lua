@@ -11,7 +11,7 @@ local code = {}
 local error, next, type = error, next, type
 local string_match = string.match
 
---- A version's code, as the log stores it (core/wire/machine_version.h).
+--- Machine code as the log stores it (core/wire/machine_version.h).
 ---@class raft.machine.Code
 ---@field name string the name of the machine's main file, without a directory
 ---@field module string? the module name, if the machine was given as one
@@ -19,7 +19,7 @@ local string_match = string.match
 --- main file). For a machine without a sandbox, the values are hashes instead
 ---@field options any the options that all members share
 ---@field sandbox boolean
----@field semantics integer see semantics.lua
+---@field semantics integer the revision of the sandbox, see semantics.lua
 
 --- The sources of a machine that is being loaded.
 ---@class raft.machine.Origin
@@ -50,7 +50,7 @@ local function find_required(name, beside)
     .. " loads nothing else; looked for " .. (tried or "")
 end
 
---- Returns an Origin that reads options.machine and the modules next to it.
+--- Returns a source reader for options.machine and the modules next to it.
 ---@param options raft.machine.Options
 ---@param templates string as package.path
 ---@return raft.machine.Origin
@@ -106,7 +106,7 @@ local function is_code(stored)
     and type(stored.sandbox) == "boolean" and type(stored.semantics) == "number"
 end
 
--- For --repair: reads local files, but keeps the version's name and semantics.
+-- For --repair: runs local files under the stored name and sandbox revision.
 ---@param host table
 ---@param options raft.machine.Options
 ---@param templates string
@@ -123,7 +123,7 @@ local function repaired(host, options, templates)
   return origin
 end
 
---- Returns an Origin that reads the sources of the stored version options.code.
+--- Returns a source reader for options.code, the machine code from the log.
 ---@param host table functions from bindings/machine/host.c
 ---@param options raft.machine.Options
 ---@param templates string as package.path
@@ -156,16 +156,16 @@ function code.from_version(host, options, templates)
   }
 end
 
---- Encodes a machine that was loaded from local files as a version for the log.
+--- Encodes a machine's local source files and options for storage in the log.
 ---@param loader raft.machine.Loader
 ---@param options any the options that all members share
----@param is_renewed boolean? true: the version gets the newest raft.kv and
---- semantics, even though the machine was loaded with the oldest
+---@param is_renewed boolean? true: store the newest raft.kv and sandbox
+--- revision, even though the machine was loaded with the oldest
 ---@return string bytes an encoded raft.machine.Code
 function code.describe(loader, options, is_renewed)
   local origin, sources = loader.origin, {}
   for name, text in next, loader.sources do
-    -- Replace kv_1.lua with the newest raft.kv, unless it was chosen by name.
+    -- Store the newest raft.kv, unless the user asked for kv_1.lua by name.
     if is_renewed
        and (name == "raft.kv" or name == "" and origin.name == "kv.lua")
        and text == files.installed(files.KV_MODULES[1], loader.templates) then

@@ -12,8 +12,8 @@ local table_concat = table.concat
 local math_min = math.min
 
 -- Every released revision of raft.kv, oldest first. These files must never
--- change. A log that has no machine version is replayed with the oldest, and a
--- version without a sandbox identifies its revision by the file's hash.
+-- change: a log that stores no machine code is replayed with the oldest, and
+-- the log of an unsandboxed machine refers to one of them by its hash.
 files.KV_MODULES = { "raft.machine.kv_1", "raft.kv" }
 
 ---@param path string

@@ -25,8 +25,8 @@ local create, resume = coroutine.create, coroutine.resume
 local load, loadstring, setfenv = load, loadstring, setfenv
 local string_byte, table_concat = string.byte, table.concat
 
--- Returns an xpcall that passes arguments to the function. The built-in one
--- lets coroutines yield, but on Lua 5.1 it passes none, so host.xpcall is used.
+-- Returns an xpcall that forwards arguments: Lua's own, which allows yields, or
+-- host.xpcall on Lua 5.1, whose own xpcall drops the arguments.
 local function with_arguments(host)
   local ok, value = real_xpcall(function(value)
     return value
@@ -179,7 +179,7 @@ local function add_metatables(made, host)
     for meta in next, in_use do
       local why = refusal(meta)
       if why then
-        found = found and found < why and found or why -- same in any order
+        found = found and found < why and found or why -- first by sort order
         for i = 1, #REFUSED do
           rawset(meta, REFUSED[i][1], nil)
         end

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- plain.lua - versions of machines without a sandbox.
+-- plain.lua - loads the code and options of machines that have no sandbox.
 --
 -- Such code can do anything the process can, so it is never taken from the log.
 -- The log stores only hashes, and each member runs its local files. Files are
@@ -62,7 +62,7 @@ local function find_module(host, name, hash, beside)
   end
 end
 
---- Reads the local files of a version. If one is missing, the machine halts.
+--- Reads the local files whose hashes the log lists. Halts if one is missing.
 ---@param host table functions from bindings/machine/host.c
 ---@param options raft.machine.Options
 ---@param templates string as package.path
@@ -116,7 +116,7 @@ end
 -- ---- options ---------------------------------------------------------------
 
 ---@param class table
----@return table<string, boolean>? names nil: all options are local
+---@return table<string, boolean>? names nil: every option is set per member
 local function local_names(class)
   local list = class.local_options
   if list == nil then
@@ -152,9 +152,9 @@ function plain.shared_options(class, given)
   return next(shared) ~= nil and shared or nil
 end
 
---- Merges the version's shared options with this member's local ones for new().
+--- Merges the options stored in the log with this member's own, for new().
 ---@param class table what the machine's file returned
----@param shared any the version's options; this table is modified in place
+---@param shared any the options from the log; this table is modified in place
 ---@param given any
 ---@return any
 function plain.merged_options(class, shared, given)

@@ -5,20 +5,21 @@
 -- A process, a disk or a clock is affected by at most one fault at a time, so
 -- that ending one fault never ends another. All nemeses of a cluster share one
 -- registry. The registry also tracks lost disks, so that fewer than half of the
--- members lose a disk in a run, and it holds the intended membership
--- (nemesis/members.lua).
+-- members lose a disk in a run, and it holds the membership that the nemesis
+-- wants the cluster to have (nemesis/members.lua).
 
 local user_line = require "raft.support.user_line"
 local messages = require "raft.support.messages"
 
 ---@class ActiveFaults the fault registry of one cluster
----@field began integer when its nemesis began, in microseconds
+---@field began integer when fault injection began, in microseconds
 ---@field held table<string, boolean> the resources that currently have a fault;
 --- "disk:2" is the disk of member 2
 ---@field lost table<integer, boolean> members that have lost their disks
 ---@field lost_count integer
 ---@field has_changed boolean whether a fault has changed the membership
----@field taken table<any, integer> the use counts of ActiveFaults:take
+---@field taken table<any, integer> counts of faults that are limited per run,
+--- see ActiveFaults:take
 ---@field bands table[] the time spans of faults
 local ActiveFaults = {}
 ActiveFaults.__index = ActiveFaults
@@ -116,8 +117,9 @@ end
 -- ---- losses ----------------------------------------------------------------
 
 --- Returns whether a majority would still have all data if this member lost its
---- disk. Spares do not count, because they have no vote. After a membership
---- change the answer is always false, because the set of voters is uncertain.
+--- disk. Spares (processes outside the initial configuration) do not count,
+--- because they have no vote. After a membership change the answer is always
+--- false, because the set of voters is uncertain.
 ---@param cluster Cluster
 ---@param id integer
 ---@return boolean
@@ -180,7 +182,7 @@ function ActiveFaults:bands_until(now)
   return list
 end
 
---- Counts the faults by name: { { name = "kill", count = 3 }, … }.
+--- Counts the injected faults by name: { { name = "kill", count = 3 }, … }.
 ---@return table[]
 function ActiveFaults:counts()
   local list, of = {}, {}

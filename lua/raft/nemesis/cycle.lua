@@ -81,12 +81,12 @@ function Nemesis:once(cluster)
   self.act(cluster)
 end
 
---- Injects the fault repeatedly. A pause is counted from the start of the
---- previous action.
+--- Injects the fault repeatedly. The interval is measured from the start of one
+--- fault to the start of the next.
 ---@param cluster Cluster
----@param ends integer? no action begins after this time; nil: until the
----  duration of the scenario is over
----@param count integer? how many actions at most
+---@param ends integer? no fault begins after this time; nil: until the duration
+--- of the scenario is over
+---@param count integer? the maximum number of faults
 function Nemesis:rounds(cluster, ends, count)
   local began = cluster:now()
   while cluster:is_running() and (not count or count > 0) do

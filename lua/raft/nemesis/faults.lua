@@ -63,7 +63,7 @@ local function inflict(cluster, kind, o)
     active:release(fault.what, id)
   end
   band.to = cluster:now()
-  if cluster:is_running() then -- otherwise cluster:heal_all has ended it
+  if cluster:is_running() then -- after the run, heal_all ends all faults
     fault.finish()
   end
 end
@@ -91,8 +91,8 @@ for _, kind in pairs(kinds) do
   end
 end
 
--- The parentheses in the functions below prevent tail calls, which would make
--- errors point to the wrong caller.
+-- The parentheses around the returned calls below prevent tail calls, which
+-- would make errors point to the wrong caller.
 
 ---@class PartitionOptions: FaultOptions
 ---@field kind string? "halves" (the default), "majority", "isolate", "one_way",
@@ -222,7 +222,7 @@ end
 
 ---@class MembershipOptions: FaultOptions
 ---@field kind string? "vote" (the default): a member loses its vote and regains
---- it; "replace": a spare replaces a member
+--- it; "replace": a process outside the configuration replaces a member
 
 --- Changes the members of the cluster.
 ---@param given MembershipOptions?

@@ -19,8 +19,8 @@ local kinds = {}
 ---@field targets integer[] the members that it concerns
 ---@field name string? shown in reports; default: the kind
 ---@field what string? the resource that the fault affects, such as "disk"
----@field held any[]? the ids whose resource 'what' is reserved for this fault
---- (see ActiveFaults:hold); default: the targets
+---@field held any[]? the members whose resource 'what' no other fault may touch
+--- meanwhile (see ActiveFaults:hold); default: the targets
 ---@field is_momentary boolean? true: the fault is over at once
 ---@field finish function? ends the fault
 ---@field hold fun(length: integer)? runs while the fault is active, instead of
@@ -219,7 +219,7 @@ local function strobe(cluster, id, by)
     while cluster:now() < ends and cluster:is_running() do
       cluster:clock(id, { jump = sign .. by })
       sign = sign == "" and "-" or ""
-      -- A real clock may already be past 'ends'.
+      -- On real processes, time may have passed 'ends' since the loop's test.
       local left = math.max(ends - cluster:now(), 1)
       cluster:sleep(text_of(math.min(STROBE_US, left)))
     end
@@ -290,15 +290,15 @@ function disks.fail_sync(cluster, id, _, active)
 end
 
 -- Wipes, damages or rolls back the disk of a member, if the cluster can survive
--- that. At most one disk is wiped in a run. Members detect a wiped peer by
--- remembering the identity (incarnation) of its directory, so two wiped members
--- could not detect each other's data loss.
+-- that. Members detect a wiped peer by the changed id of its directory. Two
+-- wiped members would both have forgotten the other's old id, so at most one
+-- disk is wiped in a run.
 local function lose(cluster, active, id, verb)
   if not active:may_lose(cluster, id) or active:is_held("process", id)
      or verb == "wipe" and not active:take("wipe", 1) then
     return nil
   elseif not cluster[verb](cluster, id) then
-    cluster:restart(id) -- the failed method may have stopped the member
+    cluster:restart(id) -- even a refused fault may have stopped the member
     return nil
   end
   active:lose(id)

@@ -4,10 +4,10 @@
 -- or spares replace members.
 --
 -- The fault registry (nemesis/active.lua) holds the intended membership, called
--- the plan. A leader may refuse or lose a request, so each request lists the
--- whole plan, and the last accepted request wins. Fewer than half of the
--- members are learners at any time. A removed member never returns, because ids
--- are not reused.
+-- the plan. A leader may refuse or lose a request, so each request lists all
+-- intended members and does not depend on earlier requests. Fewer than half of
+-- the members are learners at any time. A removed member never returns, because
+-- ids are not reused.
 
 local members = {}
 
@@ -17,8 +17,8 @@ members.KINDS = { "vote", "replace" }
 local REQUESTS_MAX = 20
 local PAUSE = "100ms" -- pause between two requests
 
--- Returns the intended membership, which is initially all processes except the
--- spares.
+-- Returns the membership that the nemesis wants the cluster to have. It starts
+-- as the initial configuration.
 local function plan_of(cluster, active)
   if not active.plan then
     local plan = { is_in = {}, spares = cluster:spares() }
@@ -33,8 +33,8 @@ local function plan_of(cluster, active)
   return active.plan
 end
 
--- Asks the leader to adopt the intended membership. Returns nil if there is no
--- leader.
+-- Asks the leader to adopt the membership that the nemesis wants. Returns nil
+-- if there is no leader.
 local function request_members(cluster, active)
   local plan, voters, learners = plan_of(cluster, active), {}, {}
   for _, id in ipairs(cluster:members()) do
@@ -81,7 +81,8 @@ local function vote(cluster, active, id)
   }
 end
 
--- Permanently replaces a member with the next spare.
+-- Permanently replaces a member with a spare: a process that has not been in
+-- the configuration yet.
 local function replace(cluster, active, id)
   local plan = plan_of(cluster, active)
   local spare = plan.spares[1]
@@ -99,8 +100,8 @@ local function replace(cluster, active, id)
 end
 
 --- Starts a membership change. A run never combines membership changes with
---- lost disks, because the voters must be known to decide whether a loss is
---- safe.
+--- lost disks, because a disk may be lost only if a majority of voters keeps
+--- its data, and a change makes the set of voters uncertain.
 ---@param cluster Cluster
 ---@param active ActiveFaults
 ---@param o table the options of the fault

@@ -15,14 +15,14 @@ local function spares(cluster)
   return #cluster:spares()
 end
 
--- Counts the initial members. Spares cannot lose a disk or a vote.
+-- Counts the members of the initial configuration, which are all voters.
 local function voters(cluster)
   return all(cluster) - spares(cluster)
 end
 
--- Maps a fault, optionally with its kind, to { minimum, function that counts
--- all members, voters or spares }. Below the minimum, no member could be cut
--- off, or the fault would destroy the majority.
+-- The smallest cluster that each fault needs. For example, { 3, voters } means
+-- at least three voters. In a smaller cluster the fault would cut off no
+-- member, or would destroy the majority.
 local NEEDS = {
   ["partition halves"] = { 2, all }, ["partition majority"] = { 3, all },
   ["partition isolate"] = { 2, all }, ["partition one_way"] = { 2, all },

@@ -73,13 +73,13 @@ local UNITS = {
 }
 local COUNT = { "whole", min = 1, max = 10 ^ 6 }
 
--- An entry also holds a header and session data, so a lower limit would leave
--- no space for commands.
+-- The lowest allowed value of the limit entry_bytes. An entry also holds a
+-- header and session data, so a lower limit would leave no space for commands.
 local ENTRY = { "size", min = 1024, max = 2 ^ 30 }
 
 --- Returns the user-facing name of a limit. Users write durations with a unit
 -- ("5s"), so the suffix is dropped and close_us becomes close.
----@param limit { name: string, unit: string } a row of core.limits
+---@param limit { name: string, unit: string } an element of core.limits
 ---@return string
 function bounds.public_name(limit)
   return limit.unit == "microseconds" and limit.name:gsub("_us$", "")

@@ -211,9 +211,9 @@ local function labels_of(status)
     ("%.0f"):format(status.id) } }
 end
 
--- Returns the labels of raft_up, with the same cluster and member labels as the
--- other metrics. If the member did not answer, its id is looked up in the
--- status of the other members.
+-- Returns the labels of the metric raft_up for one address: the address, the
+-- cluster name and the member id. If the member did not answer, its id is
+-- looked up in the status of the other members.
 local function labels_of_address(list, address)
   local labels = { { "address", address } }
   for _, status in ipairs(list) do

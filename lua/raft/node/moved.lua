@@ -29,8 +29,9 @@ local MOVE = {
   dir = { "path", required = true },
 }
 
---- Sets move.old in each move to the member's current address. Returns a
---- message if a member is unknown or two members would share an address.
+--- Sets move.old in each requested address change to the member's current
+--- address. Returns a message if a member is unknown or two members would share
+--- an address.
 ---@param moves raft.node.Move[]
 ---@param members table[] the members of the latest configuration in the log
 ---@return string? problem
@@ -129,10 +130,10 @@ function moved.read(dir)
   return moves
 end
 
---- Builds the membership change that commits the new addresses. A move applies
---- only while the configuration still has the move's old address. Otherwise a
---- member that was down for a long time could undo later address changes with
---- its outdated file.
+--- Builds the membership change that commits the new addresses. An address is
+--- changed only if the configuration still has the old address noted in
+--- moved.json. Otherwise a member that was down for a long time could undo
+--- later address changes with its outdated file.
 ---@param moves raft.node.Move[]
 ---@param status table
 ---@return table? change parameters of set_members; nil: nothing is left to do

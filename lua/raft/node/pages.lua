@@ -118,8 +118,8 @@ function pages.metrics(input)
   return metrics.text { input[1] }
 end
 
---- Returns the live page. The page is the same on all members, because its
--- script fetches the data from /cluster.
+--- Returns the HTML status page. The page is the same on all members, because
+-- its script fetches the data from /cluster.
 ---@return string
 function pages.live()
   return (require "raft.node.live.html")

@@ -36,7 +36,8 @@ function tasks.list(o)
   return list
 end
 
---- Takes a step of the first task, and removes the task when it is done.
+--- Calls step() of the first pending task, and removes the task when it is
+--- done.
 ---@param list raft.node.Task[]
 ---@param handle raft.core.Node? nil: the node is closed
 function tasks.step(list, handle)

@@ -78,8 +78,8 @@ local function ask(address, method, certificate)
 end
 
 -- Returns whether the member at the address belongs to a cluster that
--- raft.recover made. Log entry 1 records the recovery, but does not identify
--- the original cluster.
+-- raft.recover made. Log entry 1 of such a cluster says that it was recovered,
+-- but not from which cluster.
 local function is_recovered(address, certificate)
   local first = ask(address, "first_entry", certificate)
   local ok, value = core.decode(type(first) == "string"

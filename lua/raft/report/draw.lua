@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- draw.lua - the second script of the HTML page: draws the time axis, faults,
--- the lanes of members and the operations of clients on the canvas. Only what
--- is visible is drawn.
+-- the timelines of members and the operations of clients on the canvas. Only
+-- what is visible is drawn.
 
 return [==[
 const DENSE = 4000, GUTTER = 112, AXIS = 26, RIGHT = 14;

@@ -34,8 +34,8 @@ end
 
 -- ---- the data -------------------------------------------------------------
 
--- Assigns a number to each kind of record. To save space, records store that
--- number instead of the kind's name, level and field names.
+-- Assigns a number to each kind of trace record. To save space, records store
+-- that number instead of the kind's name, level and field names.
 local function kind_of(kinds, record)
   local kind = kinds[record.kind]
   if not kind then

@@ -2,9 +2,9 @@
 --
 -- style.lua - the style sheet of the HTML page.
 --
--- The colours for the light and the dark theme are variables, which the canvas
--- reads too. Colour is never the only sign of a difference: shapes, dashes and
--- words show it as well.
+-- The colours for the light and the dark theme are variables, which the scripts
+-- also use to draw on the canvas. Colour is never the only sign of a
+-- difference: shapes, dashes and words show it as well.
 
 return [==[
 :root { color-scheme: light; --back: #fbfbf9; --panel: #ffffff;

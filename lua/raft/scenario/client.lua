@@ -60,8 +60,8 @@ local READS = { linear = "read", stale = "stale", lease = "lease",
 
 -- ---- calls -----------------------------------------------------------------
 
--- Converts a completion of raft.core to the results of a call: true and the
--- result; or nil, message, code and detail.
+-- Converts a finished call, as raft.core reports it, to the results of a call:
+-- true and the result; or nil, message, code and detail.
 local function results_of(done)
   if done.ok then
     local result
@@ -236,8 +236,8 @@ function Client.__index(self, key)
   return METHODS[key] or strict(self, key)
 end
 
---- Collects the finished calls of all clients and wakes the processes that
---- wait for them.
+--- Collects the finished calls of all clients and wakes the scenario coroutines
+--- that wait for them.
 ---@param clients Client[]
 ---@return boolean any whether a call had finished
 function scenario_client.collect(clients)

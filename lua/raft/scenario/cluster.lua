@@ -53,7 +53,7 @@ local check_id = arguments.check_id
 
 -- ---- members --------------------------------------------------------------
 
---- Returns the ids of all members, spares included.
+--- Returns the ids of all members, including spares that have not joined yet.
 ---@return integer[]
 function Cluster:members()
   local list = {}
@@ -238,8 +238,8 @@ function Cluster:heal()
   self.handle:heal()
 end
 
---- Ends network faults, clock drift and lasting disk faults, and resumes or
---- restarts all members. Wall clocks keep their offsets.
+--- Ends network faults, clock drift and slow, full or sync-skipping disks, and
+--- resumes or restarts all members. Wall clocks keep their offsets.
 function Cluster:heal_all()
   self.handle:heal()
   for _, field in ipairs(NETWORK_OPTIONS) do
@@ -266,7 +266,7 @@ function Cluster:settle()
   local goes_on = self.handle:settle()
   scenario_client.collect(self.clients)
   if not goes_on or self:now() >= self.processes.bound then
-    self.processes:wait("cluster:settle") -- the run has ended
+    self.processes:wait("cluster:settle") -- the run is over; never returns
   end
 end
 
@@ -314,8 +314,8 @@ for _, part in ipairs { devices, faults } do
 end
 
 -- The maximum number of arguments of each method. Methods that take groups of
--- members have no maximum. Neither do methods that take a text, so that callers
--- can pass the two results of gsub directly.
+-- members have no maximum. Methods that take a text have none either, because
+-- an argument such as text:gsub(…) expands to two values.
 local MOST = { await = 3, await_leader = 1, client = 2, clock = 2, crash = 1,
   cut = 2, disk = 2, heal = 0, heal_all = 0, history = 0, is_running = 0,
   kill = 1, leader = 0, lose_names = 1, machine = 2, members = 0, mend = 2,

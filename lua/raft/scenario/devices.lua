@@ -4,9 +4,9 @@
 -- and machines, such as cluster:disk(1, { slow = "100ms" }).
 --
 -- To ensure that a quorum can always recover, only a minority of disks is wiped
--- or damaged in a run. A member's disk is eligible only after all other members
--- have connected to that member, because only then can they detect its data
--- loss.
+-- or damaged in a run. A member's disk may be wiped or damaged only after all
+-- other members have connected to that member, because only then can they
+-- detect its data loss.
 
 local arguments = require "raft.scenario.arguments"
 local messages = require "raft.support.messages"
@@ -129,8 +129,8 @@ function Cluster:disk(id, given)
   end
 end
 
---- Makes a member's machine run out of memory on its Nth request from now. The
---- member stops; start it again with cluster:restart.
+--- Makes a member's machine run out of memory on the Nth call into it from now.
+--- The member stops; start it again with cluster:restart.
 ---@param id integer
 ---@param given { fail: integer|true }
 function Cluster:machine(id, given)

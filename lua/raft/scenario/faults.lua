@@ -194,7 +194,8 @@ function Cluster:lose_names(id)
   self.handle:crash(check_id(self, "cluster:lose_names", id), "contents")
 end
 
---- Ends the process of a member. Its disk loses nothing.
+--- Ends the process of a member. In the simulator its disk loses nothing; a
+--- real member loses the writes that it has not synced.
 ---@param id integer
 function Cluster:kill(id)
   self.handle:kill(check_id(self, "cluster:kill", id))
@@ -306,10 +307,10 @@ local function request_snapshot(self, id, obstacle)
   return true
 end
 
---- Asks a member to take a snapshot of its machine, without waiting. When it is
---- done, cluster:status(id).snapshot_index has grown. If the member is still
---- opening its log or has yet to apply a new entry, the request is delayed
---- until the member is ready.
+--- Asks a member to take a snapshot of its machine, without waiting. When the
+--- snapshot is complete, cluster:status(id).snapshot_index has grown. If the
+--- member is still opening its log or has yet to apply a new entry, the request
+--- is delayed until the member is ready.
 ---@param id integer
 ---@return true? is_asked nil: the member is not running, or has nothing new to
 --- save

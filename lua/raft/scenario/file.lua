@@ -156,7 +156,7 @@ end
 local PER_BYTE = 50
 
 -- The limit of instructions grows with the file, because a recorded run can
--- have a great many rows.
+-- have a great many recorded events.
 local function limits_for(size)
   local limits = {}
   for name, value in pairs(run_limits.LIMITS.run) do

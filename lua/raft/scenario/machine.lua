@@ -50,8 +50,9 @@ function scenario_machine.of(read, folder, place)
            instructions = read.instructions }
 end
 
--- Opens the machine and attempts a snapshot, to see whether it lacks that
--- method. A machine that cannot be opened here is assumed to have the method.
+-- Opens the machine and attempts a snapshot, to see whether it lacks the method
+-- snapshot(). A machine that cannot be opened here is assumed to have the
+-- method.
 local function has_no_snapshots(machine)
   local handle = core.machine_open(machine)
   if not handle then

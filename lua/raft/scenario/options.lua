@@ -150,8 +150,9 @@ function scenario_options.check_members(flat)
   end
 end
 
--- Validates the schedule up front. With the option 'of' the check is postponed,
--- because the original scenario may set the number of members.
+-- Validates the recorded schedule before the run. If the option 'of' names an
+-- original scenario, the check waits until that is loaded, because the original
+-- may set the number of members.
 local function check_schedule(read, flat)
   local ok, message = true, nil ---@type any, string?
   if read.schedule and not read.of then

@@ -32,7 +32,7 @@ Processes.__index = Processes
 
 ---@class Process
 ---@field owner Processes
----@field waiting Process[] processes that wait for its end
+---@field waiting Process[] coroutines that wait for this one to end
 ---@field wake integer? when its sleep ends
 ---@field order integer? orders processes that wake at the same time
 ---@field is_over boolean?
@@ -42,10 +42,11 @@ Process.__index = Process
 
 local processes = {}
 
--- More resumes than this without time passing count as an endless loop.
+-- If coroutines are resumed more often than this while the clock stands still,
+-- the scenario is considered to be in an endless loop.
 local RESUMES_MAX = 100000
 
---- Creates the processes of one run.
+--- Creates the scheduler for the coroutines ("processes") of one run.
 ---@param driver { now: function, advance: function }? now() returns the time.
 --- advance(time) advances the clock no further than 'time', and returns whether
 --- the run continues. The driver may be nil if no process ever waits.
@@ -64,12 +65,13 @@ end
 
 -- ---- inside a process ------------------------------------------------------
 
--- The values that a process yields to the scheduler. Any other value means that
--- the user's code called coroutine.yield, and would never be resumed.
+-- The values that a scenario coroutine yields to the scheduler. Any other value
+-- means that the user's code called coroutine.yield, and would never be
+-- resumed.
 local WAITS, STOPS = {}, {}
 
---- Returns the process that runs now. Raises in a coroutine that is not a
---- process.
+--- Returns the scenario coroutine that is running. Raises an error inside a
+--- coroutine that this scheduler did not create.
 ---@param where string name of the called function, for the message
 ---@return Process
 function Processes:current(where)
@@ -81,7 +83,7 @@ function Processes:current(where)
   return process --[[@as Process]]
 end
 
---- Suspends the current process until the run's clock reaches 'time'.
+--- Suspends the current coroutine until the run's clock reaches 'time'.
 ---@param time integer microseconds
 ---@param where string name of the called function
 function Processes:sleep_until(time, where)
@@ -92,7 +94,7 @@ function Processes:sleep_until(time, where)
   yield(WAITS)
 end
 
---- Suspends the current process until Processes:wake is called for it.
+--- Suspends the current coroutine until Processes:wake is called for it.
 ---@param where string name of the called function
 function Processes:wait(where)
   local process = self:current(where)
@@ -100,13 +102,13 @@ function Processes:wait(where)
   return process
 end
 
---- Makes a waiting process ready to continue.
+--- Makes a waiting coroutine ready to continue.
 ---@param process Process
 function Processes:wake(process)
   self.ready[#self.ready + 1] = process
 end
 
---- Returns the current process, or terminates it if process:stop was called.
+--- Returns the current coroutine, or terminates it if process:stop was called.
 ---@param where string name of the called function
 ---@return Process
 function Processes:check_stop(where)
@@ -119,7 +121,7 @@ end
 
 -- ---- processes -------------------------------------------------------------
 
---- Starts fn(...) as a process. It begins when the current process waits.
+--- Starts fn(...) as a coroutine, which first runs when the current one waits.
 ---@param place string "file.lua:12: ", where it was started, for messages
 ---@param fn function
 ---@return Process
@@ -150,7 +152,7 @@ function Process:wait()
   end
 end
 
---- Ends the process at once if it is sleeping, and otherwise when it next
+--- Ends the coroutine at once if it is sleeping, and otherwise when it next
 --- sleeps or starts a client call. A call in progress still completes.
 function Process:stop()
   self.is_stopping = true
@@ -161,7 +163,7 @@ end
 
 user_line.check_calls("process", Process)
 
--- Ends a process that sleeps, without waking it.
+-- Ends a sleeping coroutine without resuming it.
 function Processes:end_sleeper(process)
   for i, sleeper in ipairs(self.sleepers) do
     if sleeper == process then
@@ -257,7 +259,7 @@ local function wake_sleepers(self)
 end
 
 -- Builds the error for a run that exceeds its time limit. The message names the
--- line at which the oldest unfinished process is waiting.
+-- line at which the oldest unfinished coroutine is waiting.
 local function run_out(self)
   local place = ""
   for _, process in ipairs(self.alive) do
@@ -270,7 +272,7 @@ local function run_out(self)
     :format(place, self.bound / 1e6) }
 end
 
---- Runs until all processes have ended.
+--- Runs until all coroutines of the scenario have ended.
 ---@param is_over (fun(): boolean)? ends the loop earlier
 ---@return boolean ok false if the run was aborted. If the cause was an error in
 --- a process or the time limit, self.failure describes it.

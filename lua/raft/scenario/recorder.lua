@@ -16,9 +16,9 @@
 -- operation's input, and absent for the machine's result. If the workload has a
 -- method observe(self, f, result), that method computes the output instead.
 --
--- The Nth call of a client corresponds to its Nth "invoke" row, even if the
--- call was refused. A failed call whose effect is uncertain has the outcome
--- "unknown".
+-- The Nth call of a client corresponds to its Nth "invoke" row in the schedule,
+-- even if the call was refused. A failed call whose effect is uncertain has the
+-- outcome "unknown".
 
 local core = require "raft.core"
 local history = require "raft.history"
@@ -39,8 +39,8 @@ function recorder.new(recorded)
   return setmetatable({ history = recorded, calls = {}, last = 0 }, Ties)
 end
 
---- Records a call, and links it to the most recently started operation unless
---- that operation already has a call.
+--- Records a client call, and links it to the history's newest operation,
+--- unless that operation has ended or already has a call.
 ---@param client integer number of the client
 ---@param call Call
 function Ties:made(client, call)
@@ -69,7 +69,8 @@ end
 
 -- Where the output of an operation in the history can come from: the machine's
 -- answer, nothing (the output is nil), or the operation's own input. For each
--- kind of operation, the first source that fits all of its calls is recorded.
+-- kind of operation, the recording names the first source that gives the right
+-- output for all calls.
 local SOURCES = { "result", "nothing", "value" }
 
 local function is_right(source, operation, result)
@@ -105,8 +106,8 @@ end
 
 -- ---- rows ------------------------------------------------------------------
 
--- Calls a function for each "invoke" row, passing the row, its client, and its
--- position among that client's rows.
+-- Calls a function for each "invoke" row (client call) of a schedule, passing
+-- the row, its client, and its position among that client's rows.
 local function each_invoke(rows, call)
   local counts = {}
   for _, row in ipairs(rows) do
@@ -118,7 +119,8 @@ local function each_invoke(rows, call)
   end
 end
 
---- Sets the field 'op' of each recorded "invoke" row.
+--- Stores in each "invoke" row of a recorded schedule, as the field 'op', the
+--- history operation that the call performed.
 ---@param rows table[] rows of the schedule
 function Ties:mark(rows)
   local calls = {} -- a list without holes
@@ -139,8 +141,8 @@ function Ties:mark(rows)
   end)
 end
 
---- Copies the 'op' fields from the rows of a schedule to the rows that were
---- recorded while it was replayed.
+--- When a replay is itself recorded, copies each call's history operation (the
+--- field 'op') from the replayed schedule to the new one.
 ---@param rows table[]
 ---@param recorded table[]
 function recorder.carry(rows, recorded)
@@ -153,8 +155,8 @@ function recorder.carry(rows, recorded)
   end)
 end
 
---- Returns whether any row has an 'op' field, which is needed to rebuild the
---- history in a replay.
+--- Returns whether any row of a schedule names its history operation (the field
+--- 'op'), which is needed to rebuild the history in a replay.
 ---@param rows table[]
 ---@return boolean
 function recorder.has_operations(rows)
@@ -168,8 +170,9 @@ end
 
 -- ---- the history of a replay -----------------------------------------------
 
--- Lists the invocations and completions of all operations in order. Each
--- completion is placed after the last invocation that preceded it.
+-- Lists the invocations and completions of all operations in the order in which
+-- they happened. A completion is sorted after operation.youngest, the latest
+-- operation that had been invoked by then.
 local function moments(rows, operations)
   local ops, counts, list = {}, {}, {}
   each_invoke(rows, function(row, client, at)
@@ -223,8 +226,8 @@ local function finish(record, moment, workload)
   end
 end
 
--- Added to a process number while that process has an unfinished operation, as
--- in workload/clients.lua.
+-- A history allows one open operation per process number. If a client's number
+-- is still in use, this is added to get a free one, as in workload/clients.lua.
 local GENERATION = 100
 
 --- Makes the history of a replay.

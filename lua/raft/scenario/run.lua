@@ -158,9 +158,9 @@ local function has_open(handle)
   return false
 end
 
--- Replays a schedule. The simulator executes the rows itself, without running
--- the scenario's Lua code. If the operations are to be checked, the run
--- continues until the last call has ended.
+-- Replays a schedule. The simulator executes the recorded faults and requests
+-- itself, without running the scenario's Lua code. If the operations are to be
+-- checked, the run continues until the last call has ended.
 local function replay(self, read, handle)
   handle:run()
   if recorder.has_operations(read.schedule) then
@@ -186,7 +186,8 @@ end
 
 --- The simulator compares large machine states only at random log indexes. If
 --- such a comparison found a divergence, this function repeats the run and
---- compares after each suspect command, to find the exact entry.
+--- compares after every command since the last matching comparison, to find the
+--- exact entry.
 ---@param self Scenario
 ---@param source Scenario as for run.new_runtime
 ---@param read table the options of the scenario
@@ -208,7 +209,8 @@ function run.find_first_difference(self, source, read, flat, result)
   end
 end
 
---- Returns the recorded schedule of a run, with the operation of each call.
+--- Returns the recorded schedule of a run, in which each client call names its
+--- operation in the history.
 ---@return Schedule
 function run.schedule_of(self, read, runtime, cluster)
   local made = schedule.of(runtime.handle, runtime.flat)

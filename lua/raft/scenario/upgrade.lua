@@ -32,13 +32,13 @@ local SCHEMA = {
 ---@class ScenarioVersions
 ---@field machine table? as scenario_machine.of returns it
 ---@field folder string? folder of the scenario's file
----@field is_supported boolean the cluster's stored format supports upgrades
----@field is_needed boolean? the scenario asked for an upgrade, but the stored
+---@field is_supported boolean the cluster's data format supports upgrades
+---@field is_needed boolean? the scenario asked for an upgrade, but the data
 --- format does not support upgrades
 ---@field codes table<string, string> the code of each proposed version, by hash
 
--- Waits for a leader that has an active machine version and has applied all
--- entries that its log held when this function first saw it as leader.
+-- Waits for a leader that has the machine's code in its log and has caught up:
+-- it must have applied all entries that it had when it was first seen leading.
 ---@param cluster Cluster
 ---@return table? status
 local function await_version(cluster)

@@ -36,7 +36,8 @@ local function by_model(history, result)
   end
 end
 
--- Returns the message for a judge that returned neither true nor a message.
+-- Returns the message for a workload's judge() that returned neither true nor a
+-- message.
 local function missing_message(judge, answer)
   return user_line.function_place(judge) .. "judge: " .. select(2,
     messages.expected("true, or nil and a message", answer))

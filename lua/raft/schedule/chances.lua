@@ -12,18 +12,18 @@ local core = require "raft.core"
 
 local chances = {}
 
--- Maximum delays, which also count as fault rates. Each maps to its least
--- disruptive value, given as a number or as the name of the option that is its
--- lower bound. false marks a delay that has no effect once the probability of
--- its fault is 0.
+-- Maps each maximum-delay option to the value that disables its random delay: a
+-- number, or the name of the matching minimum-delay option. false means that
+-- the delay is disabled by setting the probability of its fault to 0 instead.
 local LONGEST = {
   delay_max_us = "delay_min_us", sync_max_us = "sync_min_us", write_us = 1,
   apply_us = 1, skew_us = 0, reorder_us = false, slow_sync_us = false,
   slow_apply_us = false, tail_us = false,
 }
 
--- These options are ratios too, but they do not count as fault rates, because
--- their effects are recorded as actions rather than as random decisions.
+-- These options have a unit such as permille, but are not fault rates. A
+-- schedule records their effects as actions, such as a client's read, and not
+-- as random decisions.
 local OTHERS = { reads = true, stale_reads = true, drift_ppm = true }
 
 local DEFAULTS, names = {}, {}
@@ -73,7 +73,7 @@ function chances.options(schedule)
   return mixed
 end
 
---- Returns the least disruptive value of a fault rate.
+--- Returns the value of a fault option that causes the fewest faults or delays.
 ---@param name string
 ---@param options table
 ---@return number? value nil for a delay such as reorder_us, which needs no

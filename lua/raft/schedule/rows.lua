@@ -108,8 +108,8 @@ KINDS.option[2] = "an option of the simulator"
 
 -- ---- rows ------------------------------------------------------------------
 
--- Parses the description of a row: the kinds of its arguments, then its fields
--- as "name=kind". "?" marks an optional part.
+-- Parses the description of a schedule row: the kinds of its arguments, then
+-- its fields as "name=kind". "?" marks an optional part.
 local function shape(text)
   local made = { fields = {} }
   for part in text:gmatch "%S+" do
@@ -171,8 +171,9 @@ subjects(SUBJECTS, shape "client=client member=?other", [[connect connected
 subjects(SUBJECTS, shape "member=other", [[sync write change apply claim process
   run]])
 
--- TIMED lists the fields common to all actions, and COUNTED the fields common
--- to all decisions. OWN lists the fields that only schedule.lua uses.
+-- TIMED lists the fields of every action row ("crash"), and COUNTED those of
+-- every random-decision row ("drop"). OWN lists the fields that only the Lua
+-- code uses.
 local TIMED = shape("at=number after=?number").fields
 local COUNTED = shape("nth=number").fields
 local OWN = { op = true, bytes = true }
@@ -211,7 +212,7 @@ local function check_fields(row, name, list, members)
   return true
 end
 
--- Checks that a row has no unknown fields and not too many arguments.
+-- Checks that a schedule row has no unknown fields and not too many arguments.
 local function check_keys(row, name, count, lists)
   for key, value in pairs(row) do
     local is_known = OWN[key] or type(key) == "number" and key <= count
@@ -290,7 +291,8 @@ function schedule_rows.check_list(rows)
   return true
 end
 
---- Checks one row. Its times must already be converted to microseconds.
+--- Checks one row of a schedule. Its times must already be converted to
+--- microseconds.
 ---@param row table
 ---@param members integer how many members there are, spares included
 ---@return true? ok

@@ -63,8 +63,8 @@ end
 
 local text_of
 
--- In a row, the fields of HEAD come first, then the list items, then those of
--- TAIL, then all others.
+-- The order in which a schedule row is written: the fields named in HEAD, the
+-- list items, the fields named in TAIL, and then all other fields.
 local HEAD = { "at", "after" }
 local TAIL = { "from", "to", "client", "member", "nth", "by" }
 

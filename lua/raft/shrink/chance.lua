@@ -2,12 +2,13 @@
 --
 -- chance.lua - steps of the shrinker that deal with random decisions.
 --
--- In a run with thousands of random decisions, removing one row changes
--- everything that follows. So these steps discard the recorded decisions and
--- replay only the actions, either without random faults and delays or with
--- newly generated ones. To keep such runs similar to each other, the option
--- bits_by_time derives the members' random numbers from the simulated time, so
--- that they do not depend on how many numbers were generated before.
+-- In a run with thousands of random decisions (lost messages, delays), removing
+-- one of them changes everything that follows. So these steps discard the
+-- recorded decisions and replay only the actions, either without random faults
+-- and delays or with newly generated ones. To keep such runs similar to each
+-- other, the option bits_by_time derives the members' random numbers from the
+-- simulated time, so that they do not depend on how many numbers were generated
+-- before.
 
 local cut = require "raft.shrink.cut"
 local rows = require "raft.shrink.rows"
@@ -19,8 +20,8 @@ local count_of, is_action, is_decision = rows.count_of, rows.is_action,
 ---@class Shrinker
 local Shrinker = {}
 
---- Returns a copy of the candidate that keeps the actions but makes fresh
--- random decisions.
+--- Returns a copy of a schedule that keeps its actions (crashes, requests), but
+-- chooses message losses and delays anew when it runs.
 ---@param candidate Schedule
 ---@return Schedule
 function Shrinker.drawn(candidate)
@@ -39,7 +40,7 @@ local CALM = {
   { delay_min_us = 5000 }, { sync_min_us = 10000 },
 }
 
-local MANY = 60 -- threshold of has_many_decisions
+local MANY = 60 -- the most random decisions worth removing one at a time
 
 --- Returns whether the smallest failing schedule has too many random decisions
 --- to shrink it by removing them one at a time.
@@ -54,8 +55,9 @@ local function set_options(candidate, values)
   end
 end
 
---- Tries to reproduce the failure with all random decisions removed. If that
---- does not work, removes only the decisions that are delays.
+--- Tries to reproduce the failure with all random decisions (lost messages,
+--- delays, …) removed from the schedule. If that does not work, removes only
+--- the decisions that are delays.
 ---@param seeds integer how many other seeds are tried
 function Shrinker:calm_down(seeds)
   for _, is_dropped in ipairs { is_decision, function (row)
@@ -88,8 +90,9 @@ local function is_shorter(made, best)
     and #made.schedule <= #best.schedule
 end
 
--- Alternates between attempts with fresh random decisions and attempts with
--- none. Many failures are just as likely when all messages take the same time.
+-- Gives even-numbered attempts new random losses and delays, and odd-numbered
+-- attempts none. Many failures are just as likely when all messages take the
+-- same time.
 local function set_chance(candidate, number)
   candidate.options.bits_by_time = 1
   candidate.redraw = candidate.weather and number % 2 == 0 or nil
@@ -151,7 +154,7 @@ end
 
 -- ---- fault rates ----------------------------------------------------------
 
--- Tries to set each fault rate in turn to its least disruptive value.
+-- Tries to switch off each kind of random fault or delay in turn.
 function Shrinker:lower_rates()
   for _, name in ipairs(chances.names) do
     local best = self.best
@@ -165,7 +168,8 @@ function Shrinker:lower_rates()
   end
 end
 
--- Tries to remove actions, with fresh random decisions in each attempt.
+-- Tries to remove actions, such as crashes and requests, from the schedule.
+-- Each attempt chooses message losses and delays anew.
 function Shrinker:thin_out()
   self.is_drawing = true
   self:drop_classes(rows.client_of)

@@ -76,7 +76,8 @@ function shrink_cut.without(schedule, is_dropped)
 end
 
 --- Copies a schedule with only the actions of a time window, moved to the
---- beginning. Random decisions stay.
+--- beginning. Random decisions, such as lost messages, have no time and are all
+--- kept.
 ---@param schedule Schedule
 ---@param from integer microseconds
 ---@param length integer microseconds
@@ -110,8 +111,8 @@ local function sorted_names(options)
   return names
 end
 
---- Returns reductions that set the seed to 1, and each option and limit to its
--- default.
+--- Returns functions that each simplify a schedule in one way: they set the
+-- seed to 1, and each option and limit to its default.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.plainer_options(schedule)
@@ -146,8 +147,8 @@ end
 local HALVINGS = 5
 local SMALLEST = { { "snapshot_bytes", 128 }, { "segment_bytes", 2048 } }
 
---- Returns reductions that lower the snapshot threshold and the segment size,
---- so that fewer commands trigger a snapshot or fill a segment.
+--- Returns functions that lower a schedule's snapshot threshold and segment
+--- size, so that fewer commands trigger a snapshot or fill a segment.
 ---@return function[]
 function shrink_cut.sooner_snapshots()
   local list = {}
@@ -168,7 +169,8 @@ end
 
 -- ---- times ----------------------------------------------------------------
 
--- Moves a row to an earlier time, and shifts all later rows by the same amount.
+-- Moves a schedule row to an earlier time, and shifts all later rows by the
+-- same amount.
 local function move(schedule, at, time)
   local from = schedule.schedule[at].at
   if time >= from then
@@ -190,8 +192,9 @@ local function floor_to(time, unit)
   return time - time % unit
 end
 
---- Returns reductions that move each action earlier. They remove the pause
---- before the action, shorten that pause, or round the time down.
+--- Returns functions that each move one action of a schedule earlier. They
+--- remove the pause before the action, shorten that pause, or round the time
+--- down.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.shorter_times(schedule)
@@ -264,7 +267,8 @@ local function unpad(row)
   end
 end
 
---- Returns reductions that shorten delays and remove the padding of commands.
+--- Returns functions that shorten a schedule's delays and remove the padding of
+--- commands.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.smaller_values(schedule)

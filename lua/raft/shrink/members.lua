@@ -79,8 +79,8 @@ local function drop_member(schedule, gone)
   return copy
 end
 
---- Returns reductions that remove members. Pairs of members are tried first, so
---- that an odd cluster size stays odd.
+--- Returns functions that each remove members from a schedule. Pairs of members
+--- are tried first, so that an odd cluster size stays odd.
 ---@param schedule Schedule
 ---@return function[]
 function members.fewer_members(schedule)
@@ -130,8 +130,8 @@ local function give_client(schedule, from, to)
   end)
 end
 
---- Returns reductions that remove clients, or move a client's requests to
---- client 1.
+--- Returns functions that each remove clients from a schedule, or move a
+--- client's requests to client 1.
 ---@param schedule Schedule
 ---@return function[]
 function members.fewer_clients(schedule)

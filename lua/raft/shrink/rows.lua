@@ -6,26 +6,26 @@ local schedule_rows = require "raft.schedule.rows"
 
 local shrink_rows = {}
 
---- Returns whether a row is a random decision.
+--- Returns whether a schedule row is a random decision, such as a lost message.
 ---@return boolean
 function shrink_rows.is_decision(row)
   return row.at == nil
 end
 
---- Returns whether a row is an action.
+--- Returns whether a schedule row is a timed action, such as a crash.
 ---@return boolean
 function shrink_rows.is_action(row)
   return row.at ~= nil
 end
 
---- Returns the kind of a decision, such as "drop"; false for an action.
+--- Returns the kind of a random decision, such as "drop"; false for an action.
 ---@return string|false
 function shrink_rows.kind_of(row)
   return shrink_rows.is_decision(row) and row[1]
 end
 
---- Returns the kind and subject of a decision, such as "drop append"; false for
---- an action.
+--- Returns what a random decision does and to what, such as "drop append";
+--- false for an action.
 ---@return string|false
 function shrink_rows.kind_and_subject(row)
   return shrink_rows.is_decision(row) and row[1] .. " " .. tostring(row[2])
@@ -55,8 +55,8 @@ function shrink_rows.count_of(schedule, is_meant)
   return count
 end
 
---- Counts the spares that a schedule needs, from the member ids above
---- schedule.nodes that appear in its rows.
+--- Counts the spares (members that join later) that a schedule needs, from the
+--- member ids above schedule.nodes that appear in its rows.
 ---@param schedule Schedule
 ---@return integer
 function shrink_rows.spares_of(schedule)

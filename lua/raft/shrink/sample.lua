@@ -20,7 +20,7 @@ local Shrinker = {}
 
 -- ---- what stays ------------------------------------------------------------
 
--- Groups the row indexes by the kind of action.
+-- Groups the indexes of schedule rows by their action, such as "crash".
 local function by_kind(list)
   local kinds, order = {}, {}
   for at, row in ipairs(list) do
@@ -35,11 +35,11 @@ local function by_kind(list)
 end
 
 local FEW = 6
--- The samplers in KEEP that keep a fraction of the rows choose a power of two
--- as that fraction, no smaller than 1 / 2^PARTS.
+-- When a function in KEEP keeps a random fraction of the schedule (1/2, 1/4,
+-- …), the fraction is at least 1 / 2^PARTS.
 local PARTS = 5
 
--- Ways to choose the rows that stay. Each returns a set of row numbers.
+-- Ways to choose the schedule rows to keep. Each returns a set of row numbers.
 local KEEP = {
   -- Keeps a few rows. Each kind of action is equally likely, because otherwise
   -- client requests would dominate, and most failures do not need them.
@@ -112,7 +112,7 @@ end
 
 -- ---- tries -----------------------------------------------------------------
 
--- Candidate values for the minimum duration of a message or a sync.
+-- Values to try for the minimum latency of a message or a disk sync.
 local SLOWEST_US = { 0, 2000, 10000 }
 
 local function draw(actions, number, is_calm)
@@ -143,8 +143,8 @@ end
 -- smallest failing schedule, but at most EVENTS.
 local EVENTS, RUNS = 2000000, 400
 
---- Tries random subsets until few actions are left or no smaller failure is
--- found.
+--- Tries random subsets of the schedule's actions until few actions are left or
+-- no smaller failure is found.
 ---@return boolean has_found
 function Shrinker:pick_some()
   local number, ends = 0, 0

@@ -76,9 +76,9 @@ profiles.slow = {
 }
 
 --- Tests extreme values. The log retains no entries that a snapshot covers, and
---- the state spans several snapshot blocks. A link's delay can exceed the 16
---- heartbeat rounds that a leader tracks for its lease. Some messages also
---- arrive on the connection of a member that did not send them.
+--- the state spans several snapshot blocks. A link's delay can exceed 16
+--- heartbeats, the most whose send times a leader remembers for its lease. Some
+--- messages also arrive on the connection of a member that did not send them.
 profiles.extremes = {
   clients = 4, keys = 24, key_padding_bytes = 6000, operation_us = 60 * MS,
   lease_us = 600 * MS, lease_reads = 500, check_quorum_us = 3000 * MS,
@@ -201,9 +201,9 @@ profiles.rots = {
   disk_slow = 1, transfer = 1, limits = SMALL,
 }
 
---- Large entries and small windows, so that flow control is limited by bytes
---- and not by the number of messages, and entries are read back from the log
---- to be sent.
+--- Large entries and a low limit on bytes in flight, so that flow control is
+--- limited by bytes and not by the number of messages, and entries are read
+--- back from the log to be sent.
 profiles.bulk = {
   members = 5, clients = 6, burst = 4, padding_bytes = 3000,
   operation_us = 10 * MS, loss = 10, duplicate = 10, reorder = 30, tail = 3,
@@ -216,8 +216,8 @@ profiles.bulk = {
 
 --- The limits are too low for the load. Sessions are evicted or expire early
 --- under clock skew, requests are refused, and slow disks and machines count as
---- stalled. The quiet phase is off (calm_us = 0), because clients cannot count
---- on an answer even without faults.
+--- stalled. The final fault-free phase is skipped (calm_us = 0), because with
+--- these limits requests may fail even without faults.
 profiles.tight = {
   members = 3, clients = 6, burst = 4, operation_us = 5 * MS, calm_us = 0,
   slow_sync = 30, slow_sync_us = 200 * MS, slow_apply = 30,

@@ -2,11 +2,11 @@
 --
 -- swarm.lua - chooses random options for a simulation from its seed.
 --
--- A fault that is always present can hide a bug, because it resets the state in
--- which the bug would show. So each seed leaves out about half of the faults
--- (Groce et al., "Swarm Testing", ISSTA 2012). The profile "swarm" randomizes
--- all options in this file; the profile "everything" randomizes only the
--- features that a cluster uses, such as leases.
+-- A fault that is always present can hide a bug, as when frequent crashes keep
+-- a queue from ever filling up. So each seed leaves out about half of the
+-- faults (Groce et al., "Swarm Testing", ISSTA 2012). The profile "swarm"
+-- randomizes all options in this file; the profile "everything" randomizes only
+-- the features that a cluster uses, such as leases.
 
 local random = require "raft.support.random"
 
@@ -142,7 +142,7 @@ end
 
 --- Enables optional features such as leases at random, based on the seed.
 --- Options in 'given' keep their values.
----@param given table options without groups
+---@param given table a flat table of options, without nested groups
 ---@param seed integer
 ---@return table options
 function swarm.add_uses(given, seed)
@@ -151,7 +151,8 @@ function swarm.add_uses(given, seed)
   local mixed = laid_over(drawn, given)
   mixed.limits = laid_over(drawn.limits, given.limits)
   -- With priorities, the preferred member takes the leadership back after a
-  -- transfer, so the final check of a transfer (obey) must be off.
+  -- transfer, so the option obey, which ends the run by testing a transfer,
+  -- must be off.
   if mixed.priorities == 1 then
     mixed.heal, mixed.obey = drawn.heal, drawn.obey
   end

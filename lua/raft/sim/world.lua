@@ -40,8 +40,8 @@ function World:begin()
   return self.handle:begin()
 end
 
---- Runs the whole simulation: faults, then a quiet phase in which the cluster
---- must recover.
+--- Runs the whole simulation: faults, then a fault-free phase in which the
+--- cluster must recover.
 ---@return boolean ok
 function World:run()
   return self.handle:run()
@@ -190,7 +190,7 @@ end
 
 -- ---- disks, memory, clocks -------------------------------------------------
 
---- Makes the Nth request from now on fail.
+--- Makes a member's Nth disk or machine operation from now on fail.
 ---@param id integer
 ---@param part string "disk" (writes and syncs) or "machine"
 ---@param nth integer? default: 1; 0: none
@@ -296,7 +296,8 @@ end
 ---@param id integer
 ---@param edition string a machine defined in core/sim/member/editions.c, such
 --- as "third"
----@param way string? "beside" (the default) or "close_first"
+---@param way string? "beside" (the default) builds the new machine while the
+--- old one is in memory; "close_first" frees the old one first
 ---@param timeout_us integer?
 function World:upgrade(id, edition, way, timeout_us)
   return self.handle:upgrade(id, edition, way, timeout_us)

@@ -67,9 +67,9 @@ function limits.resume(limit, source, thread, ...)
   return ok, what, has_met and not ok
 end
 
---- Resets the limits before each step of a model in a linearizability search,
---- so that each step has its own budget. Does nothing unless the current limits
---- set has_steps.
+--- Resets the instruction and time limits before each call of a user's model in
+--- a linearizability search, so that each call has its own budget. Does nothing
+--- unless the current limits set has_steps.
 function limits.step()
   if current and current.has_steps then
     core.sim_watch_step()
@@ -168,8 +168,8 @@ local STDOUT, STDERR = 1, 2
 --- Sets what the process prints if it exits because user code exceeds the time
 -- limit.
 ---@param code integer exit code; with 2 the message goes to stderr, else stdout
----@param text string the message; limits.CALL in it stands for the line of the
---- call
+---@param text string the message; limits.CALL in it stands for the source line
+--- of the call that hangs
 function limits.last_words(code, text)
   local from, to = text:find(limits.CALL, 1, true)
   core.last_words(code == 2 and STDERR or STDOUT, code, text:sub(1, from - 1),

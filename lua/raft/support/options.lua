@@ -79,8 +79,8 @@ local function microseconds(value)
   return quantity.duration(value)
 end
 
--- A parser for each type in a schema. It takes a value and the option's row of
--- the schema, and returns the parsed value, or nil and a message.
+-- A parser for each type in a schema. It takes a value and the option's entry
+-- in the schema, and returns the parsed value, or nil and a message.
 local TYPES = {
   any = function (value)
     return value
@@ -211,10 +211,10 @@ end
 -- The types are any, address, addresses, boolean, duration, function, id,
 -- lease, list (a text or a table), members, microseconds, one_of, path, size,
 -- string, table and whole (a whole number). A default is written in the form
--- that a user would write. A row such as deadline = { alias = "timeout" }
--- defines an alias, which the result replaces with the canonical name. A row
--- with inner = true is an option for tests, which error messages and the manual
--- do not mention.
+-- that a user would write. A schema entry such as deadline = { alias =
+-- "timeout" } defines an alias, which the result replaces with the canonical
+-- name. An entry with inner = true is an option for tests, which error messages
+-- and the manual do not mention.
 ---@param where string name of the public function; each message begins with it
 ---@param given table? the user's options
 ---@param schema table<string, table>

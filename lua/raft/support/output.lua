@@ -2,9 +2,9 @@
 --
 -- output.lua - writes the output files of luaraft's subcommands.
 --
--- A mistyped command must not destroy a source file. So a result replaces a
--- file only if that file is an earlier result of the same kind. When luaraft
--- chooses a file name itself, it picks an unused name.
+-- A mistyped command must not destroy a source file. So an existing file is
+-- replaced only if it holds output of the same kind, such as an earlier HTML
+-- report. When luaraft chooses a file name itself, it picks an unused name.
 
 local core = require "raft.core"
 
@@ -36,7 +36,8 @@ local KINDS = {
   backup = { "a backup", function (text)
     return text:sub(1, 8) == "luasnap\0"
   end },
-  -- Matches any file. Use it in directories that only luaraft writes to.
+  -- The kind "own" may overwrite any file. Use it only in directories that
+  -- belong to luaraft.
   own = { "a file", function ()
     return true
   end },
@@ -54,8 +55,8 @@ local function read(path, bytes)
   return text or "", message
 end
 
---- Returns whether a result may be written to a path. Commands also check this
--- before a long run, so that its result is not lost at the end.
+--- Returns whether output of this kind may be written to a path. Commands also
+-- check this before a long run, so that its result is not lost at the end.
 ---@param path string
 ---@param kind string a key of KINDS: "page", "schedule", "history", …
 ---@param inputs string[]? files that the same command reads

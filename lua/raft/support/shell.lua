@@ -99,7 +99,7 @@ function shell.finish(format, ...)
   if not pipe then
     return false, "cannot start a shell:" .. tostring(message):match "[^:]*$"
   end
-  -- A signal may end the reading early. Then the exit code is missing.
+  -- If a signal interrupts this read, the text lacks the final exit code.
   local text = pipe:read "*a" or ""
   pipe:close()
   local said, code = text:match "^(.-)(%d+)%s*$"

@@ -131,8 +131,8 @@ Bands["sim.slow_link"] = function(self, record)
   end
 end
 
--- The record "sim.settle" ends all faults, including disk and clock faults,
--- which get no end record of their own in this case.
+-- The trace record "sim.settle" marks the end of all faults. Disk and clock
+-- faults that last until then have no end record, so they are closed here.
 Bands["sim.settle"] = function(self, record)
   for _, name in ipairs { "slow disk", "full disk", "lying disk", "drift" } do
     for id = 1, self.nodes do

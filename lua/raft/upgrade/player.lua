@@ -79,11 +79,12 @@ function player.snapshot(directory, index)
     current and player.stored(current.index, current.payload), versions.proposed
 end
 
---- Creates a player whose machine starts from a snapshot.
+--- Creates a log replayer whose machine starts from a snapshot.
 ---@param directory raft.inspect.Directory
 ---@param index integer index of the snapshot; 0 starts with an empty machine
 ---@param options table for core.machine_open
----@param first raft.upgrade.Stored? version 1, if it is in the log
+---@param first raft.upgrade.Stored? the machine's first version, if the log
+--- contains its code
 ---@return raft.upgrade.Player
 function player.new(directory, index, options, first)
   local sessions, state, stored, proposed = player.snapshot(directory, index)
@@ -117,8 +118,8 @@ function Player:convert(code, entry, is_trial)
   need(self.machine:switch())
 end
 
---- Returns whether an entry activates the version proposed by the previous
--- entry.
+--- Returns whether a log entry activates the machine version proposed by the
+-- previous entry.
 ---@param entry table
 ---@return boolean
 function player.is_switch(entry)

@@ -12,9 +12,10 @@
 --   new     ●──────────────────────● converted ────────●
 --                                   answers are compared
 --
--- If the log has no VERSION entry, the old code is unknown. In that case the
--- new code replays the entries between two snapshots, and must reproduce the
--- result hash stored in the second snapshot.
+-- If the log has no VERSION entry (an entry with the machine's code), the old
+-- code is unknown. In that case the new code replays the entries between two
+-- snapshots, and must reproduce the hash of all command results that is stored
+-- in the second snapshot.
 
 local core = require "raft.core"
 local inspect = require "raft.inspect"
@@ -41,15 +42,16 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field pause_us integer? how long the new code took to convert the final
 --- state
 ---@field bytes integer? memory of the converted state
----@field matches boolean? for a log without a version: whether the new code
---- reproduces the stored results
+---@field matches boolean? for a log that stores no machine code: whether the
+--- new code reproduces the stored results
 
 ---@class raft.upgrade.Run
 ---@field directory raft.inspect.Directory
 ---@field given table
 ---@field starts integer[] ascending indexes of the snapshots from which a
 --- replay can begin; 0 stands for the empty state before entry 1
----@field first raft.upgrade.Stored? version 1, if it is in the log
+---@field first raft.upgrade.Stored? the machine's first version, if the log
+--- contains its code
 ---@field fork integer the entry before the first compared command
 ---@field players raft.upgrade.Player[] all players created so far, so that
 --- their machines can be closed at the end
@@ -62,8 +64,8 @@ local function each_entry(run, after, last, fn)
   need(run.directory:each({ from = after + 1, to = last, raw = true }, fn))
 end
 
--- Scans the log for version 1, the latest commands of the active version, and
--- the snapshots from which a replay can start.
+-- Scans the log for the machine's first version, the latest commands of the
+-- active version, and the snapshots from which a replay can start.
 ---@param run raft.upgrade.Run
 local function survey(run)
   local log, most = run.directory.log, run.given.commands or rehearsal.COMMANDS
@@ -86,8 +88,8 @@ local function survey(run)
       run.starts[#run.starts + 1] = one.index
     end
   end
-  -- Avoids starting before version 1 was recorded, because the earlier commands
-  -- may have been applied by different code.
+  -- Prefers snapshots taken after the machine's code was first stored in the
+  -- log, because earlier commands may have been applied by different code.
   while run.starts[2] and run.starts[1] < trusted do
     table.remove(run.starts, 1)
   end
@@ -126,7 +128,8 @@ local function check_unversioned(run)
     last = to, commands = count, matches = old.sessions:hash() == stored }
 end
 
--- Converts a state, and checks that a member could restart with the result.
+-- Converts the final state to the new code and measures the time. Then takes
+-- and restores a snapshot, to check that a member could restart afterwards.
 ---@param one raft.upgrade.Player
 ---@param code string
 ---@param report raft.upgrade.Report

@@ -21,7 +21,7 @@ local RETRY_US = 50 * 1000
 
 --- What a member answers to the request "version".
 ---@class raft.upgrade.InForce
----@field number integer 0: the log has no version yet
+---@field number integer the active machine version; 0: the log has no code yet
 ---@field hash string?
 ---@field index integer? index of the entry with this version
 ---@field code string? an encoded raft.machine.Code
@@ -93,7 +93,7 @@ end
 
 -- Returns an error message if 'given' contains per-member options (the
 -- machine's local_options). A version stores only the options that all members
--- share, so an upgrade would silently drop the others.
+-- share, so an upgrade would silently drop per-member options.
 ---@param given any
 ---@param code string
 ---@return string? message
@@ -110,7 +110,7 @@ end
 
 --- Returns the reason, if any, why the leader would refuse this upgrade
 -- outright. Dry runs use this check.
----@param given table the options of admin:upgrade, checked
+---@param given table the validated options of admin:upgrade
 ---@param now raft.upgrade.InForce
 ---@return string? message
 ---@return string? error_code
@@ -129,7 +129,7 @@ function version.refusal(given, now)
   return nil
 end
 
---- Proposes code, and waits for the outcome.
+--- Asks the leader to upgrade the machine to 'code', and waits for the outcome.
 ---@param ask raft.upgrade.Ask
 ---@param code string
 ---@param replaces integer? default: the active version
@@ -157,7 +157,7 @@ end
 
 --- Upgrades the cluster to the code in a machine's files.
 ---@param ask raft.upgrade.Ask
----@param given table the options of admin:upgrade, checked
+---@param given table the validated options of admin:upgrade
 ---@return true?
 ---@return any result on failure: the error message
 ---@return string? error_code
@@ -179,8 +179,8 @@ function version.upgrade(ask, given)
     end
     ok, result, why, detail = version.propose(ask, code,
       given.replaces or now.number, given)
-    -- A cluster that has just started may still be writing version 1. Only in
-    -- that case is the request retried.
+    -- A cluster that has just started may still be committing the machine's
+    -- initial code. Only in that case is the request retried.
     if now.number > 0 or why ~= "busy" and why ~= "conflict"
        or core.now() > ends then
       return ok, result, why, detail

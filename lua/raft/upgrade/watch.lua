@@ -4,9 +4,9 @@
 -- cluster's active version. If they differ, it logs a warning or, with the
 -- option 'upgrade', proposes the file as a new version.
 --
--- A starting member passes through older versions while it replays its log. So
--- the comparison waits until the member has applied its log and reports the
--- same version twice in a row.
+-- A starting member passes through older machine versions while it replays its
+-- log. So the comparison waits until the member has applied its log and reports
+-- the same version twice in a row.
 
 local core = require "raft.core"
 local json = require "raft.support.json"
@@ -68,8 +68,9 @@ local function hashes_of(code)
   return hashes
 end
 
--- Finds the earlier version that equals the member's file, with either the
--- active version's options or the member's own options.
+-- Returns the number of an earlier machine version with the same code as the
+-- member's file. A version's hash covers its options, so the file is hashed
+-- with both the active version's options and the member's own.
 ---@param given table
 ---@param code string
 ---@param now raft.upgrade.InForce

@@ -17,7 +17,7 @@ local refusal = require "raft.support.refusal"
 
 ---@class BuiltInWorkload: Workload
 ---@field name string such as "register"
----@field kind table its row of workload/kinds.lua
+---@field kind table the workload's definition in workload/kinds.lua
 ---@field options table the validated options
 ---@field weights table<string, integer> how often each operation is chosen
 ---@field total integer the sum of the weights
@@ -25,8 +25,9 @@ local refusal = require "raft.support.refusal"
 local Workload = {}
 Workload.__index = Workload
 
--- After an unknown outcome, a client adds this to its process number. It
--- exceeds the number of clients, so process numbers stay unique.
+-- An operation with an unknown outcome stays open in the history, so its client
+-- adds this to its process number and continues. The value exceeds the number
+-- of clients, so process numbers stay unique.
 local GENERATION = 100
 
 -- ---- state of a run --------------------------------------------------------

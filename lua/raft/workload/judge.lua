@@ -9,7 +9,7 @@
 
 local judge = {}
 
--- The process that reads all keys at the end, when all clients have ended.
+-- The name in the history of the client that reads all keys at the end.
 judge.FINAL = "final"
 
 local function at(operation)

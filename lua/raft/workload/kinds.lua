@@ -39,8 +39,8 @@ local function any_key(draw, run, o)
 end
 
 -- Chooses a key. Each key is replaced by a fresh key after some writes. This
--- keeps lists short, and limits the operations with an unknown outcome that the
--- checker must consider per key.
+-- keeps the lists of the append workload short, and limits the operations with
+-- an unknown outcome that the checker must consider per key.
 local function fresh_key(draw, run, o, is_write)
   local slot = draw(o.keys)
   local writes = run.writes[slot] or 0

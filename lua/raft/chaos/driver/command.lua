@@ -30,9 +30,9 @@ local SCHEMA = {
   start = { "string", required = true },
 }
 
--- Quotes a value for the shell. Empty quotes are inserted after each "{", so
--- that a later call of fill does not expand text such as "{dir}" inside the
--- value.
+-- Quotes a value for the shell. A command line passes through fill() twice, so
+-- empty quotes are inserted after each "{" to keep the second pass from
+-- expanding text such as "{dir}" inside the value.
 local function quoted(value)
   return (shell.quoted(tostring(value)):gsub("{", "{''"))
 end
@@ -54,7 +54,7 @@ end
 local Request = {}
 Request.__index = Request
 
-local request_count = 0 -- gives each request a file of its own
+local request_count = 0 -- used to name the output file of each request
 
 function Request:send(line)
   request_count = request_count + 1

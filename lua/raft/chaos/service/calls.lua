@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- calls.lua - the clients of another service, with the methods of
--- chaos/calls.lua.
+-- calls.lua - the clients of an external service such as Redis, with the
+-- methods of chaos/calls.lua.
 --
 -- Each client has one connection and one request at a time. The driver encodes
 -- requests and decodes answers. A request that certainly had no effect is sent
@@ -24,7 +24,7 @@ local wire = require "raft.chaos.service.wire"
 
 ---@class ServiceCalls: ServiceCallsOptions
 ---@field clients table[]
----@field kept table[] operations
+---@field kept table[] all client operations so far, for reports
 ---@field counts table<string, integer>
 ---@field longest integer longest time without an acknowledged write, in
 --- microseconds
@@ -36,7 +36,7 @@ local service_calls = {}
 local DEADLINE_US = 3 * 1000 * 1000
 local RETRY_US = 20 * 1000
 
---- Creates the table of clients.
+--- Creates an empty set of clients.
 ---@param given ServiceCallsOptions
 ---@return ServiceCalls
 function service_calls.new(given)
@@ -164,7 +164,7 @@ local function step(self, client)
   elseif client.pause and self.now() < client.pause then
     return
   elseif client.wire and self.is_cut(client.member) then
-    return -- neither request nor answer goes through
+    return -- the link to the member is cut, so the call waits
   elseif not client.wire and not connect(self, client) then
     return
   elseif not client.is_sent then

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- cluster.lua - a cluster of another service: processes of this computer,
--- started by a driver (chaos/driver.lua).
+-- cluster.lua - a cluster of an external service such as Redis: processes of
+-- this computer, started by a driver (chaos/driver.lua).
 --
 -- This cluster has the same methods as a simulated one. Clients are in
 -- chaos/service/calls.lua, links in links.lua, and the choice of a leader in
 -- operators.lua. A fault that cannot be injected into the service ends the run
--- as not applicable. If a member exits on its own, that is a violation.
+-- as not applicable. If a member exits on its own, the run fails.
 
 local calls = require "raft.chaos.service.calls"
 local core = require "raft.core"
@@ -78,7 +78,7 @@ function ServiceCluster:place_of(id)
 end
 
 -- A service may start child processes. A watchdog shell in the service's
--- process group kills the whole group when this process exits. The shell is
+-- process group kills the whole group when the test runner exits. The shell is
 -- detached, so that the service does not see a child process that it did not
 -- start.
 local WATCHED = 'exec 3<&0; (trap "" HUP; (read -r line <&3; kill -KILL 0) &);'
@@ -159,7 +159,7 @@ local function clean_up(self, member, state)
 end
 
 --- Kills the process of a member. This does not simulate a power failure,
---- because the unsynced writes of another service cannot be discarded.
+--- because the unsynced writes of an external service cannot be discarded.
 ---@param id integer
 function ServiceCluster:kill(id)
   local member = self.members[id]

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- links.lua - cuts the links between members of another service, and those to
--- its clients.
+-- links.lua - cuts the links between members of an external service, and those
+-- to its clients.
 --
 -- Members reach each other through a proxy in this process
 -- (chaos/service/proxy.lua), which can hold back bytes, or they have network
--- namespaces (chaos/hosts.lua). If a service allows neither, a cut ends the
--- run as not applicable.
+-- namespaces (chaos/hosts.lua). If neither is in use, cutting a link between
+-- members ends the run as "not applicable".
 
 local not_applicable = require("raft.chaos.process").not_applicable
 local owner = require "raft.chaos.service.owner"
@@ -40,7 +40,8 @@ local function check_links(self, from, to)
   end
 end
 
--- Changes the number of active cuts of a link.
+-- Adds 'by' to a link's cut count. The link is blocked while the count is above
+-- 0.
 local function change(self, from, to, by)
   local was, key = self:is_cut(from, to), link_key(from, to)
   self.cuts[key] = math.max((self.cuts[key] or 0) + by, 0)
@@ -56,7 +57,8 @@ function ServiceCluster:cut(from, to)
   self.records:note(self.iteration_time, "sim.cut", 0, { from = from, to = to })
 end
 
---- Undoes one call of cut. The link heals when all its cuts are undone.
+--- Undoes one call of cut. A link that was cut twice stays blocked until it is
+--- mended twice.
 function ServiceCluster:mend(from, to)
   change(self, from, to, -1)
   self.records:note(self.iteration_time, "sim.mend", 0,
@@ -97,7 +99,8 @@ function ServiceCluster:peer_port(id)
   return self.port + id + (self.driver.peer_port or 0)
 end
 
--- Returns the member that opened this connection to a shared proxy port.
+-- Returns the id of the member that opened a connection to the proxy. This is
+-- needed when all members connect to the same proxy port.
 local function sender_of(self, link)
   local pids = {}
   for id, member in ipairs(self.members) do

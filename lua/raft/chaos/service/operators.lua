@@ -59,7 +59,7 @@ local function line_to(self, id)
   return member.line
 end
 
---- Closes the connection that line_to opened to this member.
+--- Closes the connection that is used to tell this member who the primary is.
 function ServiceCluster:close_line(member) -- luacheck: no self
   if member.line then
     member.line:close()
@@ -67,7 +67,7 @@ function ServiceCluster:close_line(member) -- luacheck: no self
   end
 end
 
---- Sends queued requests to all members that are reachable.
+--- Sends each reachable member the queued requests that announce the primary.
 function ServiceCluster:send_pending()
   for id, member in ipairs(self.members) do
     local line = member.pending and is_reachable(self, member)

@@ -1,22 +1,22 @@
 -- SPDX-License-Identifier: MIT
 --
--- proxy.lua - passes bytes between the members of another service, so that the
--- links between them can be cut.
+-- proxy.lua - passes bytes between the members of an external service, so that
+-- the links between them can be cut.
 --
 --   member 2 ─► 127.1.2.3:40001 ("2>1") ─► member 1
 --   any member ─► 127.1.2.3:40001 (a shared port) ─► member 1
 --
 -- The proxy listens on one port for each ordered pair of members. If a service
 -- has only one address for each member, there is a shared port per member
--- instead; then the socket tells which member has connected
--- (chaos/service/owner.lua), and connections from unknown processes are closed.
--- A cut link holds bytes back, as TCP does, and loses none. A reset closes the
--- connections between two members, in both directions.
+-- instead; the proxy then identifies the sender by the process that owns the
+-- socket (chaos/service/owner.lua), and connections from unknown processes are
+-- closed. A cut link delays bytes until it is mended and, like TCP, loses none.
+-- A reset closes the connections between two members, in both directions.
 
 local wire = require "raft.chaos.service.wire"
 
 ---@class ProxyListener: Listener
----@field from integer? nil: all members share the port
+---@field from integer? the member that connects to this port; nil: any member
 ---@field to integer
 
 ---@class Proxy
@@ -41,7 +41,7 @@ local function add_listener(self, from, to)
   self.listeners[#self.listeners + 1] = listener
 end
 
---- Creates the ports of the proxy.
+--- Creates the proxy and opens its listening sockets.
 ---@param given { host: string, nodes: integer, port: function,
 --- is_cut: function, sender: function? } port(id) returns the port of a member,
 --- and is_cut(from, to) whether a link is cut. sender(connection) returns the

@@ -15,7 +15,9 @@ local totals = require "raft.cli.sim.totals"
 
 local jobs = {}
 
-local SEEDS_FIRST, SEEDS_MAX = 8, 512 -- seeds that one process runs at a time
+-- A worker process gets SEEDS_FIRST seeds at first. The number doubles for each
+-- new set of workers, up to SEEDS_MAX.
+local SEEDS_FIRST, SEEDS_MAX = 8, 512
 -- With this many seeds or more, all cores are used by default.
 local SEEDS_MANY = 200
 
@@ -48,7 +50,8 @@ function jobs.count(given, seeds)
   return tonumber((select(2, shell.finish("nproc")))) or 1
 end
 
--- Starts a process. The shell prints its process id and then execs the command.
+-- Starts a worker process. Its first output line is its process id, which the
+-- shell prints before it execs the command.
 local function start(subject, seeds, given)
   local line = shell.line("%s", { command(), "sim", subject.words, "--lines",
     "--seeds", ("%.0f..%.0f"):format(seeds.first, seeds.last),
@@ -117,8 +120,8 @@ function jobs.parts(seeds, count, most)
   return parts
 end
 
--- Runs one part of the seeds in each process. Returns the failure of the lowest
--- seed, or nil.
+-- Runs each seed range of 'parts' in its own worker process. Returns the
+-- failure of the lowest seed, or nil.
 local function run_parts(subject, parts, total, given)
   local running = {}
   local ok, failure = pcall(function()
@@ -135,7 +138,7 @@ local function run_parts(subject, parts, total, given)
 end
 
 --- Runs the seeds of a scenario or profile in several processes.
----@param subject table see cli/sim/subjects.lua
+---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param seeds { first: integer, last: integer }
 ---@param total table see cli/sim/totals.lua
 ---@param given table the parsed command line

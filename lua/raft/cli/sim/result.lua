@@ -24,7 +24,7 @@ local function counts(given)
   return core.map(copy)
 end
 
---- Makes the line of one result.
+--- Builds the JSON line that reports one result.
 ---@param failure { name: string, text: string, seed: integer, time: integer? }?
 --- nil: all checks passed
 ---@param more table further keys; 'faults' and 'nemeses' are counts by name

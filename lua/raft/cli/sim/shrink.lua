@@ -4,8 +4,8 @@
 --
 -- The small scenario fails the same check as the original. If the scenario's
 -- own code raised the error, the error must also come from the same source
--- line. The three methods below try to reproduce the failure, and the first
--- that succeeds is used.
+-- line. METHODS lists three ways to replay the run, and the first that
+-- reproduces the failure is used.
 
 local output = require "raft.support.output"
 local processes = require "raft.scenario.processes"
@@ -31,8 +31,8 @@ end
 
 local METHODS = {}
 
--- If one of the simulator's own checks failed, replaying the schedule is
--- enough.
+-- Replays only the recorded faults and requests. That reproduces a violation of
+-- the simulator's built-in invariants.
 METHODS[1] = { name = "simulation", of = function(_, given)
   return copied(given, function(row)
     local plain = {}
@@ -43,14 +43,14 @@ METHODS[1] = { name = "simulation", of = function(_, given)
   end)
 end }
 
--- If the client history was wrong, the replay also needs the scenario's
--- workload, which checks the history.
+-- Replays the recording and has the scenario's workload check the client
+-- history. That reproduces failures such as a non-linearizable read.
 METHODS[2] = { name = "history", of = function(_, given)
   return given
 end }
 
--- If the scenario's own code failed, that code must run again, with the
--- recorded random decisions.
+-- Runs the scenario's Lua code with the recorded message losses, delays and
+-- other random decisions. That reproduces an error raised by this code.
 METHODS[3] = { name = "story", of = function(subject, given)
   local made = copied(given, function(row)
     return row.at == nil and row or nil
@@ -119,8 +119,8 @@ end
 
 -- ---- command --------------------------------------------------------------
 
--- Finds a method that reproduces the failure. Returns the method, its schedule
--- and the function that runs schedules.
+-- Finds the first replay method in METHODS that reproduces the failure. Returns
+-- the method, its schedule and the function that runs schedules.
 local function find_method(subject, recorded, identity, watch)
   for _, method in ipairs(METHODS) do
     local candidate = method.of(subject, recorded)
@@ -132,7 +132,7 @@ local function find_method(subject, recorded, identity, watch)
 end
 
 --- Converts a recorded schedule to the form that --record writes.
----@param subject table see cli/sim/subjects.lua
+---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param recorded Schedule
 ---@return Schedule
 function shrink_command.plain(subject, recorded)
@@ -143,7 +143,7 @@ function shrink_command.plain(subject, recorded)
 end
 
 --- Shrinks the run of a failing seed and writes the result to a file.
----@param subject table see cli/sim/subjects.lua
+---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param failure { name: string, text: string, seed: integer }
 ---@param path string the file name; a number is added if the name is taken
 ---@param watch fun(schedule: Schedule) is called for every schedule that is

@@ -3,7 +3,8 @@
 -- subjects.lua - what luaraft sim can run: scenarios, tables of options, and
 -- profiles.
 --
--- Each of these is wrapped in a common table, called a subject:
+-- Each scenario, option table or profile is wrapped in a table of the same
+-- shape, called a subject:
 --
 --   { label = "file.lua", words = { "file.lua" } for the command line, seed,
 --     start = the clock at the beginning, run = function(seed, watch, record),

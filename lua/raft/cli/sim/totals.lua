@@ -18,7 +18,7 @@ local KINDS = { "crashes", "kills", "pauses", "partitions", "resets", "wipes",
   "rots", "jumps", "disk_failures", "disk_fulls", "machine_failures",
   "memory_failures", "lost", "duplicated", "reordered", "corrupted" }
 
---- Creates an empty total.
+--- Creates the counters that sum up the runs of one scenario or profile.
 ---@return table
 function totals.new()
   return { seeds = 0, events = 0, simulated = 0, faults = core.map {},
@@ -58,7 +58,7 @@ function totals.add(self, result, start)
   end
 end
 
---- Adds the total of another process.
+--- Adds the counters that a worker process has reported.
 ---@param self table
 ---@param other table
 function totals.merge(self, other)
@@ -109,7 +109,7 @@ end
 
 --- Returns the summary that is printed at the end.
 ---@param self table the total
----@param subject table see cli/sim/subjects.lua
+---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param real_us integer how long it took
 ---@return string
 function totals.summary(self, subject, real_us)
@@ -148,8 +148,8 @@ function totals.add_failure(all, name, is_decided)
   counts[name] = (counts[name] or 0) + 1
 end
 
---- Returns the last line of a command: how many seeds ran, and how many
---- failures each check has found.
+--- Returns the last line that the command prints: how many seeds ran, and how
+--- many failures each check has found.
 ---@param all raft.cli.sim.All
 ---@return string
 function totals.last_line(all)

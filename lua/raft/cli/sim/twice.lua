@@ -39,7 +39,7 @@ local function lines_of(subject, seed)
 end
 
 --- Runs a seed twice.
----@param subject table see cli/sim/subjects.lua
+---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param seed integer
 ---@return SimResult result of the first run
 ---@return string? difference the first difference; nil: there is none

@@ -40,10 +40,10 @@ local function difference(operation, call)
   return before >= 0 and after >= 0 and before + after or nil
 end
 
---- Marks the calls of a run that belong to a counterexample. In the simulator a
---- call takes exactly as long as the operation of the history. On real
---- processes the operation starts slightly before the call and ends slightly
---- after it, so the call that fits best is marked.
+--- For each operation of a counterexample, finds the client call in the trace
+--- and sets call.marked, so that reports highlight it. Calls are matched by
+--- start and end time. On real processes the history's timestamps lie slightly
+--- outside those of the call, so the closest match is used.
 ---@param run Run
 ---@param counterexample table
 function views.mark(run, counterexample)
@@ -140,8 +140,8 @@ local function show_page(output_to, run, subject, seed, given)
   return ok, message
 end
 
--- Writes the schedule of a run, which can be replayed without the scenario's
--- code.
+-- Writes the schedule of a run (its recorded faults and requests), which can be
+-- replayed without the scenario's code.
 local function record(print_text, subject, seed, path)
   local recorded = shrink_command.plain(subject,
     subject.run(seed, nil, true).schedule)
@@ -215,7 +215,7 @@ end
 ---@param output_to { io: table, print_text: function, progress: function,
 --- files: table } print_text: prints lines for people; files: gets the names of
 --- written files: history, page, schedule, small
----@param subject table see cli/sim/subjects.lua
+---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param seed integer
 ---@param given table the parsed command line
 ---@param failure table?

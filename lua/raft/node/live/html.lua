@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- html.lua - the live page of a member. The markup is static, and never
--- includes text from users or members.
+-- html.lua - the status page that a member serves over HTTP. The markup is
+-- static, and never includes text from users or members.
 
 local script = require "raft.node.live.script"
 local style = require "raft.node.live.style"

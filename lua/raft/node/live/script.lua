@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- script.lua - the script of the live page, which polls /cluster once a second.
+-- script.lua - the script of a member's status page, which polls /cluster once
+-- a second.
 --
 -- The script sets only textContent, and only when the text has changed. This
 -- way a screen reader keeps its position and does not repeat the summary.

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- style.lua - the style sheet of the live page. No information is conveyed by
--- colour alone.
+-- style.lua - the style sheet of a member's status page. No information is
+-- conveyed by colour alone.
 
 return [[
 :root {
