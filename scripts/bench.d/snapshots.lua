@@ -1,12 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- snapshots.lua [KEYS [BYTES]] - a client's longest wait during snapshots.
+-- snapshots.lua [KEYS [BYTES [FORM]]] - a client's waits during snapshots.
 --
--- Three members of raft.kv get a million keys, with values of BYTES bytes. One
--- member is killed at first, so that it needs a snapshot later. After the keys
--- are written, the client always keeps one put under way.
+-- Three members get a million keys, with values of BYTES bytes. One member is
+-- killed at first, so that it needs a snapshot later. After the keys are
+-- written, the client always keeps one put under way. FORM selects the machine
+-- (lib/forms.lua).
 
 local Cluster = require("cluster")
+local forms = require("lib.forms")
 local load = require("lib.load")
 local shell = require("raft.support.shell")
 
@@ -15,11 +17,13 @@ local now = Cluster.now
 local KEYS = assert(tonumber(arg[2] or 1000000), "expected a number of keys")
 local VALUE = ("x"):rep(
   (assert(tonumber(arg[3] or 20), "expected a number of bytes")))
+local FORM = forms.named(arg[4])
 local WRITERS = 64
 local IDLE_SECONDS = 3
 local LIMIT_SECONDS = 600 -- time limit of one phase
 
-local cluster = load.cluster { dir = arg[1], flags = { "--memory", "4GiB" } }
+local cluster = load.cluster { dir = arg[1], machine = FORM.machine,
+  flags = { "--memory", "4GiB", not FORM.sandbox and "--no-sandbox" or nil } }
 local client = cluster:client("60s")
 local sent = 0
 
@@ -57,7 +61,8 @@ local follower, absent = leader % 3 + 1, (leader + 1) % 3 + 1
 cluster:settle()
 cluster:kill(absent)
 
-print(("waits of a client of raft.kv with %d keys, 3 members"):format(KEYS))
+print(("waits of a client of %s with %d keys, 3 members")
+  :format(FORM.title, KEYS))
 print("  while keys are          seconds      puts  longest ms")
 phase("written, " .. WRITERS .. " at a time", WRITERS, function()
   return sent >= KEYS

@@ -1,37 +1,39 @@
 -- SPDX-License-Identifier: MIT
 --
--- state.lua [compact|table|unforked] [KEYS] - memory and pauses of one machine.
+-- state.lua [FORM [KEYS [BYTES]]] - memory and pauses of one machine.
 --
--- Keys and values have 20 bytes each, and the keys come in a scattered order.
+-- FORM selects the machine (lib/forms.lua). Keys have 20 bytes and come in a
+-- scattered order. Values have BYTES bytes, at least 20.
+--
 -- There is no cluster, and all times are processor time of this process, so
 -- they include no waiting for a disk or a core.
 
 local core = require("raft.core")
+local forms = require("lib.forms")
 
-local FORMS = {
-  compact = { machine = "raft.kv" },
-  table = { machine = "raft.machine.kv_1" },
-  unforked = { machine = "raft.machine.kv_1", sandbox = false },
-}
-local FORM = arg[2] or "compact"
+local FORM = forms.named(arg[2])
 local KEYS = assert(tonumber(arg[3] or 1000000), "expected a number of keys")
+local BYTES = assert(tonumber(arg[4] or 20), "expected a number of bytes")
+local PADDING = ("x"):rep(BYTES - 20)
 local BATCH = 64
 
-local machine = assert(core.machine_open(
-  (assert(FORMS[FORM], "expected compact, table or unforked"))))
-local total, longest = 0, 0
+local machine = assert(core.machine_open { machine = FORM.machine,
+  sandbox = FORM.sandbox, memory = 8 << 30 })
+local total, longest = {}, {} -- seconds, by method
 
 local function timed(method, argument)
   local started = os.clock()
   local result, progress = assert(machine[method](machine, argument))
   local took = os.clock() - started
-  total, longest = total + took, math.max(longest, took)
+  total[method] = (total[method] or 0) + took
+  longest[method] = math.max(longest[method] or 0, took)
   return result, progress
 end
 
-local function report(name)
-  print(("  %-22s %9.2f %11.2f"):format(name, total * 1000, longest * 1000))
-  total, longest = 0, 0
+local function report(method, name)
+  print(("  %-22s %9.2f %11.2f"):format(name, total[method] * 1000,
+    longest[method] * 1000))
+  total[method], longest[method] = nil, nil
 end
 
 local function resident_bytes()
@@ -43,37 +45,53 @@ local function resident_bytes()
 end
 
 local sent = 0
+local function set_batch()
+  local entries = {}
+  for at = 1, BATCH do
+    sent = sent + 1
+    entries[at] = { bytes = ("\x93\xa3set\xb4key-%016d\xdb"):format(
+      sent * 2654435761 % KEYS)
+      .. (">s4"):pack(("%020d"):format(sent) .. PADDING) }
+  end
+  timed("apply", entries)
+end
+
 local function set_all()
   for _ = 1, KEYS / BATCH do
-    local entries = {}
-    for at = 1, BATCH do
-      sent = sent + 1
-      entries[at] = { bytes = ("\x93\xa3set\xb4key-%016d\xb4%020d"):format(
-        sent * 2654435761 % KEYS, sent) }
-    end
-    timed("apply", entries)
+    set_batch()
   end
 end
 
-print(("%d keys, %s\n%25sin all ms  longest ms"):format(KEYS, FORM, ""))
+-- Reads the snapshot as a member does, in parts between batches of commands.
+local function pull_all()
+  local pieces, last = {}, sent + KEYS
+  repeat
+    if sent < last then
+      set_batch()
+    end
+    local piece, progress = timed("pull")
+    pieces[#pieces + 1] = piece ~= "" and piece or nil
+  until piece == "" and progress == "end"
+  return pieces
+end
+
+print(("%d keys, %s\n%25sin all ms  longest ms"):format(KEYS, FORM.title, ""))
+print("without a snapshot (Lua doubles or marks a table in one step)")
 local before = resident_bytes()
 set_all()
-report("written, " .. BATCH .. " at a time")
+report("apply", "written, " .. BATCH .. " at a time")
 set_all()
-report("changed")
+report("apply", "changed")
 local resident = resident_bytes() - before
+print("with a snapshot")
 timed("snapshot", true)
-report("snapshot begun")
+report("snapshot", "snapshot begun")
+local pieces = pull_all()
+report("pull", "snapshot read")
+report("apply", "changed meanwhile")
 set_all()
-report("changed meanwhile")
-collectgarbage "stop"
-local pieces = {}
-repeat
-  local piece, progress = timed("pull")
-  pieces[#pieces + 1] = piece ~= "" and piece or nil
-until piece == "" and progress == "end"
-report("snapshot read")
+report("apply", "changed afterwards")
 timed("restore", pieces)
-report("restored")
-print(("  %.0f bytes of resident memory per key"):format(resident / KEYS))
+report("restore", "restored")
+print(("%.0f bytes of resident memory per key"):format(resident / KEYS))
 machine:close()

@@ -1,0 +1,23 @@
+-- SPDX-License-Identifier: MIT
+--
+-- forms.lua - the machines whose snapshots are measured.
+
+local forms = {}
+
+local PLAIN = "scripts/machines/plain.lua"
+local FORMS = {
+  compact = { title = "raft.kv", machine = "raft.kv", sandbox = true },
+  table = { title = "a Lua table", machine = PLAIN, sandbox = true },
+  unforked = { title = "a Lua table (no sandbox, no fork)", machine = PLAIN,
+    sandbox = false },
+}
+
+--- Returns the machine for an argument of the command line.
+---@param name string? "compact" (the default), "table" or "unforked"
+---@return { title: string, machine: string, sandbox: boolean }
+function forms.named(name)
+  return (assert(FORMS[name or "compact"],
+    "expected compact, table or unforked"))
+end
+
+return forms
