@@ -133,7 +133,7 @@ function Cluster:resume(id)
   assert(shell.run("kill -CONT %s", self.pids[id]), "no process to go on")
 end
 
--- Blocks or restores all links of a host, also those to clients.
+-- Blocks or unblocks all traffic of a member's host, including client traffic.
 local function set_partition(self, id, is_cut)
   for other = 0, #self.addresses do
     if other ~= id then

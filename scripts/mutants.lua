@@ -3,9 +3,10 @@
 -- mutants.lua - searches for known bugs by simulation, for scripts/mutants.
 --
 -- For each bug it prints the check that failed, the number of runs, the
--- seconds, and the length of the shortest schedule. The simulations are the
--- general profiles of raft/sim/profiles.lua; none was written for a bug. A bug
--- that the simulations cannot find is listed with the spec that finds it.
+-- seconds, and the number of actions and faults in the shortest failing run.
+-- The simulations are the general profiles of raft/sim/profiles.lua; none was
+-- written for a bug. A bug that the simulations cannot find is listed with the
+-- spec that finds it.
 
 local core = require "raft.core"
 local keep = require "scripts.mutants_keep"
@@ -136,9 +137,9 @@ local HINTS = {
   believe_page_cache = "contested_five", vote_error_ignored = "disks",
 }
 
--- Maps a bug to a seed that has found it before; the search in the hinted
--- profile starts there. Once a code change alters the simulated runs, that seed
--- is no better than any other.
+-- Maps a bug to a seed that has found it before; the search with the bug's
+-- profile from HINTS starts at that seed. Once a code change alters the
+-- simulated runs, that seed is no better than any other.
 local FIRST_SEEDS = {
   block_out_of_order = 65, lease_of_old_round = 165,
   believe_page_cache = 209, learner_refuses = 610, lease_forgotten = 202,
@@ -160,7 +161,8 @@ local function add_cost(found, runs, started)
 end
 
 -- Runs simulations until a check fails, or up to the limit: given.runs, or
--- given.seconds if it is set. With 'hint', only this profile runs.
+-- given.seconds if it is set. If 'hint' names a simulator profile, only that
+-- profile runs.
 local function search(bug, given, hint)
   local started, runs = os.clock(), 0
   local seed = (hint and FIRST_SEEDS[bug] or 1) - 1
@@ -245,7 +247,7 @@ local function try(number, row, given)
   return found.check ~= nil
 end
 
--- Runs the same simulations without a bug: all must pass.
+-- Runs seeds 1 to 'count' of each profile without a bug. All must pass.
 local function clean(count)
   local seeds = 0
   for seed = 1, count do

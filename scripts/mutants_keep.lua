@@ -19,7 +19,7 @@ local chances = require "raft.schedule.chances"
 local HEAD = "-- SPDX-License-Identifier: MIT\n--\n-- Recorded by scripts/"
   .. "mutants --keep: fails with its bug, passes without.\n\n"
 local ROWS = 25 -- longer schedules are not saved: they are hard to read
-local FAILURES = 6 -- seeds that must fail
+local FAILURES = 6 -- a saved schedule must fail with this many seeds
 local SEEDS = 250 -- the most seeds that the spec has to try
 
 local keep = {}
@@ -74,7 +74,8 @@ local function lengthened(given)
   return longer
 end
 
--- Variants of the schedule, from the simplest to the original.
+-- Returns three variants of the schedule: only its actions, its actions with
+-- new random faults, and its actions with the recorded faults.
 local function variants(best)
   return { lengthened(copied(best, best.options, actions_of(best))),
            lengthened(with_random_faults(best)),
@@ -163,8 +164,9 @@ local function with_own_seed(bug, check, best)
   end
 end
 
---- Saves the variant of a schedule that needs the fewest seeds, or the original
--- schedule with its own seed. If neither fails reliably, an earlier file stays.
+--- Saves the variant of a schedule that fails most often, or else the original
+-- schedule with its own seed. If neither reproduces the failure, the previously
+-- saved file is kept.
 ---@param bug string
 ---@param check string the check that fails
 ---@param best table the schedule

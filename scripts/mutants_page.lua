@@ -11,14 +11,14 @@ Each of these bugs was in an implementation of Raft, or is a *deliberate*
 mistake in a part that only luaraft has. A patch in `spec/bugs` adds
 it to luaraft; `luaraft bugs show NAME` prints the patch. `scripts/bugs build`
 builds luaraft with all of them, and `--bug NAME` switches one on. Then random
-simulations run until a check fails: all profiles of [the
-simulator](simulator.md) in turn, none of them written for a bug.
-`scripts/mutants --page docs/bugs.md` repeats this and writes this page.
+simulations run until a check fails: the general fault profiles of
+[the simulator](simulator.md) take turns, and none was written for a particular
+bug. `scripts/mutants --page docs/bugs.md` repeats this and writes this page.
 
-*Seeds* is the number of runs until the bug was found. *Rows* is the length of
-the shortest failing schedule that was found within %s seconds. *In* is the
-profile that failed; *(hint)* means that this profile ran first, because it had
-found the bug before.
+*Seeds* is the number of runs until the bug was found. *Rows* is the number of
+actions and faults in the shortest failing schedule that was found within %s
+seconds. *In* is the profile that failed; *(hint)* means that this profile ran
+first, because it had found the bug before.
 
 | bug | seen in | what it does | caught by | seeds | seconds | rows | in |
 |---|---|---|---|---:|---:|---:|---|

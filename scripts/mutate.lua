@@ -283,8 +283,8 @@ local function test_by_specs(specs, seconds)
   end
 end
 
--- Whether the change has any effect on recorded simulations, although no check
--- failed: this helps to decide whether a test is missing.
+-- Returns whether the mutation changes the traces of recorded simulations. If
+-- it does although no check failed, a test is probably missing.
 local function changes_recorded_runs()
   local _, code = run("SPEC_BUILD=build scripts/spec 5.4 --tags=recorded "
     .. "spec/sim/recorded_spec.lua", 120)

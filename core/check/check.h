@@ -23,8 +23,8 @@
 
 /* How an operation changes the state of the object (component) that it acts on.
 ** A state is a byte string, and so are the operation's arguments 'first' and
-** 'second'. The search relies on the read-only actions being the first three in
-** this list. */
+** 'second'. The three read-only actions must come first, because
+** plan_is_observation compares the enum values. */
 enum check_action {
   CHECK_READ,     /* requires that the state is 'first' */
   CHECK_DIFFERS,  /* requires that the state is not 'first' */
@@ -104,9 +104,9 @@ int check_add (struct check *check, const struct check_operation *operation);
 ** RAFT_EINVALID for a second call or return, or a return without call. */
 int check_call (struct check *check, uint32_t operation);
 int check_return (struct check *check, uint32_t operation);
-/* Prepares the search, once all events have been added. 'initial' is the first
-** state of every component: a number returned by check_bytes, or a state number
-** of the caller's model. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Prepares the search, once all events have been added. 'initial' is the
+** initial state of every object (component): a number returned by check_bytes,
+** or a state number of the caller's model. Returns RAFT_OK or RAFT_ENOMEM. */
 int check_begin (struct check *check, uint32_t initial);
 
 /* Disables the pruning of branches in which a later read cannot succeed. The
@@ -133,9 +133,9 @@ void check_get_counts (const struct check *check,
 
 /* Returns the order of operations that got furthest in the history. For
 ** CHECK_LINEARIZABLE this is an order of all operations. Otherwise it ends
-** before a return event that the search could not get past. For CHECK_NOT after
-** check_be_exact, that return ends the shortest prefix of the history that is
-** not linearizable.
+** before a return event that the search could not get past. If the verdict is
+** CHECK_NOT and check_be_exact was called, that return ends the shortest prefix
+** of the history that is not linearizable.
 **   order    array with space for all operations; *count are written
 **   states   the state of the operation's component after each of them
 **   blocked  the operation of that return; CHECK_NONE: none

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** configuration.c - changing a configuration of the search. */
+** configuration.c - applies operations to a search node (a configuration). */
 
 #include "check/configuration.h"
 
@@ -120,8 +120,8 @@ static enum check_verdict observe (struct configuration *configuration,
   return verdict == CHECK_NOT ? CHECK_RUNNING : verdict;
 }
 
-/* Retries the pending observations of a component after its state has
-** changed. */
+/* Retries the pending read-only operations on the object 'changed', because its
+** new state may match their results. */
 static enum check_verdict observe_again (struct configuration *configuration,
                                          uint32_t changed, uint32_t *log,
                                          uint32_t *count) {
@@ -136,8 +136,8 @@ static enum check_verdict observe_again (struct configuration *configuration,
       break;
     }
     if (one->end < event) {
-      /* This operation has returned, so its bit may now belong to another
-      ** operation. */
+      /* This operation has returned, so its "has taken effect" bit may have
+      ** been reused for another operation. */
       continue;
     }
     verdict = observe (configuration, plan->lists[at], log, count);

@@ -35,8 +35,8 @@ struct configuration {
 
 RAFT_HIDDEN_BEGIN
 
-/* Initialises a configuration, and computes the sizes of its fields from the
-** plan. */
+/* Initialises a search node. The sizes of its fields follow from the number of
+** objects and pending operations in the history 'plan'. */
 void configuration_init (struct configuration *configuration,
                          const struct plan *plan, struct states *states);
 
@@ -59,11 +59,11 @@ bool configuration_has (const struct configuration *configuration,
 enum check_verdict configuration_take (struct configuration *configuration,
                                        uint32_t operation);
 
-/* Applies all observations that are possible, and advances past the return
-** events of operations that have taken effect. Unless 'log' is NULL, appends
-** the observations to it at index *count. 'changed' is the component whose
-** state has just changed, or CHECK_NONE. Returns the same values as
-** configuration_take. */
+/* Applies all pending read-only operations that match the current state, and
+** advances past the return events of operations that have taken effect. Unless
+** 'log' is NULL, appends the applied operations to 'log' at index *count.
+** 'changed' is the component whose state has just changed, or CHECK_NONE.
+** Returns the same values as configuration_take. */
 enum check_verdict configuration_settle (struct configuration *configuration,
                                          uint32_t changed, uint32_t *log,
                                          uint32_t *count);

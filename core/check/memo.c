@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** memo.c - storing the configurations that a search has visited. */
+** memo.c - a hash set of the nodes that the search has visited. */
 
 #include "check/memo.h"
 

@@ -2,8 +2,8 @@
 **
 ** memo.h - the configurations that a search has visited.
 **
-** A configuration consists of the next event, the pending operations that have
-** taken effect, and the state of each component:
+** A configuration is a node of the search. It consists of the next event, the
+** pending operations that have taken effect, and the state of each component:
 **
 **   words:  event | places ...  | states, two in each ... | open places ...
 **           `----------- compared as a whole ------------'  `-- as a set --'
@@ -39,7 +39,8 @@ struct memo {
   size_t count;
   struct memo_block *blocks; /* newest first */
   size_t used;               /* bytes of the newest block that are in use */
-  size_t key_words;          /* number of words that must match exactly */
+  /* Number of leading words that a lookup compares for equality. */
+  size_t key_words;
   size_t words;              /* number of words in a configuration */
 };
 
@@ -49,9 +50,10 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
 void memo_free (struct memo *memo);
 
-/* Records a configuration as visited, and sets *entry to the stored copy. If a
-** configuration that was visited earlier allows all the same steps, stores
-** nothing and sets *entry to NULL. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Records a search node as visited, and sets *entry to the stored copy. If
+** every step from this node is also possible from a node that was visited
+** earlier, stores nothing and sets *entry to NULL. Returns RAFT_OK or
+** RAFT_ENOMEM. */
 int memo_add (struct memo *memo, const uint64_t *words,
               const struct memo_entry *parent, uint32_t operation,
               struct memo_entry **entry);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** parts.c - dividing a history into parts; see parts.h. */
+** parts.c - grouping the operations of a history by key; see parts.h. */
 
 #include "check/parts.h"
 
@@ -64,8 +64,9 @@ static struct parts_range *range_of (const struct check_parts *parts,
   return &parts->ranges[parts->is_united ? 0 : parts->operations[index].part];
 }
 
-/* Computes where each part starts in the arrays 'members' and 'events'. The
-** counts are reset to 0, because the caller uses them to fill the arrays. */
+/* Computes where each part (the operations on one key) starts in the arrays
+** 'members' and 'events'. The counts are reset to 0, because the caller uses
+** them to fill the arrays. */
 static void lay_out (struct check_parts *parts) {
   uint32_t members = 0, events = 0;
   size_t i;

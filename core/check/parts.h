@@ -15,9 +15,9 @@
 #include "check/check.h"
 
 struct parts_operation {
-  uint32_t number; /* number in the history */
+  uint32_t number; /* the operation's number in the whole history */
   uint32_t part;
-  uint32_t position; /* position in the part */
+  uint32_t position; /* index among the operations of its part */
   uint32_t first;    /* as in struct check_operation */
   uint32_t second;
   enum check_action action;
@@ -56,8 +56,8 @@ struct check_parts {
 
 RAFT_HIDDEN_BEGIN
 
-/* 'memory' must be an arena, because there is no function that frees the
-** parts. */
+/* There is no parts_free, so 'memory' must be an arena that the caller frees as
+** a whole. */
 void parts_init (struct check_parts *parts, struct raft_memory *memory);
 
 /* Adds an operation to the part with this key. Its 'first' and 'second' are

@@ -152,8 +152,9 @@ static bool is_viewer (enum check_action action) {
          || action == CHECK_SWAP;
 }
 
-/* Assigns each list its range of plan->lists. The *_end fields first serve as
-** counters, and are then reset to the start of their lists for fill_lists. */
+/* Divides the array plan->lists among the operation lists of all objects
+** (struct plan_component). The *_end fields first serve as counters, and are
+** then reset to the start of their lists for fill_lists. */
 static void divide_lists (struct plan *plan) {
   uint32_t at = 0;
   uint32_t i;
@@ -182,7 +183,8 @@ static void divide_lists (struct plan *plan) {
   raft_assert (at <= plan->list_size);
 }
 
-/* Updates component->kind (see plan.h) to account for one more action. */
+/* Adds 'action' to component->kind, which says whether the object is used like
+** a register, a string or a set (see plan.h). */
 static void update_kind (struct plan_component *component,
                          enum check_action action) {
   if (is_viewer (action) || action == CHECK_WRITE
@@ -242,7 +244,8 @@ static void fill_lists (struct plan *plan) {
 
 /* ---- values for each event --------------------------------------------- */
 
-/* Positions in the lists of a component while the events are processed. */
+/* The current indexes into an object's lists 'closed' and 'reads' during a pass
+** over the events. */
 struct walk {
   uint32_t oldest;
   uint32_t reads;

@@ -5,10 +5,11 @@
 ** The plan contains everything that does not depend on states and can therefore
 ** be computed before the search.
 **
-** An operation is pending between its call and its return. Each pending
-** operation has a place, which is the number of its bit in a configuration.
-** Operations that return use 'places', which are reused after the return.
-** Operations that never return use 'open_places'.
+** An operation is pending between its call and its return. A search node has
+** one bit per pending operation, which says whether the operation has taken
+** effect. The number of that bit is the operation's place. 'places' counts the
+** bits for operations that return; these bits are reused. 'open_places' counts
+** the bits for operations that never return.
 **
 ** If several equal operations are pending, the search only has to try the
 ** operation that returns first. Any order that starts with one of the others
@@ -24,9 +25,9 @@ struct plan_operation {
   struct check_operation what;
   uint32_t call;   /* index of the call event */
   uint32_t end;    /* index of its return; CHECK_NONE: it never returns */
-  uint32_t place;  /* its bit in a configuration while it is pending */
+  uint32_t place;  /* index of its "has taken effect" bit in a search node */
   uint32_t class;  /* a number shared by all operations with equal 'what' */
-  /* the previous operation of the same class, in the order of returns */
+  /* the previous operation with equal 'what', in the order of returns */
   uint32_t previous_equal;
   /* The next two fields are indexes into plan.lists. They let the search skip
   ** the operations that return before this operation does. */
@@ -36,8 +37,8 @@ struct plan_operation {
   uint32_t reads;
 };
 
-/* The operations of one component in several lists, each a range of
-** plan.lists. */
+/* Lists the operations on one object of the history, such as one register. Each
+** pair of fields is a range of indexes into plan.lists. */
 struct plan_component {
   /* operations that return, in order of their calls */
   uint32_t closed, closed_end;
@@ -70,7 +71,7 @@ struct plan {
   uint32_t *lists; /* contains the lists of all components */
   size_t list_size;
   uint32_t places, open_places;
-  uint32_t class_count; /* all classes are below this number */
+  uint32_t class_count; /* upper bound of plan_operation.class, exclusive */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -82,8 +83,8 @@ void plan_free (struct plan *plan);
 int plan_add (struct plan *plan, const struct check_operation *operation);
 int plan_call (struct plan *plan, uint32_t operation);
 int plan_return (struct plan *plan, uint32_t operation);
-/* Computes the plan, once all events have been added. Returns RAFT_OK or
-** RAFT_ENOMEM. */
+/* Computes the lists and indexes that the search needs, once all events have
+** been added. Returns RAFT_OK or RAFT_ENOMEM. */
 int plan_finish (struct plan *plan);
 
 static inline bool plan_is_observation (enum check_action action) {

@@ -2,11 +2,12 @@
 **
 ** search.c - the search for an order that explains a history.
 **
-** A depth-first search over configurations, with a stack of its own, because
-** recursion would overflow the C stack on long histories. In each
-** configuration, the next event is the return of an operation that has not
-** taken effect yet, called the waiting operation. A step of the search applies
-** either the waiting operation or another pending operation.
+** The search is depth-first, and its nodes are called configurations. It has a
+** stack of its own, because recursion would overflow the C stack on long
+** histories. In each configuration, the next event is the return of an
+** operation that has not taken effect yet, called the waiting operation. A step
+** of the search applies either the waiting operation or another pending
+** operation.
 **
 ** These rules keep the search small without missing an order:
 ** (1) Operations take effect only when a return event requires it (Lowe's
@@ -36,7 +37,7 @@ struct frame {
   ** other operations that return, and 2 the operations that never return. 3
   ** means that all have been tried. */
   uint32_t stage;
-  uint32_t at;    /* index in the list of that stage */
+  uint32_t at;    /* next index into plan.lists to try in that stage */
 };
 
 struct check {
@@ -45,12 +46,12 @@ struct check {
   struct plan plan;
   struct states states;
   struct memo memo;
-  struct configuration now; /* the configuration that is being changed */
+  struct configuration now; /* working copy of the current search node */
   struct frame *stack;
   size_t depth, capacity;
   const struct memo_entry *furthest;
   enum check_verdict verdict;
-  bool begun; /* the first configuration was stored */
+  bool begun; /* the root node of the search was stored */
   bool no_memory;
   bool exact; /* see check_be_exact */
   uint32_t initial;
@@ -182,8 +183,9 @@ static uint32_t next_in (const struct check *check, struct frame *frame,
 }
 
 /* Returns whether it is enough to try only 'waiting', the operation that
-** returns next. This is the case if all changes of its component commute and no
-** read-only operation still has to take effect. */
+** returns next. This is the case if all changes of its object commute (as
+** additions to a counter do) and no read-only operation still has to take
+** effect. */
 static bool comes_first (const struct check *check,
                          const struct plan_operation *waiting) {
   const struct plan *plan = &check->plan;
@@ -208,7 +210,7 @@ static bool comes_first (const struct check *check,
   return true;
 }
 
-/* The next operation to try from the configuration in check->now. */
+/* Returns the next operation to try from the current search node. */
 static uint32_t candidate (struct check *check, struct frame *frame) {
   uint32_t waiting = configuration_waiting (&check->now);
   const struct plan_operation *one = &check->plan.operations[waiting];
@@ -437,7 +439,8 @@ static int collect_path (struct check *check, size_t *length) {
 }
 
 /* Computes the state after each operation in 'order'. The states stored during
-** the search cannot be used, because some were replaced by STATES_MERGED. */
+** the search cannot be used, because the search replaces states that no later
+** operation can tell apart by STATES_MERGED. */
 static int replay_states (struct check *check, const uint32_t *order,
                           uint32_t count, uint32_t *states) {
   uint32_t i;

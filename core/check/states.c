@@ -219,7 +219,8 @@ int states_step (struct states *states,
       break;
   }
   if (state == STATES_MERGED) {
-    *next = state; /* a change of a merged state gives a merged state */
+    /* No later operation can distinguish the resulting state either. */
+    *next = state;
     return RAFT_OK;
   }
   *next = states_find (states, state, class);

@@ -19,7 +19,8 @@
 #define STATES_MERGED (CHECK_NONE - 2)
 
 struct state_step {
-  uint64_t from; /* state and class; all bits are set in an empty slot */
+  /* State << 32 | operation class; all bits are set in an empty slot. */
+  uint64_t from;
   uint32_t next;
 };
 
@@ -41,8 +42,8 @@ void states_free (struct states *states);
 int states_number (struct states *states, const void *data, size_t size,
                    uint32_t *number);
 
-/* Returns the stored next state for 'state' and a class of operations, or
-** STATES_UNKNOWN if none is stored. */
+/* Returns the stored next state for 'state' and 'class' (a number shared by
+** equal operations), or STATES_UNKNOWN if none is stored. */
 uint32_t states_find (const struct states *states, uint32_t state,
                       uint32_t class);
 /* Stores a transition. Returns RAFT_OK or RAFT_ENOMEM. */

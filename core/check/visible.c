@@ -20,9 +20,9 @@ static uint32_t until_of (const struct plan_operation *viewer) {
   return viewer->end == CHECK_NONE ? CHECK_NONE : viewer->end + 1;
 }
 
-/* The transition table also serves as the cache of seen_until. Returns the
-** class number under which a component's results are cached. No operation has
-** this class. */
+/* seen_until caches its results in the transition table, whose keys are (state,
+** operation class). Returns the class number for the cached results of one
+** component. No real operation has this number, so the keys cannot collide. */
 static uint32_t until_class (const struct plan *plan, uint32_t component) {
   return plan->class_count + component;
 }
@@ -49,9 +49,10 @@ int visible_begin (struct configuration *configuration) {
   return RAFT_OK;
 }
 
-/* Finds the last operation that might observe 'state' or an extension of it.
-** Sets *until to the event after that operation's return, to CHECK_NONE if the
-** operation never returns, or to 0 if there is no such operation. */
+/* Finds the last operation that might observe 'state', possibly after further
+** appends or inserts. Sets *until to the event after that operation's return,
+** to CHECK_NONE if the operation never returns, or to 0 if there is no such
+** operation. */
 static int seen_until (struct configuration *configuration,
                        uint32_t component, uint32_t state, uint32_t *until) {
   const struct plan *plan = configuration->plan;
@@ -64,7 +65,8 @@ static int seen_until (struct configuration *configuration,
   }
   *until = 0;
   /* If the component has no appends or inserts, visible_begin has already
-  ** stored every state that an operation observes. */
+  ** cached every state that an operation observes. So no operation observes
+  ** this state. */
   if (one->kind == CHECK_WRITE) {
     return RAFT_OK;
   }
@@ -137,8 +139,8 @@ static bool one_may_lead (const struct configuration *configuration,
   return last < end;
 }
 
-/* The first read of the component, in order of returns, that has not taken
-** effect. */
+/* Of the component's reads that have not taken effect, finds the read that
+** returns first. */
 static const struct plan_operation *next_read (
   const struct configuration *configuration, uint32_t component,
   uint32_t at) {

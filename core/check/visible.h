@@ -2,8 +2,8 @@
 **
 ** visible.h - prunes the search based on what later operations can observe.
 **
-** Pruning works only for components whose 'kind' (plan.h) is not CHECK_STEP,
-** such as registers, sets and strings that are appended to.
+** Pruning works only for registers, sets and strings that are appended to. All
+** other objects have the 'kind' CHECK_STEP (plan.h).
 **
 ** A write replaces the state, and so hides the effect of all earlier
 ** operations. If many concurrent appends precede a write, each order of the
@@ -18,7 +18,7 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* To be called before the other functions, when the plan is complete. Returns
+/* Call this function after plan_finish, and before the functions below. Returns
 ** RAFT_OK or RAFT_ENOMEM. */
 int visible_begin (struct configuration *configuration);
 
@@ -28,8 +28,9 @@ int visible_merge_state (struct configuration *configuration,
                          uint32_t component);
 
 /* Returns whether the next read of the component can no longer succeed. This is
-** the case if the current state cannot grow into the value that was read, and
-** no operation called before the read returns can produce that value. */
+** the case if no appends or inserts can turn the current state into the value
+** that was read, and no operation called before the read returns can produce
+** that value. */
 bool visible_read_is_impossible (const struct configuration *configuration,
                                  uint32_t component, uint32_t waiting);
 

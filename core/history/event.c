@@ -250,8 +250,8 @@ static int number_of (struct meaning *meaning, enum reader_field field,
                         meaning->event->fields[field].end - at, number);
 }
 
-/* Reads the name of the operation. Transaction histories may omit the name, in
-** which case the customary name "txn" is used. */
+/* Reads the name of the operation. Jepsen's histories of database transactions
+** may omit the name, in which case the customary name "txn" is used. */
 static int read_word (struct meaning *meaning, struct history_event *event) {
   struct raft_pool *words = &meaning->reader->history->words;
   const struct wire_value *f = &meaning->values[FIELD_F];

@@ -82,9 +82,9 @@ static int compare_times (const void *left, const void *right) {
   return (a->position > b->position) - (a->position < b->position);
 }
 
-/* Fills 'list' with the events and the times to sort them by. Times are raised
-** where necessary, so that sorting keeps the events of each process in
-** order. */
+/* Fills 'list' with the events and the times to sort them by. An event gets at
+** least the time of the previous event of its process, so that sorting keeps
+** the events of each process in order. */
 static void list_times (struct history *history, struct timed_event *list) {
   size_t i;
   for (i = 0; i < history->processes.count; i++) {
@@ -186,7 +186,8 @@ static int refuse (const struct history *history,
                     process.text, (int)got->size, (const char *)got->data);
 }
 
-/* Reserves memory for an event and for a process that is new. */
+/* Reserves memory for one more event and operation, and for the state of every
+** process seen so far. */
 static int reserve (struct history *history) {
   size_t before = history->running_capacity;
   size_t i;

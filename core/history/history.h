@@ -14,7 +14,7 @@
 #include "base/error.h"
 #include "base/pool.h"
 
-#define HISTORY_NONE UINT32_MAX /* stands for the value nil, or for no event */
+#define HISTORY_NONE UINT32_MAX /* stands for the value nil, or for no index */
 #define HISTORY_NO_TIME (-1.0)
 
 enum history_type { HISTORY_INVOKE, HISTORY_OK, HISTORY_FAIL, HISTORY_INFO };
@@ -65,7 +65,7 @@ struct history {
     double last;     /* the latest time */
     double back;     /* the largest backward jump in time */
     uint32_t line;   /* the line on which that jump occurs */
-    double process_back; /* like 'back', within one process */
+    double process_back; /* the largest backward jump within one process */
   } clock;
 };
 

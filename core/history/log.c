@@ -109,7 +109,7 @@ static int read_reason (struct reader *reader, size_t value,
   return RAFT_OK;
 }
 
-/* Reads the line, starting at the field with the process. */
+/* Parses "PROCESS :TYPE :F VALUE", starting at the word 'process'. */
 static int read_operation (struct reader *reader,
                            const struct word *process) {
   static const enum reader_field order[]

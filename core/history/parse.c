@@ -232,7 +232,8 @@ int parse_open (struct parse *parse, unsigned depth, size_t *start) {
   return raft_buffer_append (parse->out, &head, 1);
 }
 
-/* Writes the head of a list or map. Its first byte is already reserved. */
+/* Writes the MessagePack header of a list or map at 'start'. parse_open
+** reserved one byte, so the elements are moved if the header is longer. */
 static int write_head (struct parse *parse, size_t start, size_t count,
                        bool is_map) {
   struct raft_buffer *out = parse->out;

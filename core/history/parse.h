@@ -24,7 +24,7 @@
 /* An element of a map or set that is still being parsed. The offsets refer to
 ** 'out'. */
 struct parse_item {
-  size_t key; /* in a set: the element */
+  size_t key; /* offset of the key, or of the element of a set */
   size_t value;
   size_t end;
   const uint8_t *text; /* the key, if it is a string; else NULL */
@@ -96,7 +96,7 @@ int parse_json_string (struct parse *parse);
 int parse_json_space (struct parse *parse);
 int parse_edn_space (struct parse *parse, unsigned depth);
 
-/* Whether a byte ends a word of EDN. */
+/* Returns whether a byte ends an EDN number, keyword or symbol. */
 bool parse_edn_ends_word (uint8_t byte);
 
 RAFT_HIDDEN_END

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** reader.c - recognising the form of a text and reading one event after the
-** other; see reader.h. */
+** reader.c - detecting the format of a history file and reading one event after
+** the other; see reader.h. */
 
 #include "history/reader.h"
 
 #include <string.h>
 
-#define FIRST_BYTES 6 /* enough to recognise the form of a text */
+#define FIRST_BYTES 6 /* enough to detect the file's format */
 
 void reader_init (struct reader *reader, struct history *history,
                   int64_t integer_max) {

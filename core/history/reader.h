@@ -32,8 +32,8 @@ struct reader {
   struct parse parse;
   enum reader_form form;
   bool is_in_list;   /* the parser is inside a list of events */
-  /* The lines have logger prefixes, so lines without an operation are
-  ** allowed. */
+  /* The lines have prefixes such as "INFO jepsen.util -". Such a log also
+  ** contains other messages, so lines without an operation are skipped. */
   bool has_prefixes;
   bool has_lines;    /* the log has had a line with an operation */
   size_t needed;     /* parsing resumes once 'text' has this many bytes */

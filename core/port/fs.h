@@ -18,8 +18,8 @@
 #include "base/types.h"
 
 enum fs_operation {
-  /* Lock the directory until the port is closed. RAFT_ELOCKED: another process
-  ** holds the lock; 'size' is its process id, or 0 if unknown.
+  /* Lock the directory until this port_fs is closed. RAFT_ELOCKED: another
+  ** process holds the lock; 'size' is its process id, or 0 if unknown.
   ** RAFT_ENOT_FOUND: the directory does not exist. */
   FS_LOCK,
   /* Create the directory and its parents. Succeeds if it already exists. */
@@ -55,12 +55,14 @@ struct fs_request {
   ** valid until 'done' is called. */
   const struct raft_slice *slices;
   size_t slice_count;
-  struct raft_buffer *bytes; /* FS_READ, FS_LIST: must use raft_memory_plain */
+  /* FS_READ, FS_LIST: receives the data; its allocator must be
+  ** raft_memory_plain (malloc). */
+  struct raft_buffer *bytes;
   /* Result: 0 or an error such as RAFT_EIO, RAFT_EDISK_FULL, RAFT_ENOT_FOUND,
   ** RAFT_EEXISTS, RAFT_EDENIED or RAFT_ENOMEM. */
   int status;
   void (*done) (struct fs_request *request);
-  void *owner; /* for the submitter */
+  void *owner; /* the submitter's context, for use in 'done' */
   void *runtime_data; /* for the runtime while the request is pending */
 };
 

@@ -33,7 +33,8 @@ struct machine_entry {
   /* The leader's wall clock in microseconds. Never decreases along the log. */
   raft_time time;
   uint64_t random;        /* a random number, the same on every member */
-  const uint8_t *payload; /* one canonical value; valid during the call */
+  /* The command as MessagePack (wire/value.h); valid during the call. */
+  const uint8_t *payload;
   size_t payload_size;
   const uint8_t *client;  /* the client's name, as stored in the log */
   size_t client_size;     /* 0: the client has no name */
@@ -53,9 +54,9 @@ struct machine_entry {
 /* The result of one command. */
 struct machine_result {
   /* 0, or RAFT_EAPPLY_FAILED if the machine raised an error. Then the result
-  ** is the error message as a canonical string, the same on every member. */
+  ** is the error message as a MessagePack string, the same on every member. */
   int status;
-  size_t offset; /* position of the canonical value in 'bytes' */
+  size_t offset; /* offset of the encoded result in the request's 'bytes' */
   size_t size;
   /* APPLY: a copy of a large result in its own block, after MACHINE_HEAD_BYTES
   ** reserved bytes. The runtime creates it; the caller owns it. NULL for small
@@ -69,21 +70,22 @@ struct machine_version {
   ** member runs its local machine file. */
   uint64_t number;
   uint64_t hash;       /* XXH3-64 of 'code' */
-  const uint8_t *code; /* a canonical map; valid during the call */
+  const uint8_t *code; /* a MessagePack map; valid during the call */
   size_t code_size;
 };
 
 enum machine_operation {
-  /* Close any open states, and create the machine from the code of 'version'.
-  ** Sets held_index, held_version, hash and vm.
+  /* Close the running machine and any converted copy of its state, and create
+  ** the machine from the code of 'version'. Sets held_index, held_version, hash
+  ** and vm.
   **
   ** If no version is given, the local machine file is loaded. If the machine
   ** supports versions, its code is appended to 'bytes' as a map, so that the
-  ** member can store the code in the log. A second map may follow, which the
-  ** member stores instead of the first if the log has no command yet. If there
-  ** is neither a version nor a file, the request sets 'vm' and fails with
-  ** RAFT_ENOT_FOUND. The member then waits until it receives the code from the
-  ** cluster. */
+  ** member can store the code in the log. A second map may follow, with the
+  ** code that a new cluster should use. The member stores that map instead if
+  ** the log has no command yet. If there is neither a version nor a file, the
+  ** request sets 'vm' and fails with RAFT_ENOT_FOUND. The member then waits
+  ** until it receives the code from the cluster. */
   MACHINE_OPEN,
   MACHINE_APPLY,  /* apply 'entries'; sets results and bytes */
   MACHINE_QUERY,  /* answer a query; sets one result and bytes */
@@ -98,7 +100,9 @@ enum machine_operation {
   MACHINE_PULL,
   MACHINE_DROP,    /* release a frozen or partly restored state */
   MACHINE_RESTORE, /* start to restore a state from a snapshot */
-  MACHINE_PUSH,    /* add the next piece, entries[0].payload */
+  /* Pass the next bytes of the snapshot that is being restored, in
+  ** entries[0].payload. */
+  MACHINE_PUSH,
   /* Finish restoring and switch to the restored state. After a failure there
   ** is no usable state until another restore succeeds. */
   MACHINE_RESTORED,
@@ -110,14 +114,14 @@ enum machine_operation {
   ** conversion needs 'closes_first'), RAFT_ECANCELLED, and errors local to this
   ** member: RAFT_ENOMEM, RAFT_ENOT_FOUND (a file is missing), RAFT_EMACHINE. */
   MACHINE_PREPARE,
-  /* Continue with the converted state. Sets 'hash' in the same way as
-  ** MACHINE_OPEN. */
+  /* Replace the old state by the state that MACHINE_PREPARE converted. Sets
+  ** 'hash' in the same way as MACHINE_OPEN. */
   MACHINE_SWITCH,
   MACHINE_DISCARD, /* release the converted state, if there is one */
   MACHINE_CLOSE
 };
 
-/* Maximum size of one piece of a snapshot. */
+/* Maximum number of snapshot bytes that one MACHINE_PULL returns. */
 #define MACHINE_PIECE_MAX ((size_t)256 * 1024)
 
 struct machine_request {
@@ -128,17 +132,20 @@ struct machine_request {
   size_t entry_count;
   /* Array of entry_count elements, provided by the caller. */
   struct machine_result *results;
-  struct raft_buffer bytes; /* must use raft_memory_plain */
+  /* The output; its allocator must be raft_memory_plain (malloc). */
+  struct raft_buffer bytes;
   /* OPEN: the last index that the machine's stored state already includes. */
   raft_index held_index;
-  uint64_t held_version;    /* OPEN: version of that state; 0 means 1 */
+  /* OPEN: the version of the code that wrote the stored state; 0 means 1. */
+  uint64_t held_version;
   struct machine_version version; /* OPEN, PREPARE */
   /* PREPARE: allows the machine to close the old state before it builds the new
   ** state, or to change its own files. To undo such a conversion, the member
   ** must submit MACHINE_OPEN and restore a snapshot. */
   bool closes_first;
-  /* PREPARE: the upgrade can still be refused, so the machine may also check
-  ** that the new code restores its own snapshots. */
+  /* PREPARE: true if the cluster has not decided on the upgrade yet. An error
+  ** then merely refuses the upgrade, so the machine may also check that the new
+  ** code restores its own snapshots. */
   bool is_trial;
   /* PREPARE: the member's thread sets this flag to cancel the running request.
   ** The machine then stops soon, even if its code is in an endless loop. */

@@ -21,19 +21,20 @@ enum machine_evidence {
 /* The reason why a MACHINE_PULL request returned no bytes. */
 enum machine_progress {
   MACHINE_AT_END,
-  /* The next piece is not ready. Repeat PULL without a delay; other requests
-  ** may run in between. */
+  /* The next bytes of the snapshot are not encoded yet. Repeat PULL without a
+  ** delay; other requests may run in between. */
   MACHINE_WORKING,
   /* A child process is producing the snapshot. Repeat PULL after a short
   ** delay. */
   MACHINE_WAITING
 };
 
-/* Selects what MACHINE_DIGEST returns. For every view except the hash, the
+/* Selects what MACHINE_DIGEST returns. Except for MACHINE_VIEW_HASH, the
 ** result is appended to 'bytes' as one value. 'message' is then set to the
-** source location of the function to suspect if the results differ. Computing a
-** view never halts the machine. The request fails with RAFT_EAPPLY_FAILED if
-** the machine lacks the view, or reaches a limit while computing it. */
+** source location of the machine's method that is the likely cause if members
+** return different values. Computing a view never halts the machine. The
+** request fails with RAFT_EAPPLY_FAILED if the machine lacks the view, or
+** reaches a limit while computing it. */
 enum machine_view {
   MACHINE_VIEW_HASH,
   /* The result of the machine's digest(), or of snapshot() if there is no
@@ -58,11 +59,13 @@ struct machine_state_request {
   enum machine_evidence evidence; /* set by the last PULL */
   /* The hash of the state after it has been restored from the snapshot,
   ** provided that a second save and restore leaves this hash unchanged;
-  ** otherwise 0. The last PULL sets this field if the evidence is weak. */
+  ** otherwise 0. The last PULL sets this field with MACHINE_EVIDENCE_WEAK, so
+  ** that members can compare states that the machine saves in different
+  ** ways. */
   uint64_t restored_hash;
   bool is_forked;                 /* set by SNAPSHOT */
-  /* Set by a PULL that failed because the child process was lost. The next
-  ** snapshot is taken without forking. */
+  /* Set by a PULL that failed because the child process that encodes the
+  ** snapshot died. The next snapshot is taken without forking. */
   bool should_retry;
   /* Set by DIGEST for views other than the hash. True if the machine runs in
   ** the sandbox, where equal states give equal answers to queries. */

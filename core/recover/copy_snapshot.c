@@ -75,8 +75,9 @@ static int add_image (struct rescue *rescue,
   return status;
 }
 
-/* Encodes the snapshot's metadata, with entry 1 replaced by the first entry of
-** the new cluster. */
+/* Encodes the snapshot's metadata for the new cluster. The metadata includes a
+** copy of log entry 1, which determines the cluster id, so that copy is
+** replaced. */
 static int encode_meta (struct rescue *rescue) {
   struct replica_meta_writer writer;
   bool is_whole = false;

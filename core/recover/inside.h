@@ -28,8 +28,8 @@ struct rescue {
   struct raft_detail detail;
   /* The old directory: */
   struct wal_survey survey;
-  struct raft_buffer names;   /* file names; allocated outside the arena */
-  struct raft_buffer bytes;   /* the last segment read; outside the arena */
+  struct raft_buffer names;   /* its file names; allocated with malloc */
+  struct raft_buffer bytes;   /* the last segment read; allocated with malloc */
   struct wal_bytes view;      /* a view of 'bytes' */
   uint64_t number;            /* number of that segment; 0: none */
   uint64_t last;              /* number of the last segment */
@@ -39,7 +39,8 @@ struct rescue {
   raft_index listed[WAL_SNAPSHOTS_LISTED]; /* snapshot indexes, ascending */
   uint32_t listed_count;
   /* The snapshot of the old directory: */
-  struct wal_snapshot_head head; /* the usable snapshot; index 0: none */
+  /* Header of the newest usable snapshot; its index is 0 if there is none. */
+  struct wal_snapshot_head head;
   struct wal_snapshot_reader reader;
   uint64_t block;             /* the next block to read */
   /* An empty table that supplies the session limits for decoding. */
@@ -53,7 +54,7 @@ struct rescue {
   /* The new directory: */
   struct wire_configuration value;
   struct wal_identity identity;
-  struct raft_slice first;    /* entry 1 */
+  struct raft_slice first;    /* log entry 1 of the new cluster */
   struct wal *wal;            /* NULL: not open */
   struct wal_snapshot_writer writer;
   struct raft_buffer image;   /* bytes of the snapshot being written */
@@ -100,10 +101,10 @@ void rescue_backup_meta (struct rescue *rescue);
 
 /* ---- copy_snapshot.c ------------------------------------------------ */
 
-/* Reads all blocks of the snapshot of 'index'. If 'wal' is open, writes them
-** into the new directory. Calls 'done' at the end. On success, 'head' and
-** 'meta' describe the snapshot. On failure, 'snapshot_status' and 'detail'
-** describe the error. */
+/* Reads all blocks of the snapshot of 'index'. If the new log is open
+** (rescue->wal), also writes the blocks into the new directory. Calls 'done' at
+** the end. On success, 'head' and 'meta' describe the snapshot. On failure,
+** 'snapshot_status' and 'detail' describe the error. */
 void rescue_read_snapshot (struct rescue *rescue, raft_index index,
                            void (*done) (struct rescue *rescue));
 

@@ -2,7 +2,7 @@
 **
 ** read_directory.c - reads the directory of a member that is not running.
 **
-** Rule: the log is checked as in recovery (wal/recovery/survey.h), and the
+** Rule: the log is verified in the usual way (wal/recovery/survey.h), and the
 **       snapshot is chosen as when a member starts (replica/snapshot/choose.c).
 **       Nothing is repaired. */
 
@@ -105,9 +105,10 @@ static raft_term term_at (const struct wal_contents *log, raft_index index) {
   return term;
 }
 
-/* Returns whether the log connects to the snapshot, by the same rule as
-** replica/snapshot/choose.c. A log that does not connect is left over from an
-** interrupted snapshot installation, and a starting member would discard it. */
+/* Returns whether the log contains the snapshot's last entry, or begins right
+** after it (as in replica/snapshot/choose.c). Any other log is left over from
+** an interrupted snapshot installation, and a starting member would discard
+** it. */
 static bool log_goes_on (const struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   const struct wal_snapshot_head *head = &rescue->head;
@@ -272,9 +273,9 @@ static void list_snapshot (struct rescue *rescue, raft_index index) {
 }
 
 /* Returns the number of the first segment after the last gap in the numbering.
-** Segments before a gap were removed, but the removal was not durable
-** (wal/recovery/recovery.c). next_snapshot later checks that a snapshot covers
-** their entries. */
+** Segments before a gap were deleted by log compaction, and reappeared after a
+** crash (wal/recovery/recovery.c). next_snapshot later checks that a snapshot
+** covers their entries. */
 static uint64_t read_names (struct rescue *rescue) {
   const char *name = (const char *)rescue->names.data;
   const char *stop = name == NULL ? name : name + rescue->names.size;

@@ -111,9 +111,9 @@ static int persist (struct rescue *rescue, struct wal_write *write,
 
 /* ---- entries ----------------------------------------------------------- */
 
-/* Collects the entries [next, end) of a batch as slices of its bytes. A later
-** record with the same index replaces an earlier one, because the log was
-** truncated within the batch. Returns false if an entry is missing. */
+/* Collects the entries [next, end) of a batch as slices of its bytes. If the
+** log was truncated within the batch, an index occurs twice, and the later
+** record wins. Returns false if an entry is missing. */
 static bool note_entries (const struct rescue *rescue, uint64_t at,
                           raft_index end, struct raft_slice *entries) {
   const uint8_t *data = rescue->bytes.data + at;

@@ -98,7 +98,8 @@ spec:
             httpGet: {scheme: HTTPS, port: raft, path: "/health?live"}
             periodSeconds: 2
             failureThreshold: 300
-          # A restart does not help a member that lacks a majority.
+          # Checks only that the member answers, because restarting the pod
+          # would not help if the majority is missing.
           livenessProbe:
             httpGet: {scheme: HTTPS, port: raft, path: "/health?live"}
             timeoutSeconds: 6

@@ -11,7 +11,7 @@
 local history = require("raft.history")
 
 local ROW = "%-28s %-13s %-14s %9.0f %9.2f %9.0f"
-local RUNS, LONG_MS = 5, 100 -- a check that takes longer is not repeated
+local RUNS, LONG_MS = 5, 100 -- a check slower than LONG_MS runs only once
 
 -- Times that the authors of Porcupine (a checker in Go) published.
 local PUBLISHED = {

@@ -78,8 +78,9 @@ local function connect(address)
 end
 
 -- Puts on one connection share the leader's socket reads and writes, and puts
--- on different connections cannot. So only rows with equal bursts are
--- comparable. Each row has a new cluster, so that all begin with an empty log.
+-- on different connections cannot. So only measurements with the same 'burst'
+-- (puts per write) are comparable. Each measurement starts a new cluster, so
+-- that all begin with an empty log.
 local function measure_clients(count, burst)
   local cluster = start(("clients%d-%d"):format(count, burst), 3,
     '{"connections":11000}')

@@ -51,7 +51,8 @@ local function etcd_leader()
   end
 end
 
--- wrk counts a redirect as a success, so the log has to confirm the puts.
+-- wrk counts a redirect as a success, so this function checks that the commit
+-- index grew by the number of puts that wrk reports.
 local function run_luaraft(connections, key_prefix)
   local id = cluster:wait_leader()
   local _, before = assert(cluster.watcher:status(id))

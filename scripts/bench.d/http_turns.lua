@@ -2,8 +2,8 @@
 --
 -- http_turns.lua - the longest loop iteration that costly HTTP requests cause.
 --
--- Each row has a new member, because the status keeps only the longest
--- iteration since the start.
+-- Each measurement starts a new member, because the status keeps only the
+-- longest iteration since the start.
 
 local load = require("lib.load")
 local shell = require("raft.support.shell")

@@ -2,10 +2,10 @@
 --
 -- sim.lua - the speed of the simulator.
 --
--- "dense" has five members, heartbeats every 50 ms, 20 operations and more than
--- one fault per simulated second, and all checks. "quiet" has no operations and
--- no faults. The last lines are for comparison: published speeds of other
--- simulators, for other work on other computers.
+-- The case "dense" has five members, heartbeats every 50 ms, 20 operations and
+-- more than one fault per simulated second, and all checks. "quiet" has no
+-- operations and no faults. The output ends with published speeds of other
+-- simulators, which were measured with other workloads on other computers.
 
 local sim = require "raft.sim"
 

@@ -12,7 +12,7 @@ local nemesis, workload = raft.nemesis, raft.workload
 
 local ROUND_TRIPS_MS = { 0, 50, 50, 200, 400 }
 local SYNCS = { "400ms", "1s", "2s", "5s" }
-local LASTS = "8s" -- a fault lasts longer than a write is allowed to wait
+local LASTS = "8s" -- above the wait limit, so writes must resume mid-fault
 
 local function slow_disk(by, target)
   return nemesis.disk { kind = "slow", by = by, target = target, lasts = LASTS }
@@ -43,7 +43,7 @@ local function write(cluster, bound)
     local ok, message = client:try("propose", { "set", "latest", began })
     local waited = (cluster:now() - began) / 1000
     assert(ok, message)
-    -- A write that outlasts the run also waits for settling, so it is exempt.
+    -- The limit does not apply to a write that ends after the workload's end.
     assert(waited <= bound.widest or not cluster:is_running(),
       ("%.0f ms without a write, expected at most %.0f"):format(waited,
         bound.widest))
@@ -61,7 +61,7 @@ local function slow_all_disks(cluster, bound)
     cluster:spawn(function () slow_disk(by, id):once(cluster) end)
   end
   cluster:sleep(LASTS)
-  cluster:sleep(by) -- the last slow sync ends
+  cluster:sleep(by) -- waits until the last slow sync has ended
 end
 
 -- Runs one fault, with a random round-trip time and normal sync times.

@@ -5,13 +5,15 @@
 --
 -- The dissertation: a leader may lose power after it has committed a command
 -- and before it has answered. The client must send the command again and
--- cannot know whether it was applied. So each command has the number of its
--- session and its own number. Each machine stores its answers and repeats
--- them.
--- Look for: the bar of client 1 that spans the crash; raft.append on two
--- leaders for one "add"; the counter grows by one, not by two.
--- To break it: --bug no_deduplication. Or cluster:client { session = false }:
--- such a client does not send again, and its call ends as unknown.
+-- cannot know whether it was applied. So each command carries a session id and
+-- a sequence number. Members store the results, and answer a repeated command
+-- with its stored result.
+-- Look for: a call of client 1 (a bar in the picture) spans the crash. Two
+-- leaders append the same "add" (raft.append), but the counter grows only by
+-- one.
+-- To break it: run with --bug no_deduplication, which applies the command
+-- twice. Or use cluster:client { session = false }. Such a client does not
+-- retry, so the outcome of its call is unknown.
 
 return require "raft".scenario {
   name = "A command that is sent again is applied once",

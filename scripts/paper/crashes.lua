@@ -6,11 +6,11 @@
 -- The paper: a request to a member that does not answer is repeated until it
 -- does. Repeating it is harmless. This works because term, vote and log are on
 -- disk before any other member learns of them.
--- Look for: a voter that loses power right after its vote, restarts, and
--- answers "already voted for another member" in the same term; wal.sync before
--- each answer.
--- To break it: --bug vote_before_sync: the member answers before the vote is
--- on disk, loses the vote, and votes again.
+-- Look for: a voter loses power right after its vote. After its restart it
+-- answers "already voted for another member" in the same term, because it
+-- synced its vote (wal.sync) before sending it.
+-- To break it: with --bug vote_before_sync, a member answers before its vote is
+-- on disk. After a crash it can vote a second time in that term.
 
 return require "raft".scenario {
   name = "Crashes: a vote survives a restart",

@@ -7,10 +7,11 @@
 -- votes in higher and higher terms. So a member that received a message from a
 -- leader within the shortest election timeout does not vote, and keeps its
 -- term.
--- Look for: pre-vote arrows from one lane, the answers "the leader is alive",
--- and the same term above all lanes from the beginning to the end.
--- To break it: --bug leader_votes: the leader itself grants the pre-vote. Or
--- cluster:partition({ deaf }, cluster:others(deaf)): no request arrives.
+-- Look for: one member keeps requesting pre-votes, and the others answer "the
+-- leader is alive". No member's term changes.
+-- To break it: with --bug leader_votes, the leader itself grants the pre-vote.
+-- Or block both directions with cluster:partition({ deaf },
+-- cluster:others(deaf)), so that no vote request arrives.
 
 return require "raft".scenario {
   name = "A deaf member does not disturb the leader",

@@ -2,14 +2,16 @@
 --
 -- Figure 10, §6: why several members cannot be changed in one step.
 --
--- The paper: members learn of a new configuration one after the other.
--- Meanwhile a majority of the old one and a majority of the new one need not
--- overlap and could decide differently. So for a time, decisions need both.
--- Look for: raft.configure "voters=5 outgoing=3": both configurations count.
--- After the partition the leader reaches three of five members but cannot
--- commit: the other two are a majority of the old three, and elect a leader.
--- To break it: cut off only one of the old members: the leader has a majority
--- of both configurations, and no other member can be elected.
+-- The paper: members learn of a new configuration at different times. A
+-- majority of the old members and a majority of the new members need not
+-- overlap, and could decide differently. So during a change, decisions need
+-- both majorities.
+-- Look for: the record raft.configure "voters=5 outgoing=3" begins the joint
+-- configuration. After the partition the leader reaches three of five members
+-- but cannot commit. The other two are a majority of the three old members, and
+-- elect a leader.
+-- To break it: cut off only one of the old members. The leader then keeps a
+-- majority of both configurations, and no other member can be elected.
 
 return require "raft".scenario {
   name = "Figure 10: two majorities that do not overlap",

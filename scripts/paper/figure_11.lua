@@ -7,11 +7,11 @@
 -- leader appends the new configuration alone. When that is committed, the old
 -- members may stop, and a leader that is not in the new configuration steps
 -- down.
--- Look for: raft.configure three times: learners that catch up, both
--- configurations ("outgoing=3"), the new one; then the lanes of the old
--- members end.
--- To break it: kill two of the new members before set_members: they do not
--- catch up, and the old configuration stays.
+-- Look for: the configuration changes three times (raft.configure). The new
+-- members first join as learners, then vote jointly with the old members
+-- ("outgoing=3"), and finally vote alone. Then the old members stop.
+-- To break it: kill two of the new members before set_members. They never catch
+-- up, so the old members remain the voters.
 
 return require "raft".scenario {
   name = "Figure 11: all three members are replaced",

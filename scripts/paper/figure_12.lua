@@ -5,13 +5,13 @@
 --
 -- The paper: a log cannot grow forever. Each server writes the state of its
 -- machine to disk (here x = 40 instead of forty writes), with the index and
--- term of the last entry in it, which the next append is checked against. When
--- the snapshot is on disk, the server deletes the entries.
--- Look for: raft.snapshot in one lane only, while the others keep their logs.
--- After the last note wal.recovered finds few entries, yet x is still 40.
--- To break it: --bug compact_before_snapshot deletes the entries first: after
--- note 2 there is neither log nor snapshot. Or retained_entries = 100: that
--- many entries are kept for followers that lag, here all of them.
+-- term of the last entry that it covers, for the consistency check of
+-- AppendEntries. When the snapshot is on disk, the server deletes the entries.
+-- Look for: only one member takes a snapshot (raft.snapshot). At its last
+-- restart it finds few entries in its log (wal.recovered), yet x is still 40.
+-- To break it: --bug compact_before_snapshot deletes the entries first, so the
+-- power loss leaves neither log nor snapshot. Or set retained_entries = 100,
+-- which keeps all forty entries for followers that lag.
 
 return require "raft".scenario {
   name = "Figure 12: a snapshot instead of committed entries",

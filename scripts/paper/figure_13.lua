@@ -3,15 +3,15 @@
 -- Figure 13, §7: InstallSnapshot, for a follower that lags far behind.
 --
 -- The paper: if the leader has deleted the next entry that a follower needs,
--- it sends its snapshot instead, in pieces. The follower discards its log,
--- unless that has the last entry of the snapshot already, restores the
--- snapshot, and receives the entries after it as usual.
--- Look for: after note 3 a rejected append, "snapshot" messages where appends
--- were before, raft.install, and appends again. The write of S1 that reached
--- no other member is lost with its log.
--- To break it: retained_entries = 1000: the leader still has all entries and
--- sends them. Or --bug install_takes_term: the term of the snapshot is lower
--- than that of the leader, and S1 returns to it.
+-- it sends its snapshot instead, in chunks. The follower discards its log,
+-- unless the log contains the snapshot's last entry. It then restores the
+-- snapshot, and receives later entries as usual.
+-- Look for: when S1 reconnects, it rejects an append, receives "snapshot"
+-- messages, and installs the snapshot (raft.install). The write x = 99, which
+-- only S1 had, is discarded with its log.
+-- To break it: with retained_entries = 1000, the leader still has all entries
+-- and sends no snapshot. With --bug install_takes_term, S1 lowers its current
+-- term to the term of the snapshot.
 
 return require "raft".scenario {
   name = "Figure 13: a snapshot for a follower that lags",

@@ -1,17 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Figure 2, §5: the rules on one page, each of them applied once.
+-- Figure 2, §5: a run that uses each rule of the paper's summary of Raft.
 --
 -- The paper: terms only increase; a member votes for the first candidate whose
--- log is complete enough; AppendEntries is accepted if the previous entry
--- matches, deletes conflicting entries, and carries the leader's commit index;
--- a follower commits only entries that were checked against the leader's.
--- Look for: the old leader's lane after note 4. The first append that reaches
--- it has a commit index for which its own log has other entries: it answers
--- "rejected" and commits nothing until they are deleted.
--- To break it: --bug commit_past_match commits entries that were not checked.
--- Or leave out the writes of note 2: there is no conflict, and raft.truncate
--- never comes.
+-- log is at least as up to date as its own; AppendEntries is accepted if the
+-- previous entry matches, deletes conflicting entries, and carries the leader's
+-- commit index; a follower commits only entries that were checked against the
+-- leader's.
+-- Look for: when the old leader reconnects, the new leader's commit index
+-- covers indexes at which the two logs conflict. The old leader answers
+-- "rejected", and commits nothing until its conflicting entries are deleted.
+-- To break it: --bug commit_past_match commits the conflicting entries. Or
+-- leave out the writes to the isolated leader. The logs then do not conflict,
+-- and the scenario waits in vain for raft.truncate.
 
 return require "raft".scenario {
   name = "Figure 2: each rule is applied once",

@@ -3,13 +3,14 @@
 -- Figure 3, Election Safety (§5.2): at most one leader in a term.
 --
 -- The paper: each member has one vote in a term and keeps it over crashes, and
--- a leader needs the votes of a majority. Two majorities share a member.
--- Look for: several lanes that are dotted (candidates) in the same term. Each
--- has voted for itself and answers "already voted for another member" to the
--- others.
--- To break it: --bug campaign_forgets_vote: a candidate also votes for others,
--- and two members lead in one term. Or set delay_min_us and delay_max_us to
--- 100: the first candidate has all votes before another starts.
+-- a leader needs the votes of a majority. Any two majorities share a member, so
+-- two candidates cannot both win.
+-- Look for: several members are candidates (dotted lines in the picture) in the
+-- same term. Each has voted for itself, and answers "already voted for another
+-- member" to the others.
+-- To break it: with --bug campaign_forgets_vote, a candidate also votes for a
+-- rival, so two members can lead in one term. Or set delay_min_us and
+-- delay_max_us to 100, so that the first candidate wins before a rival starts.
 
 return require "raft".scenario {
   name = "Figure 3: two candidates, and one leader at most",

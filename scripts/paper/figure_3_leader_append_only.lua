@@ -5,10 +5,11 @@
 --
 -- The paper: on a conflict, the follower's log is changed. A leader that
 -- receives a higher term becomes a follower before it processes the message.
--- Look for: the old leader after note 3: it becomes a follower first, and only
--- then raft.truncate follows.
--- To break it: --bug late_step_down adopts the higher term and stays leader.
--- Or leave out the writes of note 1: there is nothing to truncate.
+-- Look for: when the old leader reconnects, it first becomes a follower, and
+-- only then deletes entries (raft.truncate).
+-- To break it: with --bug late_step_down, the old leader adopts the higher term
+-- but stays leader. Or leave out the writes to the isolated leader, so that it
+-- has nothing to delete.
 
 return require "raft".scenario {
   name = "Figure 3: a leader only appends to its log",

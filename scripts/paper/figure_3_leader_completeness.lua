@@ -6,11 +6,11 @@
 -- The paper: a member refuses to vote for a candidate whose log is less
 -- complete: its last entry has an older term, or the same term and a lower
 -- index.
--- Look for: "the candidate's log is behind" after note 2: the member that was
--- cut off is often the first candidate, and is never elected.
--- To break it: --bug last_term_is_current: a candidate claims that its last
--- entry has the new term, and seems to have the newest log. Or leave out the
--- cut: both members have everything, and either may win.
+-- Look for: the member that was cut off often campaigns first, but is refused
+-- with "the candidate's log is behind".
+-- To break it: with --bug last_term_is_current, a candidate claims that its
+-- last entry has the new term, and so seems to have the newest log. Or leave
+-- out cluster:cut, so that both followers have all entries and either may win.
 
 return require "raft".scenario {
   name = "Figure 3: every leader has all committed entries",

@@ -5,12 +5,13 @@
 --
 -- The paper: a term has one leader, which creates one entry for an index; and
 -- a follower refuses AppendEntries unless it has the entry before the new
--- ones. So each step preserves the property.
--- Look for: after note 3 append_result with "rejected=yes", which goes back
--- until the previous entry matches, and raft.truncate of the entries after it.
--- To break it: --bug ack_own_last lets a follower answer with its own last
--- index, beyond the entries that were checked. Or leave out the line tail(…):
--- no logs differ, and raft.truncate never comes.
+-- ones. By induction, logs that share an entry also share all earlier entries.
+-- Look for: a follower rejects appends ("rejected=yes") until the leader has
+-- gone back to an entry that matches. The follower then deletes its later
+-- entries (raft.truncate).
+-- To break it: with --bug ack_own_last, a follower acknowledges its whole log,
+-- including entries that it has not compared with the leader's. Or leave out
+-- tail(first, …), so that the first leader has no entries to delete.
 
 return require "raft".scenario {
   name = "Figure 3: logs that match at an index match before it",

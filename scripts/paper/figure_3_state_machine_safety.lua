@@ -3,14 +3,14 @@
 -- Figure 3, State Machine Safety (§5.4.3): if a member has applied an entry at
 -- an index, no other member ever applies a different entry there.
 --
--- The paper: only committed entries are applied, committed means stored on a
--- majority, and stored means on disk: the entry is there after a power
--- failure.
--- Look for: the answers to the client before all members crash; the same
--- entries are applied again afterwards. A wal.sync record comes before every
--- append_result.
--- To break it: --bug ack_before_sync answers before the entry is on disk, and
--- --bug commit_unsynced counts the leader's own log before it is written.
+-- The paper: only committed entries are applied. A committed entry is on the
+-- disks of a majority, so it survives a power failure.
+-- Look for: entries that were acknowledged to the client before all members
+-- crash are applied again after the restart. Followers sync entries (wal.sync)
+-- before they acknowledge them (append_result).
+-- To break it: with --bug ack_before_sync, a follower acknowledges an entry
+-- before it is on disk. With --bug commit_unsynced, the leader counts its own
+-- unsynced copy towards the majority.
 
 return require "raft".scenario {
   name = "Figure 3: what was applied stays applied",

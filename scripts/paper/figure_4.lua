@@ -6,10 +6,11 @@
 -- a leader becomes a candidate; with the votes of a majority it leads; a
 -- member that receives a higher term becomes a follower. (Here a pre-candidate
 -- first asks whether it would be elected, section 9.6 of the dissertation.)
--- Look for: a lane that goes from thin (follower) to thick (leader) and back.
--- To break it: --bug late_step_down: the leader receives the higher term and
--- stays leader. Or sleep 10 ms instead of waiting for "to=leader": no election
--- timeout has passed, and the leader remains.
+-- Look for: in the picture, one member's line goes from thin (follower) to
+-- thick (leader) and back.
+-- To break it: with --bug late_step_down, the leader receives the higher term
+-- but stays leader. Or sleep 10 ms instead of waiting for "to=leader", which is
+-- too short for the others to elect a new leader.
 
 return require "raft".scenario {
   name = "Figure 4: a member goes through all roles",

@@ -5,11 +5,11 @@
 -- The paper: an entry is committed when the leader that created it has stored
 -- it on a majority; then all entries before it are committed, too. Followers
 -- may lag: the leader sends entries again for as long as necessary.
--- Look for: the commit indexes below the lanes (c5, c6, …). They increase with
--- three of five members, however far the other two lag.
--- To break it: --bug quorum_unsorted reads the index from an unsorted list. Or
--- cut off all followers instead of one: this leader commits nothing more, and
--- the others elect a new one.
+-- Look for: the commit index (c5, c6, … in the picture) advances once three of
+-- the five members have an entry, however far the other two lag.
+-- To break it: with --bug quorum_unsorted, the leader takes the middle
+-- matchIndex without sorting, and commits entries that no majority has. Or cut
+-- off all followers instead of one, so that the leader cannot commit.
 
 return require "raft".scenario {
   name = "Figure 6: an entry on a majority is committed",

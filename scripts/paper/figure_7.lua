@@ -4,12 +4,14 @@
 --
 -- The paper: followers may miss entries (a, b), have additional ones (c, d),
 -- or both (e, f), from terms whose leaders crashed or were cut off. The leader
--- does not ask for their state. It sends entries, and where the previous entry
--- does not match, it goes back until it does.
--- Look for: after the last note, rejected answers and raft.truncate on three
--- lanes, each from another index; no truncation where entries were missing.
--- To break it: --bug reject_truncates: a follower with a conflict deletes too
--- many entries. Or change { 2, 3, 5 } to { 0, 0, 5 }: only one log conflicts.
+-- does not ask for their state. It sends entries, and after each rejection
+-- retries from an earlier index, until the logs match.
+-- Look for: at the end, three followers reject appends and delete entries
+-- (raft.truncate), each from a different index. Followers that only lack
+-- entries delete nothing.
+-- To break it: with --bug reject_truncates, a follower with a conflict deletes
+-- too many entries. Or change { 2, 3, 5 } to { 0, 0, 5 }, so that only one log
+-- conflicts.
 
 return require "raft".scenario {
   name = "Figure 7: a new leader repairs all logs",

@@ -2,14 +2,14 @@
 --
 -- Figure 8, §5.4.2: an entry of an old term on a majority is not committed.
 --
--- The paper: an entry of an earlier term may be on a majority, and still a
--- member without it can be elected and delete it. So a leader counts only
--- entries of its own term; older entries are committed together with these.
--- Look for: S3 stores x = 1 before note 4 (raft.append), and deletes that entry
--- again before note 6 (raft.truncate).
--- To break it: --bug commit_old_term commits x = 1: leader_completeness fails
--- when S5 is elected. Or sleep 300 ms after note 4: S3 also receives the
--- leader's own entry, and refuses to vote for S5.
+-- The paper: an entry of an earlier term may be on a majority, and yet a member
+-- without it can be elected and delete it. So a leader counts replicas only for
+-- entries of its own term; committing one also commits older entries.
+-- Look for: S3 stores x = 1 in step (c) of the figure (raft.append), and
+-- deletes that entry in step (d) (raft.truncate).
+-- To break it: --bug commit_old_term commits x = 1, which the next leader S5
+-- lacks. Or sleep 300 ms at the end of step (c). S3 then also receives an entry
+-- of the leader's own term, and refuses to vote for S5.
 
 return require "raft".scenario {
   name = "Figure 8: an old entry on a majority is not committed yet",
@@ -35,7 +35,7 @@ return require "raft".scenario {
     cluster:note(("(b) S1 loses power; S3 and S4 elect S5 (member %d), which"
       .. " loses power before it has sent its first entry"):format(s5))
     cluster:partition({ s5 }, rest)
-    cluster:sleep "30ms" -- its disk has the entry, its messages are lost
+    cluster:sleep "30ms" -- S5 syncs its entry, which reaches no follower
     cluster:crash(s5)
     cluster:note("(c) S1 restarts; S1 or S2 is elected with the vote of S3")
     cluster:heal()

@@ -6,10 +6,11 @@
 -- majority had stored the entry, and a majority voted for that leader, so at
 -- least one member did both. It had stored the entry before it voted, so it
 -- would have refused a candidate without it.
--- Look for: the voter that is in both majorities. Among the three members that
--- are connected after note 2, only it can win.
--- To break it: --bug last_term_is_current: a candidate claims a newer log. Or
--- cut off only the leader: two members have the entry, and either can win.
+-- Look for: after the partition, three members remain connected. Only one of
+-- them has the committed entry, and only that member can win the election.
+-- To break it: with --bug last_term_is_current, a candidate claims a newer log
+-- than it has. Or cut off only the leader, so that two connected members have
+-- the entry, and either can win.
 
 return require "raft".scenario {
   name = "Figure 9: a voter is in both majorities",

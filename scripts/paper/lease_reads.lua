@@ -1,16 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads by lease, dissertation §6.4.1: clocks that are wrong.
+-- Reads by lease, dissertation §6.4.1: leases allow for clock drift.
 --
 -- The dissertation: a member that answers a heartbeat votes for no other
 -- member for some time. During this lease the leader may answer reads alone. It
 -- stops early enough to allow for the declared clock drift, so reads are safe
 -- unless a clock drifts more than that.
--- Look for: a leader that is cut off answers for a while and stops before the
--- next one leads, although its clock is slow and the others are fast.
--- To break it: --bug lease_ignores_drift: the leader times the full lease on
--- its slow clock, and returns an old value after the others have written. Or
--- use "stale" reads, which guarantee nothing.
+-- Look for: an isolated leader answers reads for a while, and stops before its
+-- successor is elected, although its clock is slow and the others are fast.
+-- To break it: with --bug lease_ignores_drift, the leader measures the full
+-- lease on its slow clock, and returns an old value after the others have
+-- written a new value. Or use "stale" reads, which may return old values.
 
 return require "raft".scenario {
   name = "Leases: a leader stops answering before the next one leads",

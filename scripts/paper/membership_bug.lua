@@ -2,14 +2,14 @@
 --
 -- The bug of 2015 in single-server changes, dissertation §4.1 and its erratum.
 --
--- The dissertation: old and new members differ by one, so any two majorities
--- overlap. The erratum: that holds for a change and the one before it, not for
--- two uncommitted changes of different leaders. So a leader changes nothing
--- before an entry of its own term is committed.
--- Look for: after note 3 S2 does not remove S1 (no raft.configure), because its
--- no-op is on only two of four members. Then S1, S4 and S5 go on.
--- To break it: --bug change_before_noop: S2 commits the change with S3 alone,
--- and S1, which does not know of it, commits another one with S4 and S5.
+-- The dissertation: if two configurations differ by one member, their
+-- majorities overlap. But two leaders can each begin a different change of the
+-- same configuration, and the two results differ by two members. So the erratum
+-- adds that a leader must commit an entry of its own term before any change.
+-- Look for: the new leader S2 does not remove S1 (no raft.configure), because
+-- its no-op is on only two of four members. Then S1, S4 and S5 continue.
+-- To break it: with --bug change_before_noop, S2 commits its change with S3
+-- alone. S1 does not know that, and commits a different change with S4 and S5.
 
 return require "raft".scenario {
   name = "Membership: two leaders begin two changes",

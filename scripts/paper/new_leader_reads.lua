@@ -6,10 +6,10 @@
 -- does not know which entries are committed. It knows after it has committed
 -- an entry of its own term. So it appends an empty entry when its term begins,
 -- and reads wait for it.
--- Look for: client 2 reads right after the election. The answer comes only
--- after the next commit index (c…) below the new leader's lane.
--- To break it: --bug read_before_noop: the answer comes too early and is the
--- old value of x. Or ask with { read = "stale" }, which allows that.
+-- Look for: client 2 reads right after the election. It gets its answer only
+-- after the new leader's commit index (c… in the picture) has advanced.
+-- To break it: with --bug read_before_noop, the leader answers too early, with
+-- the old value of x. A query with { read = "stale" } also gets the old value.
 
 return require "raft".scenario {
   name = "A new leader commits an entry before it answers reads",

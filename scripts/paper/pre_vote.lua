@@ -5,11 +5,13 @@
 --
 -- The dissertation: a member that is cut off would increase its term again and
 -- again, and would end the leader's term when it reconnects. So it first asks
--- whether it would be elected, for a term that it does not enter yet.
--- Look for: the lane that is cut off is dashed (pre-candidate), and its term
--- does not increase. After note 3 no election can succeed without that member.
--- To break it: --bug pre_vote_stale_term: a voter in an old term grants the
--- pre-vote with its own term, the answer is ignored, and no member ever leads.
+-- whether it would be elected, without increasing its term.
+-- Look for: the isolated member stays a pre-candidate (a dashed line in the
+-- picture), and its term does not increase. The last election needs that
+-- member's vote.
+-- To break it: with --bug pre_vote_stale_term, a voter grants the pre-vote with
+-- its own, older term. The candidate ignores that answer as outdated, so no
+-- member is elected.
 
 return require "raft".scenario {
   name = "Pre-vote: a member reconnects without a new election",

@@ -5,10 +5,10 @@
 -- The paper: if several members become candidates at once, the votes are
 -- split, and the term ends without a leader. Each member chooses a new random
 -- election timeout, so that soon one of them starts before the others.
--- Look for: terms above the lanes that increase while no lane is thick
--- (leader): each candidate votes for itself and refuses the others.
--- To break it: election_spread_us = 2000: all members start at the same time
--- again and again, and there is no leader in time.
+-- Look for: the terms increase while no member leads (no line in the picture is
+-- thick), because each candidate votes for itself and refuses the others.
+-- To break it: set election_spread_us = 2000. The timeouts are then almost
+-- equal, so the votes keep splitting, and no leader is elected in time.
 
 return require "raft".scenario {
   name = "Split votes: no winner until timeouts differ",

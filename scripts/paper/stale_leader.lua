@@ -6,11 +6,12 @@
 -- confirmed, since the read arrived, that it still leads. A leader that was
 -- replaced without its knowledge gets no such confirmation and does not
 -- answer.
--- Look for: two lanes that are thick at the same time, in different terms; the
--- read of client 2, which has no answer while the old leader is cut off.
--- To break it: --bug read_without_round: the old leader answers x = 1 after x
--- = 2 was acknowledged to client 1. Or ask with { read = "stale" }: the old
--- answer is allowed then, and the assertion after it fails.
+-- Look for: two members lead at the same time, in different terms (two thick
+-- lines in the picture). The read of client 2 gets no answer while the old
+-- leader is cut off.
+-- To break it: with --bug read_without_round, the old leader answers x = 1
+-- after x = 2 was acknowledged to client 1. A query with { read = "stale" }
+-- also gets the old value, so the scenario's assertion fails.
 
 return require "raft".scenario {
   name = "A leader that was replaced does not answer reads",

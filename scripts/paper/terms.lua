@@ -2,13 +2,14 @@
 --
 -- Terms, §5.1: a logical clock, and messages from the past.
 --
--- The paper: each election begins a new term, and every message has one. A
--- member that sees a higher term adopts it. A request with a lower term is
--- refused with the higher one, and an answer with a lower term is ignored.
--- Look for: arrows that arrive in a later term, after delays of up to 400 ms
--- (network { reorder }), and members that ignore them.
--- To break it: --seeds 1..20 --bug stale_ack: a leader counts an answer from
--- an earlier term. Or reorder = false: hardly any vote arrives late.
+-- The paper: each election begins a new term, and every message carries its
+-- sender's term. A member that sees a higher term adopts it. A member refuses
+-- requests from earlier terms, and ignores responses from earlier terms.
+-- Look for: messages are delayed by up to 400 ms (network { reorder }). Some
+-- arrive in a later term, and their receivers ignore them.
+-- To break it: with --seeds 1..20 --bug stale_ack, a leader counts an
+-- acknowledgement from an earlier term. Or set reorder = false, so that hardly
+-- any vote arrives late.
 
 return require "raft".scenario {
   name = "Terms: late messages are ignored",

@@ -6,11 +6,11 @@
 -- The paper: safety never depends on time, but availability does: votes must
 -- arrive before the election timeouts of candidates end, and a leader must run
 -- longer than it takes to elect one.
--- Look for: after note 2, members campaign (dashed or dotted lanes), but none
--- becomes leader (thick lane), because each answer arrives too late.
--- To break it: delay = "100ms" instead of "600ms": that is well below the
--- election timeout (which follows round trips up to 800 ms), there is a leader,
--- and the assertion that there is none fails.
+-- Look for: while messages are slow, members campaign (dashed or dotted lines
+-- in the picture), but none wins, because each answer arrives too late.
+-- To break it: use delay = "100ms" instead of "600ms". The election timeout
+-- adapts up to 800 ms, which is enough for that delay. So a leader is elected,
+-- although the scenario asserts that none is.
 
 return require "raft".scenario {
   name = "Timing: slow messages prevent elections but lose no data",

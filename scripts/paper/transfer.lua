@@ -5,12 +5,13 @@
 --
 -- The dissertation: a leader that is about to stop brings one follower up to
 -- date and tells it to start an election at once. Voters normally refuse a
--- candidate while they have a leader, but this request says that the leader
--- wants it.
--- Look for: raft.transfer, then vote requests without a pre-vote before them,
--- and the operations of the client, none of which takes long.
--- To break it: --bug transfer_refused: the voters refuse because they have a
--- leader. Or kill the successor first: the old leader gives up and stays.
+-- candidate while they have a leader, but these vote requests carry a flag that
+-- says that the leader asked for the election.
+-- Look for: after the record raft.transfer, the successor requests votes
+-- without a pre-vote. No call of the client takes long.
+-- To break it: with --bug transfer_refused, the voters refuse the successor
+-- because they still have a leader. Or kill the successor first, so that the
+-- old leader abandons the transfer and keeps leading.
 
 return require "raft".scenario {
   name = "Transfer: the leader chooses its successor",

@@ -92,7 +92,7 @@ local function read_hunk(lines, at)
   return hunk, at + 1
 end
 
---- Reads a patch. Blank lines of context need no space in front.
+--- Parses a patch. An empty line in a hunk counts as a blank context line.
 function diff.read(path, text)
   local lines, at = diff.lines(text), 1
   local patch = { path = path, files = {} }

@@ -14,7 +14,8 @@ local switched = require "scripts.patches.switched"
 local patches = {}
 
 local SWITCH = "spec/bugs/switch/hooks.patch"
--- Maps the files that implement the bug switch to their paths in the copy.
+-- The headers that switch bugs on at run time, each with its path in the
+-- patched copy of the sources.
 local ADDED = { ["spec/bugs/switch/bug.h"] = "core/base/bug.h",
                 ["spec/bugs/switch/bug_switch.h"] = "bindings/bug_switch.h" }
 

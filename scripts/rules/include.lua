@@ -8,11 +8,11 @@
 --
 --   | `core/wal` | the log on disk | base port raft wal/recovery wire |
 --
--- A row covers the directory and the file of that name (lua/raft/chaos and
--- lua/raft/chaos.lua). A file belongs to the row with the longest matching
--- path. The dependencies in the last column may be relative to core/, bindings/
--- or lua/raft/. A row names only rows above it, or rows of its own module
--- (core/sim and core/sim/net), so there is no cycle between modules.
+-- A table row covers both the directory and the file of that name
+-- (lua/raft/chaos and lua/raft/chaos.lua). A file belongs to the row with the
+-- longest matching path. The dependencies in the last column may be relative to
+-- core/, bindings/ or lua/raft/. A row names only rows above it, or rows of its
+-- own module (core/sim and core/sim/net), so there is no cycle between modules.
 -- `scripts/tidy --sync` writes that column.
 
 local source = require "scripts.rules.source"
@@ -90,7 +90,7 @@ local function module_of(path)
     or root .. path:sub(#root + 1):match("^[^/]*")
 end
 
---- The rows of a document: { { path = "core/wal", line = 7,
+--- Parses the dependency tables of a document: { { path = "core/wal", line = 7,
 -- names = { "core/base", … } } }. The result is also indexed by path.
 function include.rows(document)
   local rows = {}
@@ -274,8 +274,9 @@ end
 
 -- ---- writing the tables ----------------------------------------------------
 
--- Adds a row for each C directory that has none. It goes after the last row of
--- the same module, or else after the last row of core/ or bindings/.
+-- Adds each missing C directory to the dependency table. Its row goes after the
+-- last row of the same module, or else after the last row of core/ or
+-- bindings/.
 local function add_rows(document, files)
   local rows = include.rows(document)
   local lines = source.lines(document)
@@ -301,7 +302,8 @@ end
 
 --- Returns the document with its tables updated from the sources. A new
 -- directory gets the subject "?", which the check rejects until it is filled
--- in. The check also still rejects a row that depends on a later row.
+-- in. Rows are not reordered, so a new dependency on a later row still fails
+-- the check.
 function include.sync(document, files)
   local lines = add_rows(document, files)
   local rows, names, has_files = include.rows(table.concat(lines, "\n")), {}, {}

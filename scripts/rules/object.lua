@@ -2,9 +2,9 @@
 --
 -- object.lua - checks the symbols that compiled directories define and use.
 --
--- The engine must be pure, no directory may have global or static variables,
--- and a module may export only its open function. Symbols come from nm. The
--- layers are described in docs/architecture.md.
+-- The engine may not do I/O, no directory may have global or static variables,
+-- and a Lua C module may export only its luaopen_ function. Symbols come from
+-- nm. The layers are described in docs/architecture.md.
 
 local object = {}
 
@@ -48,8 +48,9 @@ end
 
 local MEMORY = set "memcpy memmove memset memcmp"
 
---- Checks that the engine uses only core/base and the four functions that
--- compilers call by themselves, and that it has no variables.
+--- Checks that the engine uses only core/base and the four memory functions,
+-- such as memcpy, for which compilers generate calls, and that it has no
+-- variables.
 -- @param ring the symbols of core/raft, linked with ld -r
 -- @param base the symbols of core/base
 function object.purity(ring, base)
@@ -94,7 +95,7 @@ local HARMLESS = set [[
   __stack_chk_fail __tls_get_addr _GLOBAL_OFFSET_TABLE_ __isnan __isinf floor
 ]]
 -- Only core/base may call these: it allocates memory, and an assertion that
--- fails without a guard prints its reason before it aborts.
+-- no caller catches (base/panic.h) prints its reason before it aborts.
 local BASE_ONLY = set [[
   malloc realloc free abort longjmp __longjmp_chk fprintf stderr
 ]]
@@ -147,8 +148,8 @@ function object.folder(path, bytes, folder)
   return {}
 end
 
---- Checks that a module exports only its open function: other libraries in the
--- process may use the same names.
+--- Checks that a module exports only its luaopen_ function. Other exported
+-- names could clash with those of other libraries in the process.
 -- @param symbols the parsed output of nm --dynamic --defined-only
 function object.exports(symbols)
   local found = {}

@@ -10,8 +10,8 @@
 -- Only that directory and those below it may include the header. So a struct is
 -- an incomplete type everywhere else, and the compiler refuses to look into it.
 -- Directories below may read the struct, and must call functions to change it.
--- This file checks their source text: it may not assign through a pointer to
--- the struct, or take a non-const address of a field.
+-- This file checks that code in those subdirectories does not assign through a
+-- pointer to the struct, or take a non-const address of a field.
 
 local source = require "scripts.rules.source"
 

@@ -2,8 +2,9 @@
 --
 -- peers.lua - starts other systems on this computer and puts load on them.
 --
--- Each function takes a bench.Place and returns a bench.Load. The ids of the
--- processes are in files DIR/*.pid, for scripts/members.sh.
+-- The function for each system starts it, and returns a function that runs one
+-- measurement. The ids of the processes are in files DIR/*.pid, for
+-- scripts/members.sh.
 
 local load = require("lib.load")
 local shell = require("raft.support.shell")
@@ -16,7 +17,7 @@ local SOURCES = "scripts/bench.d/lib/"
 ---@field dir string for the files of the system
 ---@field cluster scripts.Cluster the system listens at its loopback address
 
---- Like load.run, but returns nothing for requests that are not measured.
+--- Like load.run, but returns nothing if 'method' is not measured.
 ---@alias bench.Load fun(method: string, outstanding: integer,
 --- seconds: integer): bench.Figures?
 
@@ -72,7 +73,8 @@ function peers.etcd(place)
   end
 end
 
--- 'shape' returns the flags of redis-benchmark for a number of requests.
+-- Starts a Redis server. shape(n) returns the flags that make redis-benchmark
+-- keep n requests in flight.
 local function redis(place, port, shape)
   local at = { "-h", host_of(place), "-p", port }
   start(place, "redis" .. port, { "redis-server", "--bind", host_of(place),
