@@ -29,7 +29,8 @@ local sent = 0
 
 -- Sends puts until is_done returns true, and prints the longest wait.
 local function phase(name, outstanding, is_done)
-  -- A list of all waits would pause this client whenever Lua doubles it.
+  -- Only the longest wait is kept. Growing a table of all waits would pause
+  -- this client and distort the measurement.
   local started, first, longest = now(), sent, 0
   for _ = 1, outstanding do
     local sent_at
@@ -73,7 +74,7 @@ phase("only changed", 1, function(seconds)
 end)
 
 local last = status(leader, "applied")
-for _, id in ipairs { leader, follower } do -- repeated while a member is busy
+for _, id in ipairs { leader, follower } do -- retries if the member is busy
   assert(shell.run("for try in $(seq 60); do lua5.4 scripts/luaraft snapshot"
     .. " --dir %s/%d && break; sleep 1; done > /dev/null 2>&1 &", arg[1], id))
 end
