@@ -149,6 +149,7 @@ set (replica_sources
   core/replica/members/unreachable.c
   core/replica/message.c
   core/replica/open.c
+  core/replica/pending.c
   core/replica/probe.c
   core/replica/replica.c
   core/replica/requests/access.c
@@ -429,6 +430,10 @@ set (CMAKE_EXPORT_COMPILE_COMMANDS ON)
 add_compile_options (-Wall -Wextra -Wconversion -Werror)
 add_compile_options (-ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 add_compile_definitions (_GNU_SOURCE) # dladdr; the rockspec says it, too
+if (RAFT_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Debug")
+  set_source_files_properties (core/replica/pending.c PROPERTIES
+    COMPILE_DEFINITIONS RAFT_CROSS_CHECK=1)
+endif ()
 if (RAFT_SANITIZE)
   add_compile_options (-fsanitize=${RAFT_SANITIZE} -fno-omit-frame-pointer)
   add_compile_options (-fno-sanitize-recover=all)

@@ -508,6 +508,7 @@ build = {
         "core/replica/members/unreachable.c",
         "core/replica/message.c",
         "core/replica/open.c",
+        "core/replica/pending.c",
         "core/replica/probe.c",
         "core/replica/replica.c",
         "core/replica/requests/access.c",

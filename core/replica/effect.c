@@ -116,9 +116,6 @@ static void perform_one (struct replica *replica,
       replica_log_persist (replica, effect);
       break;
     case RAFT_EFFECT_LOAD: replica_load_start (replica, effect); break;
-    case RAFT_EFFECT_SEND:
-      perform_send (replica, effect);
-      break;
     case RAFT_EFFECT_APPLY:
       replica_apply (replica, effect->as.apply.first, effect->as.apply.count,
                      effect->as.apply.ticket);
@@ -136,9 +133,9 @@ static void perform_one (struct replica *replica,
       replica->commit = effect->as.commit.index;
       replica_stall_committed (replica, replica->commit);
       break;
+    case RAFT_EFFECT_SEND:
     case RAFT_EFFECT_TRACE:
-      perform_trace (replica, effect);
-      break;
+      break; /* see replica_perform */
     case RAFT_EFFECT_TRANSFER:
       replica_admin_transferred (replica, effect->as.transfer.member,
                                  effect->as.transfer.status);
@@ -160,6 +157,13 @@ void replica_perform (struct replica *replica) {
   size_t count, i;
   const struct raft_effect *effects = raft_effects (replica->raft, &count);
   for (i = 0; i < count && replica->state == REPLICA_OPEN; i++) {
-    perform_one (replica, &effects[i]);
+    if (effects[i].kind == RAFT_EFFECT_TRACE) {
+      perform_trace (replica, &effects[i]);
+    } else if (effects[i].kind == RAFT_EFFECT_SEND) {
+      perform_send (replica, &effects[i]);
+    } else {
+      replica_unsettle (replica);
+      perform_one (replica, &effects[i]);
+    }
   }
 }

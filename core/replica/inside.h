@@ -60,6 +60,8 @@ struct replica {
   raft_time now;         /* time of the current call */
   /* When to retry after running out of memory; RAFT_TIME_MAX: never. */
   raft_time retry_at;
+  /* No part has pending work before this time (pending.c); 0: unknown. */
+  raft_time settled_until;
 
   /* Which callbacks to invoke when the outermost call from the runtime ends. */
   bool report_opened;
@@ -108,6 +110,9 @@ static inline bool replica_is_running (const struct replica *replica) {
 ** replica_leave. */
 void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);
+/* Replaces replica_enter in a frequent call that usually leaves no pending
+** work. If it does leave work, the call must use replica_unsettle. */
+void replica_enter_routine (struct replica *replica);
 /* Stops the member: answers all waiting requests, then reports 'stopped'. If
 ** 'text' is NULL, the standard text of 'status' is used. */
 void replica_stop (struct replica *replica, int status, const char *text);
@@ -141,9 +146,16 @@ int replica_step (struct replica *replica, struct raft_event *event);
 /* Like replica_step, for an event that must not be lost. Returns false if the
 ** caller has to submit the event again later, or if the member has stopped. */
 bool replica_step_or_retry (struct replica *replica, struct raft_event *event);
+
+/* ---- pending.c: work that events leave -------------------------------- */
+/* Makes the next replica_process_pending look at every part of the member. */
+static inline void replica_unsettle (struct replica *replica) {
+  replica->settled_until = 0;
+}
 /* Passes the results of completed operations to the engine until no work is
 ** left. */
 void replica_process_pending (struct replica *replica);
+
 /* ---- message.c: outgoing bytes ---------------------------------------- */
 /* Clears and returns the buffer in which the next message is encoded. */
 struct raft_buffer *replica_message_begin (struct replica *replica);
@@ -174,6 +186,7 @@ void replica_fill_entry (const struct replica *replica,
 /* ---- stall.c ---------------------------------------------------------- */
 void replica_stall_committed (struct replica *replica, raft_index index);
 void replica_stall_applied (struct replica *replica);
+bool replica_stall_may_work (const struct replica *replica);
 bool replica_process_stall (struct replica *replica);
 raft_time replica_stall_deadline (const struct replica *replica);
 

@@ -14,14 +14,20 @@
 
 /* ---- entering and leaving --------------------------------------------- */
 
-void replica_enter (struct replica *replica) {
+void replica_enter_routine (struct replica *replica) {
   if (replica->depth == 0) {
     replica->now = replica->options.clock->now (replica->options.clock);
   }
   replica->depth++;
 }
 
+void replica_enter (struct replica *replica) {
+  replica_enter_routine (replica);
+  replica_unsettle (replica);
+}
+
 void replica_retry (struct replica *replica) {
+  replica_unsettle (replica);
   if (replica->retry_at == RAFT_TIME_MAX) {
     replica->retry_at = replica->now + REPLICA_RETRY_US;
   }
@@ -83,7 +89,9 @@ void replica_leave (struct replica *replica) {
     }
   }
   replica->depth--;
-  if (replica->depth == 0) {
+  if (replica->depth == 0
+      && (replica->report_opened || replica->report_stopped
+          || replica->report_closed)) {
     while (report_one (replica)) {
     }
   }

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "replica/inside.h"
+#include "replica/log/work.h"
 
 static struct replica_mark *stall_mark (struct replica_stall *stall,
                                         uint32_t position) {
@@ -47,10 +48,7 @@ void replica_stall_applied (struct replica *replica) {
 static bool look_at_apply (struct replica *replica) {
   struct replica_stall *stall = &replica->stall;
   bool before = stall->is_apply;
-  stall->apply_age = 0;
-  if (stall->mark_count > 0) {
-    stall->apply_age = replica->now - stall_mark (stall, 0)->time;
-  }
+  stall->apply_age = replica_stall_age (stall, replica->now);
   stall->is_apply
     = stall->apply_age >= replica->options.limits.apply_stall_us;
   if (stall->is_apply && !before) {
@@ -68,11 +66,7 @@ static bool look_at_sync (struct replica *replica) {
   raft_time age = 0;
   stall->sync_check = RAFT_TIME_MAX;
   stall->is_sync = false;
-  if (!replica_log_is_writing (replica)) {
-    return before;
-  }
-  stall->sync_check = replica_log_write_since (replica) + limit;
-  if (replica->now >= stall->sync_check) {
+  if (replica->now >= replica_log_stalls_at (replica)) {
     replica_log_get_status (replica, &status);
     age = status.sync_started != 0 ? replica->now - status.sync_started : 0;
     stall->is_sync = age >= limit;
@@ -83,6 +77,14 @@ static bool look_at_sync (struct replica *replica) {
     replica_trace (replica, RAFT_TRACE_STALL, RAFT_REASON_SYNC, age, 0);
   }
   return stall->is_sync != before;
+}
+
+bool replica_stall_may_work (const struct replica *replica) {
+  const struct replica_stall *stall = &replica->stall;
+  return stall->is_apply || stall->is_sync || stall->is_reported
+         || replica->now >= replica_log_stalls_at (replica)
+         || replica_stall_age (stall, replica->now)
+              >= replica->options.limits.apply_stall_us;
 }
 
 bool replica_process_stall (struct replica *replica) {
@@ -108,7 +110,10 @@ bool replica_process_stall (struct replica *replica) {
 
 raft_time replica_stall_deadline (const struct replica *replica) {
   const struct replica_stall *stall = &replica->stall;
-  raft_time deadline = stall->sync_check;
+  raft_time deadline = replica_log_stalls_at (replica);
+  if (replica->now >= deadline) {
+    deadline = stall->sync_check;
+  }
   if (stall->mark_count > 0 && !stall->is_apply) {
     raft_time age = stall->marks[stall->mark_first].time
                     + replica->options.limits.apply_stall_us;

@@ -19,13 +19,19 @@ struct replica_stall {
   struct replica_mark marks[REPLICA_MARKS]; /* a ring, oldest first */
   uint32_t mark_first;
   uint32_t mark_count;
-  raft_time sync_check;  /* when to check the pending sync; MAX: none is
-                            pending */
+  /* When to look at the sync of an overdue write again; MAX: never. */
+  raft_time sync_check;
   /* Age of the oldest unapplied commit at the last check. */
   raft_time apply_age;
   bool is_apply;
   bool is_sync;
   bool is_reported;          /* the engine knows of the stall */
 };
+
+/* Returns the age of the oldest unapplied commit, or 0 if there is none. */
+static inline raft_time replica_stall_age (const struct replica_stall *stall,
+                                           raft_time now) {
+  return stall->mark_count > 0 ? now - stall->marks[stall->mark_first].time : 0;
+}
 
 #endif

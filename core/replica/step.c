@@ -56,32 +56,6 @@ static bool process_time (struct replica *replica) {
   return false; /* one TIME event per call, even if another is due */
 }
 
-/* One pass over all kinds of pending work. Each part may stop the member. */
-static bool process_once (struct replica *replica) {
-  bool moved = replica_process_log (replica);
-  moved |= replica_is_running (replica) && replica_process_peers (replica);
-  moved |= replica_is_running (replica) && replica_process_loads (replica);
-  moved |= replica_is_running (replica) && replica_process_snapshots (replica);
-  moved |= replica_is_running (replica) && replica_process_apply (replica);
-  moved |= replica_is_running (replica) && replica_process_sessions (replica);
-  moved |= replica_is_running (replica) && replica_process_reads (replica);
-  moved |= replica_is_running (replica) && replica_process_stall (replica);
-  moved |= replica_is_running (replica) && replica_process_change (replica);
-  moved |= replica_is_running (replica) && replica_process_transfer (replica);
-  moved |= replica_is_running (replica) && replica_process_members (replica);
-  moved |= replica_is_running (replica) && replica_process_features (replica);
-  moved |= replica_is_running (replica) && replica_process_upgrade (replica);
-  return moved;
-}
-
-void replica_process_pending (struct replica *replica) {
-  if (replica->now >= replica->retry_at) {
-    replica->retry_at = RAFT_TIME_MAX;
-  }
-  while (replica->state == REPLICA_OPEN && process_once (replica)) {
-  }
-}
-
 /* ---- events from the runtime ------------------------------------------ */
 
 static void step_message (struct replica *replica,
@@ -177,14 +151,16 @@ static int on_message (struct replica *replica, raft_id from,
     replica_on_snapshot_wanted (replica, from, &message.snapshot_request);
   } else {
     step_message (replica, &message);
+    return RAFT_OK;
   }
+  replica_unsettle (replica);
   return RAFT_OK;
 }
 
 int replica_on_message (struct replica *replica, raft_id from,
                         const uint8_t *data, size_t size) {
   int status = RAFT_OK;
-  replica_enter (replica);
+  replica_enter_routine (replica);
   if (replica->state == REPLICA_OPEN) {
     status = on_message (replica, from, data, size);
   }
@@ -205,27 +181,6 @@ void replica_on_time (struct replica *replica) {
   replica_leave (replica);
 }
 
-static raft_time earlier (raft_time a, raft_time b) { return a < b ? a : b; }
-
-raft_time replica_deadline (const struct replica *replica) {
-  raft_time deadline = replica_log_deadline (replica);
-  if (replica->state == REPLICA_OPEN) {
-    raft_time engine = raft_deadline (replica->raft);
-    if (replica->retry_at != RAFT_TIME_MAX && engine < replica->retry_at) {
-      engine = replica->retry_at; /* out of memory: avoid a busy loop */
-    }
-    deadline = earlier (deadline, engine);
-    deadline = earlier (deadline, replica->retry_at);
-    deadline = earlier (deadline, replica_stall_deadline (replica));
-    deadline = earlier (deadline, replica_probes_deadline (replica));
-    deadline = earlier (deadline, replica_snapshots_deadline (replica));
-    deadline = earlier (deadline, replica_apply_deadline (replica));
-    deadline = earlier (deadline, replica_upgrade_deadline (replica));
-    deadline = earlier (deadline, replica_keep_alive_deadline (replica));
-  }
-  return deadline;
-}
-
 /* The engine evicts the metadata of its oldest entries at the limit
 ** cached_bytes. This function evicts the bytes of the same entries, except
 ** those that the machine has not received yet. */
@@ -244,19 +199,26 @@ static void flush_cache (struct replica *replica) {
   replica_log_evict (replica, below);
 }
 
-/* Returns whether replica_flush has work. Every call into the member ends by
-** processing pending work, so this is repeated only if the clock has advanced
-** since. A configuration change is the exception: the engine may have refused
-** its next step as busy, so it is retried in each loop iteration. */
+/* A configuration change counts because the engine may have refused its next
+** step as busy, so it is retried in each loop iteration. */
 static bool has_to_flush (const struct replica *replica) {
-  struct port_clock *clock = replica->options.clock;
   return replica_has_requests (replica) || replica_log_is_cache_full (replica)
-         || replica_is_changing (replica)
-         || replica->now != clock->now (clock);
+         || replica_is_changing (replica);
+}
+
+/* Every call into the member ends by processing pending work, so this is
+** repeated only if the clock has advanced since. */
+static void follow_clock (struct replica *replica) {
+  struct port_clock *clock = replica->options.clock;
+  if (replica->now != clock->now (clock)) {
+    replica_enter_routine (replica);
+    replica_leave (replica);
+  }
 }
 
 void replica_flush (struct replica *replica) {
   if (!has_to_flush (replica)) {
+    follow_clock (replica);
     return;
   }
   replica_enter (replica);

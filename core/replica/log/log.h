@@ -69,10 +69,6 @@ bool replica_process_log (struct replica *replica);
 ** it. */
 bool replica_log_has_stepped (const struct replica *replica,
                               uint64_t ticket);
-/* These return whether a log write is pending, and when the wait for it
-** began. */
-bool replica_log_is_writing (const struct replica *replica);
-raft_time replica_log_write_since (const struct replica *replica);
 /* Returns whether the disk is full, and the engine knows it. */
 bool replica_log_is_full (const struct replica *replica);
 /* wal/wal.h explains log positions. */

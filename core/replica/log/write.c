@@ -178,14 +178,6 @@ bool replica_log_has_stepped (const struct replica *replica,
   return replica->log->stepped >= ticket;
 }
 
-bool replica_log_is_writing (const struct replica *replica) {
-  return replica->log->ticket != replica->log->durable;
-}
-
-raft_time replica_log_write_since (const struct replica *replica) {
-  return replica->log->write_since;
-}
-
 bool replica_log_is_full (const struct replica *replica) {
   return replica->log->is_full_reported;
 }

@@ -392,7 +392,7 @@ static void note_down (struct replica_peer *peer, enum net_down why) {
 void replica_on_link_down (struct replica *replica, raft_id member,
                            enum net_down why) {
   struct replica_peer *peer;
-  replica_enter (replica);
+  replica_enter_routine (replica);
   peer = replica_peer_find (&replica->members->peers, member);
   if (why == NET_DOWN_REFUSED) {
     replica_positions_heard (replica, member);
@@ -403,7 +403,10 @@ void replica_on_link_down (struct replica *replica, raft_id member,
                      0);
     }
     note_down (peer, why);
-    replica->members->peers.has_work = true;
+    if (peer->link != peer->reported) {
+      replica->members->peers.has_work = true;
+      replica_unsettle (replica);
+    }
   }
   replica_leave (replica);
 }

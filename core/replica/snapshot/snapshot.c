@@ -6,6 +6,7 @@
 #include "replica/snapshot/inside.h"
 
 #include "replica/inside.h"
+#include "replica/snapshot/work.h"
 #include "replica/status_map.h"
 
 struct replica_snapshots *replica_snapshots_new (
@@ -31,34 +32,6 @@ void replica_snapshots_free (struct replica *replica) {
   replica_receive_free (replica);
   raft_release (replica->memory, replica->snapshots,
                 sizeof *replica->snapshots);
-}
-
-/* Each predicate below tells whether one snapshot activity can have work or a
-** deadline. Testing it is much cheaper than calling that activity after every
-** event. */
-
-static inline bool may_mark (const struct replica *replica) {
-  const struct replica_marks *marks = &replica->snapshots->marks;
-  return marks->due != 0
-         || (replica->role == RAFT_LEADER
-             && (marks->is_wanted
-                 || marks->bytes >= replica->options.limits.snapshot_bytes));
-}
-
-static inline bool may_take (const struct replica *replica) {
-  const struct replica_take *take = &replica->snapshots->take;
-  return take->state != TAKE_IDLE || take->is_cleanup_due || take->is_asked
-         || replica->snapshots->marks.due != 0
-         || take->log_bytes >= replica->options.limits.snapshot_bytes;
-}
-
-static inline bool may_compare (const struct replica *replica) {
-  return replica->snapshots->compare.own.hashes[0].index != 0;
-}
-
-static inline bool may_receive (const struct replica *replica) {
-  return replica->snapshots->receive.state != RECEIVE_IDLE
-         || replica->snapshots->awaited > 0;
 }
 
 bool replica_process_snapshots (struct replica *replica) {

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: MIT
+**
+** work.h - tests whether peers and configurations may have pending work.
+**
+** replica/pending.c states the rules for these tests. */
+
+#ifndef RAFT_REPLICA_MEMBERS_WORK_H
+#define RAFT_REPLICA_MEMBERS_WORK_H
+
+#include "replica/inside.h"
+#include "replica/members/inside.h"
+
+static inline bool replica_peers_may_work (const struct replica *replica) {
+  return replica->members->peers.has_work;
+}
+
+static inline bool replica_change_may_work (const struct replica *replica) {
+  return replica->members->admin.is_changing || replica->members->is_joint;
+}
+
+static inline bool replica_transfer_may_work (const struct replica *replica) {
+  return replica->members->admin.is_handed_over;
+}
+
+static inline bool replica_members_may_work (const struct replica *replica) {
+  const struct replica_members *members = replica->members;
+  return (members->dialled.settled != members->configuration_index
+          || members->dialled.removed_at != 0)
+         && replica->commit >= members->configuration_index;
+}
+
+static inline bool replica_features_may_work (const struct replica *replica) {
+  uint64_t agreed = replica->members->features.agreed;
+  uint64_t own = replica->version.features;
+  return (agreed & ~own) != 0
+         || ((own & ~(agreed | WIRE_FEATURES_PAIRWISE)) != 0
+             && replica->role == RAFT_LEADER);
+}
+
+#endif
