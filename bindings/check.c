@@ -53,9 +53,9 @@ struct call {
   bool exact;
   uint64_t budget;
   enum check_verdict verdict;
-  /* Receives the result of check_furthest. The first half of the array holds
-  ** the operations in order, and the second half the state after each of
-  ** them. */
+  /* Receives the result of check_furthest: the longest valid order of
+  ** operations that the search found. The first half of the array holds the
+  ** operations, and the second half the model's state after each of them. */
   uint32_t *order;
   uint32_t reported, blocked;
   const uint8_t *state;
@@ -157,9 +157,9 @@ static int fail (lua_State *L, struct handle *handle, int status) {
 
 /* ---- reading a history ------------------------------------------------- */
 
-/* Pops an operand or a state from the stack and stores its numeric id in
-** *number. A string is interned to get an id, a number is its own id, and nil
-** or false gives 0. */
+/* Pops an operation's operand or a state of the model from the stack and stores
+** its numeric id in *number. A string is interned to get an id, a number is its
+** own id, and nil or false gives 0. */
 static int read_number (lua_State *L, struct handle *handle,
                         const char *where, uint32_t *number) {
   struct call call = { .bytes = NULL };
@@ -286,9 +286,8 @@ static struct handle *new_handle (lua_State *L,
   return handle;
 }
 
-/* Begins the search with the initial state on top of the stack, which is
-** popped. If 'status' holds an error from an earlier step, just returns that
-** error. */
+/* Pops the model's initial state from the stack and begins the search from that
+** state. Does nothing and returns 'status' if 'status' is already an error. */
 static int begin_search (lua_State *L, struct handle *handle,
                          struct call *call, int status) {
   if (status == RAFT_OK) {
@@ -374,8 +373,9 @@ static int method_run (lua_State *L) {
 }
 
 /* answer (state or nil) -> true; or nil, message, code
-** After run() has returned "asking", this supplies the model's next state, or
-** nil if the operation is impossible. */
+** run() returns "asking" when it needs a model written in Lua to apply an
+** operation. This method passes the resulting state to the search, or nil if
+** the model does not allow the operation. */
 static int method_answer (lua_State *L) {
   struct handle *handle = check_handle (L);
   struct call call = { .number = CHECK_NONE };
@@ -416,7 +416,9 @@ static void push_list (lua_State *L, const uint32_t *numbers, uint32_t count,
   }
 }
 
-/* furthest () -> order, states, blocked; or nil, message, code */
+/* furthest () -> order, states, blocked; or nil, message, code
+** Returns the longest valid order of operations that the search found, the
+** model's state after each of them, and the operation that did not fit. */
 static int method_furthest (lua_State *L) {
   struct handle *handle = check_handle (L);
   struct call call = { .number = 0 };

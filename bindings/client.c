@@ -38,7 +38,8 @@ struct client_box {
   struct real_client caller;
   struct raft_buffer bytes;  /* the value that is being encoded */
   /* The calls that the last 'take' or 'take_batch' returned to Lua. They are
-  ** released by the next take, so their numbers are not reused before then. */
+  ** recycled only by the next 'take' or 'take_batch', so that no new call gets
+  ** one of their numbers while Lua is still handling the results. */
   struct real_call *taken;
   bool is_open;
 };

@@ -2,8 +2,8 @@
 **
 ** client.h - the client (core/uv/client.h) for Lua.
 **
-** Lua programs use it through lua/raft/client.lua. No function here calls a
-** Lua function, and garbage collection only frees memory. */
+** Lua programs use it through lua/raft/client.lua. These bindings never run the
+** user's Lua callbacks, not even when a client is garbage-collected. */
 
 #ifndef RAFT_BINDINGS_CLIENT_H
 #define RAFT_BINDINGS_CLIENT_H

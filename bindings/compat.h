@@ -30,7 +30,8 @@
 #endif
 
 /* Newer versions of LuaJIT already have luaL_setfuncs, luaL_newlibtable and
-** luaL_newlib. Testing for the last of them covers all three. */
+** luaL_newlib. If the macro luaL_newlib is missing, all three are defined
+** here. */
 #ifndef luaL_newlib
 
 static inline void luaL_setfuncs (lua_State *L, const luaL_Reg *list,

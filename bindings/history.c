@@ -152,8 +152,8 @@ static const struct history_operation *check_operation (
   return &handle->history.operations[(size_t)number - 1];
 }
 
-/* Returns whether the encoded value is a map. Lua cannot tell after decoding,
-** because a map with the keys 1, 2, … looks like a list. */
+/* Returns whether the encoded value is a map. The decoded Lua table would not
+** show this, because a map with the keys 1, 2, … looks like a list. */
 static bool is_map (const struct raft_pool *values, uint32_t number) {
   uint8_t head
     = number == HISTORY_NONE ? 0 : values->entries[number].data[0];
@@ -207,9 +207,10 @@ static int method_event (lua_State *L) {
   return 2;
 }
 
-/* words () -> { { f = "read", count = 12, first = 7 }, … }. For each operation
-** name 'f', gives the number of such operations and the first of them that has
-** a value. */
+/* words () -> { { f = "read", count = 12, first = 7 }, … }. There is one item
+** for each operation name 'f'. 'count' says how often the name occurs, and
+** 'first' is the index of the first such operation that has an input or
+** output. */
 static int method_words (lua_State *L) {
   const struct history *history = &history_handle (L, 1)->history;
   size_t count = history->words.count;
@@ -326,7 +327,7 @@ static int method_close (lua_State *L) {
   return 0;
 }
 
-/* history (bytes) -> record. 'bytes' is the memory limit. */
+/* history (bytes) -> an empty raft.history that may use 'bytes' of memory */
 static int history_new (lua_State *L) {
   lua_Number bytes = luaL_checknumber (L, 1);
   struct handle *handle = lua_newuserdata (L, sizeof *handle);

@@ -15,7 +15,7 @@ struct history;
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds history (bytes) -> record to the table on top of the stack. */
+/* Adds the constructor history (bytes) to the table on top of the stack. */
 void binding_history_open (lua_State *L);
 
 /* Returns the history in the userdata at stack index 'index'. Raises an error

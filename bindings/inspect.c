@@ -249,9 +249,9 @@ static int inspect_segment (lua_State *L) {
   return 1;
 }
 
-/* Reads a segment again so that its batches can be listed. Which entries are
-** still part of the log is already known from the earlier calls of
-** survey:segment. */
+/* Implements survey:look, which loads a log segment so that survey:batch can
+** list its records. The segment is not verified, because survey:segment has
+** already done that. */
 static int inspect_reread (lua_State *L) {
   struct inspection *box = check (L);
   struct wal_segment_head head;
@@ -381,7 +381,8 @@ static int inspect_entry (lua_State *L) {
   return 1;
 }
 
-/* Whether a later record of the same batch removes the entry at 'index'. */
+/* Returns whether the entry at 'index' is removed by a truncate or reset record
+** that comes after record number 'position' in the same log batch. */
 static bool is_removed_within (const struct wal_batch_head *head,
                                const uint8_t *data, uint32_t position,
                                raft_index index) {

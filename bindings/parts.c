@@ -169,8 +169,8 @@ static int body_finish (struct handle *handle, struct call *call) {
   return parts_finish (&handle->parts, call->flag);
 }
 
-/* finish (unite) -> number of parts; or nil, message, code
-** If 'unite' is true, all keys go into a single part. */
+/* finish (unite) -> number of parts; or nil, message, code If 'unite' is true,
+** the history is not split by key, and all operations form a single part. */
 static int method_finish (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .flag = lua_toboolean (L, 2) != 0 };
@@ -193,8 +193,8 @@ static const struct parts_range *check_part (lua_State *L,
   return &handle->parts.ranges[*part];
 }
 
-/* operation (part, position) -> number of the operation in the history, number
-** of its key */
+/* operation (part, position) -> index in the whole history, id of the key
+** Looks up the operation at 'position' within one part of the split history. */
 static int method_operation (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   uint32_t part;

@@ -17,8 +17,9 @@ RAFT_HIDDEN_BEGIN
 **   backup_read (directory, name [, options of node_init]) -> survivor
 **   backup_create (path) -> name of a new, private file next to 'path'
 **   backup_publish (name from backup_create, path)
-** A survivor is the table that binding_survivor_push builds. On failure, the
-** functions return nil, message, code. */
+** 'survivor' is a table that describes the stored log (see
+** binding_survivor_push). On failure, the functions return nil, message,
+** code. */
 void binding_recover_open (lua_State *L);
 
 /* Pushes { member = 1, cluster = "…", incarnation = "…", term = , last = ,

@@ -8,7 +8,7 @@
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 
-/* size of the pieces that are passed to restore() */
+/* restore() reads a streamed snapshot in strings of this size. */
 #define RESTORE_PIECE ((size_t)64 * 1024)
 
 /* ---- slots ------------------------------------------------------------- */
@@ -55,8 +55,8 @@ void machine_encode_top (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Pushes a method and the instance. Returns false, and pushes nothing, if
-** there is no such method. */
+/* Pushes the machine's method 'name' and then the instance, as its 'self'
+** argument. Returns false, and pushes nothing, if there is no such method. */
 bool machine_push_method (lua_State *L, const char *name) {
   lua_getfield (L, MACHINE_SLOT_INSTANCE, name);
   if (lua_isnil (L, -1)) {
@@ -67,8 +67,9 @@ bool machine_push_method (lua_State *L, const char *name) {
   return true;
 }
 
-/* This many empty pieces in a row end a snapshot. Some machines never return
-** nil: they cut pieces with string.sub, which returns "" beyond the end. */
+/* A streamed snapshot counts as complete when the machine's iterator returns ""
+** this many times in a row. Some iterators never return nil, because they use
+** string.sub, which returns "" beyond the end of the data. */
 #define EMPTY_PIECES_MAX 100000
 
 const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
@@ -88,7 +89,7 @@ const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
       return lua_tolstring (L, -1, size);
     }
     lua_pop (L, 1);
-    self->instructions = 0; /* the limit applies to each call */
+    self->instructions = 0; /* each call gets the full instruction limit */
   }
   lua_pushnil (L);
   return NULL;
@@ -131,9 +132,9 @@ void machine_push_entry (lua_State *L, struct lua_machine *self,
   set_number (L, "time", entry->time);
   lua_pushvalue (L, MACHINE_SLOT_RANDOM);
   lua_setfield (L, -2, "random");
-  /* entry.version is set only for a machine that stores its own state. It is
-  ** omitted for version 1, so that entries written before versions existed look
-  ** the same when they are applied again. */
+  /* entry.version is set only for a machine that keeps its state in its own
+  ** files. It is omitted for version 1 of the machine's code, so that apply()
+  ** sees the same fields as in releases of luaraft without machine versions. */
   if (self->has_files && self->number > 1) {
     set_number (L, "version", self->number);
   }

@@ -2,18 +2,18 @@
 **
 ** entries.c - applies the commands, or answers the queries, of one request.
 **
-** One protected call performs entries until one of them raises an error. The
-** error becomes the result of that entry, and another protected call continues
+** A single lua_pcall processes the entries until one of them raises an error.
+** The error becomes the result of that entry, and a new lua_pcall continues
 ** with the next entry. */
 
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
 #include "wire/value.h"
 
-/* Stack indexes of the values that run_entries keeps above those of enum
-** machine_slot. */
+/* Lua stack indexes of the values that run_entries pushes. The lower indexes
+** are taken by enum machine_slot. */
 enum entries_stack {
-  /* The first of the names of forbidden metatable fields. */
+  /* The strings "__gc", "__mode" and "__close" start at this index. */
   STACK_REFUSED = MACHINE_SLOT_COUNT + 1,
   STACK_NAME = STACK_REFUSED + MACHINE_REFUSED_COUNT, /* "apply" or "query" */
   STACK_APPLY, /* the apply() for which 'takes_entry' was computed */
@@ -24,7 +24,8 @@ struct entries_job {
   struct machine_job job;
   bool is_guarded;  /* the machine runs in the sandbox */
   bool takes_entry; /* apply() may use its argument 'entry' */
-  bool is_checking; /* the check of metatables has begun for this entry */
+  /* Set while metatables are searched for fields that the sandbox forbids. */
+  bool is_checking;
 };
 
 /* ---- arguments and results --------------------------------------------- */
@@ -129,8 +130,9 @@ static void run_entry (lua_State *L, struct entries_job *entries,
   struct machine_job *job = &entries->job;
   machine_begin_call (job->self);
   if (entries->is_guarded) {
-    /* The sandbox's next() keeps state between calls. That state is discarded
-    ** here, so that an earlier entry cannot affect this one. */
+    /* The sandbox's replacement for next() remembers table traversals between
+    ** calls. They are forgotten here, so that an earlier command or query
+    ** cannot affect this one. */
     lua_pushvalue (L, MACHINE_SLOT_BEGIN);
     lua_call (L, 0, 0);
   }
@@ -157,8 +159,9 @@ static void run_entries (lua_State *L, struct machine_job *job) {
   machine_push_refused (L);
   lua_pushstring (L, request->operation == MACHINE_APPLY ? "apply" : "query");
   lua_pushnil (L);
-  /* Check 'halted' on every iteration, because without the sandbox a machine
-  ** can catch the error that halts it. */
+  /* Check 'halted' after each entry. A fatal error normally ends this loop by
+  ** itself, but a machine without the sandbox can catch that error with
+  ** pcall. */
   while (job->position < request->entry_count
          && job->self->halted == RAFT_OK) {
     const struct machine_entry *entry = &request->entries[job->position];
@@ -188,8 +191,9 @@ static void fail_entry (struct entries_job *entries) {
       machine_halt (job->self, status, raft_error_text (status));
     }
   }
-  /* Remove forbidden metatable fields even after a failure. The entry's
-  ** original error remains its result. */
+  /* The failed command may have set a metatable field that the sandbox forbids,
+  ** such as __gc, so remove such fields now. The client still gets the
+  ** command's own error. */
   if (status == RAFT_OK && entries->is_guarded && !entries->is_checking) {
     (void)machine_protected_call (job, machine_body_check_metatables);
   }

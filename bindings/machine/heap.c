@@ -54,9 +54,10 @@ static void remove_page (struct heap_page **list, struct heap_page *page) {
 
 /* Asks the kernel to back a large block with huge pages. This shortens the
 ** pauses for resizing a table, garbage collection and fork, by saving page
-** faults, TLB misses and page table entries. The range is widened to whole
-** pages, because advising only part of a mapping would split it, and realloc
-** could then no longer move it with mremap. Returns 'block'. */
+** faults, TLB misses and page table entries. The range passed to madvise starts
+** at the page boundary before the block. If it covered only part of malloc's
+** mapping, the kernel would split that mapping, and realloc could no longer
+** move it with mremap. Returns 'block'. */
 static void *prefer_huge_pages (void *block, size_t size) {
 #ifdef MADV_HUGEPAGE
   if (block != NULL && size >= 2 * HUGE_PAGE_BYTES) {

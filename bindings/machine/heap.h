@@ -29,8 +29,9 @@ struct machine_heap {
   struct heap_page *chunks; /* the first page of each chunk, newest first */
   size_t bytes;             /* total size of all chunks */
   size_t unused; /* never-used pages at the end of the newest chunk */
-  /* Number of blocks that shrank to a small size but still belong to malloc,
-  ** because there was no memory to move them into a page. */
+  /* Number of small blocks that came from malloc. Such a block results when Lua
+  ** shrinks a large block and there is no memory to move it into one of this
+  ** heap's pages. */
   size_t strays;
 };
 

@@ -126,8 +126,8 @@ static bool ends_with (lua_State *L, int index, const char *words) {
 }
 
 /* Matches only a plain "stack overflow". A message such as "stack overflow
-** (string slice too long)" is caused by a function's arguments, so it occurs on
-** all members alike and need not halt the machine. */
+** (string slice too long)" is caused by a function's arguments, so all members
+** get the same error, and it can be an ordinary result of the command. */
 static bool is_overflow (lua_State *L, int index) {
   return ends_with (L, index, "stack overflow");
 }

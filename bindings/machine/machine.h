@@ -39,17 +39,19 @@ struct binding_machine_options {
   /* Set if the code is a generator of test commands for 'luaraft lint' instead
   ** of a machine. Its apply() then returns the next command. */
   bool commands;
-  /* The seed, below 2^53, from which the simulator fakes whatever may differ
-  ** between members in a machine without the sandbox
-  ** (machine/nondeterminism.lua). With 0, nothing is faked. */
+  /* In the simulator, a machine without the sandbox gets its clock, random
+  ** numbers and order of pairs() from this seed (machine/nondeterminism.lua).
+  ** The seed is below 2^53. With 0, Lua's real functions are used. */
   uint64_t unsteady;
-  /* Set if the machine may have to apply a log that records no machine version.
-  ** The machine then runs with the original raft.kv and the original sandbox
-  ** semantics. Otherwise it uses the newest raft.kv. */
+  /* Set if the log may have been written before luaraft stored machine code in
+  ** the log. The machine then uses the first version of raft.kv and of the
+  ** sandbox, so that old commands give the same results as before. Otherwise it
+  ** uses the newest raft.kv. */
   bool unversioned;
   uint64_t semantics; /* version of the sandbox semantics; 0: the newest */
-  /* The number of a broken machine version. For that version, the member runs
-  ** its local file instead of the code in the log. 0: none. */
+  /* Lets an operator replace faulty machine code. For the version with this
+  ** number, the member runs its local file instead of the code stored in the
+  ** log. 0: none. */
   uint64_t repairs;
   bool describes;     /* OPEN loads the file, but does not call new() */
 };
@@ -68,9 +70,9 @@ int binding_machine_new (struct machine **machine,
 int binding_machine_from_lua (lua_State *L, int index,
                               struct machine **machine);
 
-/* Creates another machine with the same options, except that the option
-** 'unsteady' gets the given value. The state is not copied. Returns RAFT_OK or
-** RAFT_ENOMEM. */
+/* Creates another machine with the same options, except that 'unsteady', the
+** seed for simulated nondeterminism, gets the given value. The state is not
+** copied. Returns RAFT_OK or RAFT_ENOMEM. */
 int binding_machine_copy (const struct machine *machine, uint64_t unsteady,
                           struct machine **again);
 
@@ -83,9 +85,9 @@ void binding_machine_memory (const struct machine *machine, uint64_t *bytes,
 ** limit. */
 uint64_t binding_machine_instructions (struct machine *machine);
 
-/* Returns the address of a pointer to the lua_State that the machine called
-** last, which changes during an upgrade. The pointer is NULL while the machine
-** is closed. */
+/* Returns the address of the variable that points to the machine's most
+** recently used lua_State. The variable changes during an upgrade, and is NULL
+** while the machine is closed. */
 lua_State *const *binding_machine_state (const struct machine *machine);
 
 /* Adds machine_open and the other machine_* functions to the table on top of

@@ -10,9 +10,9 @@
 
 #include "bindings/machine/state.h"
 
-/* A machine with at least this many metatables is not checked after every
-** command. Checks are spaced out so that, on average, no more than this many
-** metatables are searched per command. */
+/* Limits the cost of searching for forbidden fields. If a machine has this many
+** metatables or more, the search is skipped after some commands, so that on
+** average at most this many metatables are searched per command. */
 #define METATABLES_PER_COMMAND 1024
 
 void machine_push_refused (lua_State *L) {
@@ -57,7 +57,9 @@ void machine_check_metatables (lua_State *L, struct lua_machine *self,
     if (!lua_isnil (L, -1)) {
       (void)lua_error (L);
     }
-    lua_pop (L, 1); /* no error: the offending metatable was unreachable */
+    /* Not an error, because the metatable with the forbidden field was
+    ** garbage. */
+    lua_pop (L, 1);
   }
 }
 

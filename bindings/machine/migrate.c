@@ -36,7 +36,7 @@ static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
 
 /* ---- the old state ----------------------------------------------------- */
 
-/* Runs 'body' in the old version's Lua state. It only reads the machine's
+/* Runs 'body' in the old version's Lua state. 'body' only reads the machine's
 ** state, so the old version can keep running even if the call ran out of memory
 ** or was cancelled. */
 static bool read_old (struct machine_upgrade *upgrade,
@@ -186,8 +186,9 @@ static void import_files (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Turns on LuaJIT's compiler. It was off during the conversion, because
-** compiled code does not call the hook that cancels a conversion. */
+/* Turns on LuaJIT's compiler. It was off while the state was migrated, because
+** a migration is cancelled from a debug hook, and compiled code does not call
+** hooks. */
 static void start_compiler (lua_State *L) {
   lua_getglobal (L, "package");
   lua_getfield (L, -1, "loaded");

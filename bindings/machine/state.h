@@ -11,8 +11,9 @@
 #include "bindings/machine/heap.h"
 #include "bindings/machine/machine.h"
 
-/* Values that are always on the stack of an open machine, and at the same
-** positions on the stack of each protected function. */
+/* Fixed indexes on the Lua stack of an open machine. machine_protected_call
+** passes all these values as arguments, so the called function finds them at
+** the same indexes. */
 enum machine_slot {
   MACHINE_SLOT_HANDLER = 1, /* the message handler of protected calls */
   MACHINE_SLOT_RUN,         /* the entry point of every protected call */
@@ -38,8 +39,8 @@ struct machine_job;
 /* The first byte of a snapshot says what follows. */
 enum machine_image {
   MACHINE_IMAGE_VALUE = 'v', /* one encoded value, passed to restore() */
-  /* the concatenated pieces of a streamed snapshot; restore() receives a
-  ** function that reads them */
+  /* the concatenated strings from the iterator that snapshot() returned;
+  ** restore() receives a function that reads them */
   MACHINE_IMAGE_PIECES = 'p'
 };
 
@@ -54,7 +55,7 @@ struct lua_machine {
   /* The hash of the source text. Older releases of luaraft compare it to check
   ** that members run the same code. */
   uint64_t source_hash;
-  bool has_files;         /* the machine stores its own state: see opened() */
+  bool has_files;         /* the machine keeps its state in its own files */
   bool has_migrate;
   bool has_raised;        /* OPEN failed because the Lua code raised an error */
   /* if *cancelled is true, a running call halts the machine */
@@ -72,7 +73,7 @@ struct lua_machine {
   int halted;             /* 0, or the reason why the machine cannot continue */
   char why[256];
   struct machine_job *job; /* the current protected call */
-  bool handled;           /* the handler has seen the current error */
+  bool handled;           /* lua_pcall's message handler saw this error */
   uint64_t instructions;  /* approximate count for the current call */
   /* The highest instruction count of a single call since
   ** binding_machine_instructions last reset this field. */
@@ -81,10 +82,13 @@ struct lua_machine {
   size_t image_at;        /* bytes of 'image' read so far */
   struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
   bool has_pieces;        /* snapshot() has returned a function */
-  /* a snapshot child failed, so the next snapshot does not fork */
+  /* The last child process forked for a snapshot failed, so the next snapshot
+  ** is taken without forking. */
   bool has_lost_child;
-  size_t checks_to_skip;  /* commands until the next check of the metatables */
-  bool in_apply;          /* random numbers may be drawn */
+  /* Number of commands until metatables are next searched for forbidden
+  ** fields. */
+  size_t checks_to_skip;
+  bool in_apply;          /* the machine may call random() now */
   uint64_t random;        /* random seed of the current entry */
   uint64_t drawn;         /* number of random numbers drawn for this entry */
 };
@@ -93,7 +97,7 @@ struct lua_machine {
 ** lacks snapshot() or restore(). */
 #define MACHINE_NO_METHOD SIZE_MAX
 
-/* A protected call. */
+/* The arguments and progress of one machine_protected_call. */
 struct machine_job {
   struct lua_machine *self;
   struct machine_request *request;
@@ -109,7 +113,8 @@ struct machine_held {
   uint64_t version;
 };
 
-/* The working data of one MACHINE_PREPARE request. */
+/* The working data for converting a machine's state to a new version of its
+** code (MACHINE_PREPARE). */
 struct machine_upgrade {
   struct machine_request *request;
   struct lua_machine *from;
@@ -138,22 +143,26 @@ void machine_state_perform (struct lua_machine *self,
 void machine_state_watch (struct lua_machine *self, _Atomic bool *cancelled);
 /* Returns the version of the code that was last loaded into this state. */
 struct machine_version machine_state_version (const struct lua_machine *self);
-/* Returns the state that applies commands. 'machine' was made by
-** binding_machine_new. */
+/* Returns the Lua state that currently applies commands, as opposed to a state
+** that an upgrade is preparing. 'machine' was made by binding_machine_new. */
 struct lua_machine *machine_running (const struct machine *machine);
 
 /* The steps of an upgrade (migrate.c). After a failure they return false and
 ** store the error in the request. */
-/* Encodes the old state into 'image'. */
+/* Encodes the old version's state into the buffer upgrade->image. */
 bool machine_upgrade_export (struct machine_upgrade *upgrade);
-/* Stores the hash of the old state in the request, and sets 'held_index'. */
+/* Stores the hash of the old version's state in the request. Sets
+** upgrade->held_index to the last index that this version stored in its
+** files. */
 bool machine_upgrade_hash (struct machine_upgrade *upgrade);
-/* Calls migrate() or restore() of the new state, and frees 'image'. */
+/* Passes the encoded state in upgrade->image to the new version's migrate() or
+** restore(), and then frees that buffer. */
 bool machine_upgrade_import (struct machine_upgrade *upgrade);
-/* Encodes the new state into 'image', which stays empty if the new code takes
-** no snapshots. */
+/* Encodes the new version's state into the buffer upgrade->image, which stays
+** empty if the new code has no snapshot(). */
 bool machine_upgrade_save (struct machine_upgrade *upgrade);
-/* Calls restore() of the new state, and frees 'image'. */
+/* Passes the encoded state in upgrade->image to the new version's restore(),
+** and then frees that buffer. */
 bool machine_upgrade_restore (struct machine_upgrade *upgrade);
 
 /* Calls the machine's opened() method, if it has one. This may raise a Lua
@@ -166,7 +175,7 @@ void machine_seed_random (struct lua_machine *self,
 void machine_push_entry (lua_State *L, struct lua_machine *self,
                          const struct machine_entry *entry);
 /* Pushes the snapshot in self->image in the form that restore() takes, which is
-** either a decoded value or a function that returns pieces. */
+** either a decoded value or an iterator over the snapshot's bytes. */
 void machine_push_image (lua_State *L, struct lua_machine *self);
 
 /* Pushes the table 'host', which gives the sandbox's Lua code access to the C
@@ -187,8 +196,9 @@ void machine_resume (struct lua_machine *self);
 /* Halts the machine because memory has run out. */
 void machine_halt_memory (struct lua_machine *self);
 
-/* Halts the machine for an error at 'index' that no handler has seen: memory
-** has run out, or the handler itself had no stack left. Allocates no memory. */
+/* Halts the machine after an error (at stack index 'index') that bypassed the
+** message handler of lua_pcall. That happens only if memory ran out or the
+** handler itself overflowed the stack. Allocates no memory. */
 void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
                              int index);
 
@@ -196,9 +206,9 @@ void machine_halt_unhandled (lua_State *L, struct lua_machine *self,
 ** open.c). */
 void machine_body_open (lua_State *L, struct machine_job *job);
 void machine_body_close (lua_State *L, struct machine_job *job);
-/* Calls new() and stores the result with machine_set_slot. */
+/* Replaces the machine's instance with the result of new(). */
 void machine_body_new (lua_State *L, struct machine_job *job);
-/* Restores the state from 'image'. */
+/* Passes the snapshot in job->self->image to the machine's restore(). */
 void machine_body_restore (lua_State *L, struct machine_job *job);
 /* Appends the last error as an encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job);
@@ -206,9 +216,9 @@ void machine_body_message (lua_State *L, struct machine_job *job);
 /* Pushes the names of the MACHINE_REFUSED_COUNT forbidden metatable fields
 ** (metatables.c). */
 void machine_push_refused (lua_State *L);
-/* Raises an error if a metatable has a forbidden field, and removes the field.
-** 'names' is the stack index of the first name pushed by
-** machine_push_refused. */
+/* Raises an error if a metatable has a field that the sandbox forbids (__gc,
+** __mode or __close), and removes the field. 'names' is the stack index of the
+** first name pushed by machine_push_refused. */
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
                                int names);
 /* Calls machine_push_refused and machine_check_metatables. To be run through
@@ -219,12 +229,12 @@ void machine_body_check_metatables (lua_State *L, struct machine_job *job);
 void machine_perform_entries (struct lua_machine *self,
                               struct machine_request *request);
 
-/* Pushes a method and the instance. Returns false, and pushes nothing, if there
-** is no such method. */
+/* Pushes the machine's method 'name' and then the instance, as its 'self'
+** argument. Returns false, and pushes nothing, if there is no such method. */
 bool machine_push_method (lua_State *L, const char *name);
-/* Calls the function at the absolute stack index 'at', which snapshot()
-** returned, and pushes its next piece that is not empty. Returns that piece, or
-** NULL at the end of the snapshot. */
+/* Calls the iterator that snapshot() returned, which is at the absolute stack
+** index 'at', until it yields a non-empty string. Pushes and returns that
+** string, or returns NULL at the end of the snapshot. */
 const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
                                 size_t *size);
 /* Appends the value on top of the stack to the bytes of the request. */
@@ -236,16 +246,16 @@ void machine_snapshot_free (struct lua_machine *self);
 void machine_perform_snapshot (struct lua_machine *self,
                                struct machine_request *request);
 
-/* Runs 'body' in a protected call. Returns RAFT_OK, RAFT_EAPPLY_FAILED when
-** the machine has raised an error (it is in slot ERROR), or the reason why the
-** machine has halted. */
+/* Runs 'body' in a protected call. Returns RAFT_OK, RAFT_EAPPLY_FAILED when the
+** machine has raised an error (left at stack index MACHINE_SLOT_ERROR), or the
+** error code that halted the machine. */
 int machine_protected_call (struct machine_job *job,
                             void (*body) (lua_State *,
                                           struct machine_job *));
 /* Resets the instruction count, so that the next Lua call has the full
 ** budget. */
 void machine_begin_call (struct lua_machine *self);
-/* Writes the error in slot ERROR as one line into the request. Allocates no
+/* Copies the last Lua error to request->message, as one line. Allocates no
 ** memory. */
 void machine_report_error (struct lua_machine *self,
                            struct machine_request *request);

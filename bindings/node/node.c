@@ -3,9 +3,10 @@
 ** node.c - the userdata raft.node: a member that runs in this process.
 **
 ** The member has its own threads; the Lua functions here only query, control
-** and stop it. The userdata is created before anything can fail, so that an
-** error leaks nothing. Garbage collection stops the member and joins its
-** threads, but calls no Lua function: unread trace records are dropped. */
+** and stop it. The userdata is created first and owns all resources, so that
+** the garbage collector frees them if starting raises an error. Garbage
+** collection stops the member and joins its threads, but calls no Lua function:
+** unread trace records are dropped. */
 
 #include "bindings/node/node.h"
 

@@ -3,8 +3,9 @@
 ** replay.c - decides which entries of a log reach the machine.
 **
 ** A log also contains commands that clients repeated, and commands of expired
-** sessions. This file filters them through the session table just as a member
-** does (session/admit.h), with one entry per batch. */
+** sessions. This file skips those commands by the same rules as a member
+** (session/admit.h). Unlike a member, it processes the entries one at a
+** time. */
 
 #include "bindings/replay/replay.h"
 
@@ -25,7 +26,8 @@ struct replay {
   struct replica_meta meta; /* owns the session table */
   struct replica_digest digest;
   raft_index index;              /* index of the last entry */
-  /* The session record in which 'keep' stores the next result, or NULL. */
+  /* The client session's record in which replay:keep will store the result of
+  ** the current command, or NULL. */
   struct session_record *record;
 };
 
@@ -147,8 +149,9 @@ static int admit (struct replay *self, const struct wire_entry *entry,
   } else if (entry->kind == RAFT_ENTRY_COMMAND) {
     status = replica_admit_command (table, entry, &record, is_fresh);
   }
-  /* The result of a command with an idempotency key is not stored, because it
-  ** has no effect on which later entries are applied. */
+  /* The result of a command with an idempotency key is not stored, because a
+  ** replay only has to recognise retries of the command, and never answers
+  ** them. */
   self->record = *is_fresh && entry->key.size == 0 ? record : NULL;
   return status;
 }

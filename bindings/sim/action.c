@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
 ** action.c - converts simulator actions, such as a crash or a partition, from
-** and to Lua. An action is either a method call on a simulation (raft.world) or
-** a row of a schedule.
+** and to Lua. Lua code can call an action as a method of a simulation, as in
+** world:crash(2), or list it as a table (a "row") in a fault schedule.
 **
-** A method has the same arguments as the row of its action, so both are read
-** by the same code. lua/raft/schedule.lua describes the rows. */
+** Both forms have the same arguments, so the same code reads them.
+** lua/raft/schedule.lua describes the rows. */
 
 #include <string.h>
 
@@ -151,7 +151,9 @@ uint64_t action_read_field (lua_State *L, int row, const char *name) {
   return value;
 }
 
-/* action->bytes points into a Lua string that the row keeps alive. */
+/* Reads the encoded command from the schedule entry at stack index 'row'.
+** action->bytes points into a Lua string, so it is valid only as long as that
+** entry. */
 static void read_bytes (lua_State *L, int row, struct sim_action *action) {
   lua_getfield (L, row, "bytes");
   action->bytes
@@ -240,7 +242,9 @@ void action_read (lua_State *L, enum sim_action_kind kind, int index,
 
 struct act_call {
   struct sim_action action;
-  bool is_drawn; /* "rot" without arguments: choose the damage at random */
+  /* Set if "rot" (file corruption) was called with only a member id, so the
+  ** damage is chosen at random. */
+  bool is_drawn;
 };
 
 static void call_act (struct simulation *sim, void *argument) {
@@ -302,7 +306,7 @@ static int method_act (lua_State *L) {
 void binding_sim_open_actions (lua_State *L) {
   for (int kind = 1; kind < SIM_ACTION_KINDS; kind++) {
     if (kind == SIM_ACTION_INVOKE || kind == SIM_ACTION_SETTLE) {
-      continue; /* methods in sim.c, because they return results */
+      continue; /* sim.c defines these two, because they return results */
     }
     lua_pushinteger (L, kind);
     lua_pushcclosure (L, method_act, 1);

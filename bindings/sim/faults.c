@@ -14,7 +14,8 @@ static struct sim_member *check_member (lua_State *L) {
 }
 
 /* may_lose (id) -> whether the member's disk may be wiped. That is allowed if a
-** majority keeps its data and every other member could detect the wipe. */
+** majority keeps its data and every other member knows the unique id of the old
+** directory, and so would notice the wipe. */
 static int method_may_lose (lua_State *L) {
   struct sim_member *member = check_member (L);
   lua_pushboolean (L, sim_loss_may_wipe (member->sim, member->id));

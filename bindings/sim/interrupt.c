@@ -7,9 +7,9 @@
 ** So here a signal sets a flag, and the command reads it between events. The
 ** flag is a static variable, because a signal handler has no context argument.
 **
-** Programs that end a process group often send two signals, so only the third
-** one ends the process at once. The former signal handlers are restored
-** afterwards. */
+** The third signal kills the process at once. The second does not, because some
+** programs signal both a process and its group, so one stop request can arrive
+** twice. The former signal handlers are restored afterwards. */
 
 #include <signal.h>
 #include <string.h>

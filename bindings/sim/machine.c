@@ -4,11 +4,12 @@
 **
 ** Each time a simulated member starts, it gets a state machine with a new
 ** lua_State, which is freed when the member stops or crashes. A state machine
-** that fails ends the run with the violation "machine", since no simulated
-** fault explains it.
+** that fails ends the run with the violation "machine", because that is a bug
+** in the machine and not an effect of an injected fault.
 **
-** Members exchange the name of their Lua VM in greetings. Simulated members
-** report a fixed name, so that trace hashes do not depend on the Lua version.
+** Members exchange the name of their Lua VM when they connect. Simulated
+** members report a fixed name, so that trace hashes do not depend on the Lua
+** version.
 **
 ** If an assertion fails inside a state machine, the longjmp skips only frames
 ** of that machine's lua_State. That state is never used again, not even to
@@ -65,10 +66,11 @@ static void release (struct machine *machine) {
   free (self);
 }
 
-/* Returns a per-process seed for simulating whatever may differ between real
-** processes. An unsandboxed machine that depends on such things then gives
-** different results on different members. The value is derived from the run's
-** seed, is never 0, and is below 2^53 so that Lua can represent it. */
+/* Returns the seed from which one simulated process derives Lua's clock, random
+** numbers and order of pairs(). An unsandboxed machine that depends on such
+** things then gives different results on different members. The value is
+** derived from the run's seed, is never 0, and is below 2^53 so that Lua can
+** represent it. */
 static uint64_t process_salt (struct lua_provider *own, raft_id member) {
   uint64_t mixed = raft_mix (own->sim->options.seed ^ ++own->processes << 8
                              ^ member);

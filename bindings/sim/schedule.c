@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** schedule.c - schedules as lists of rows, which lua/raft/schedule.lua
-** describes. */
+** schedule.c - converts fault schedules from and to Lua. In Lua, a schedule is
+** a list of tables called rows (see lua/raft/schedule.lua). */
 
 #include <string.h>
 
@@ -70,8 +70,8 @@ static uint32_t read_scope (lua_State *L, int row, unsigned subject) {
   }
 }
 
-/* Reads a "keep" row, which lists the unsynced disk changes that survive a
-** crash: { "keep", …, nth = 3, changes = { 1, 2 } }. */
+/* Reads a "keep" row of a fault schedule, which lists the unsynced disk changes
+** that survive a crash: { "keep", …, nth = 3, changes = { 1, 2 } }. */
 static void read_changes (lua_State *L, int row,
                           struct sim_schedule *schedule, uint32_t scope,
                           uint32_t number) {
@@ -140,8 +140,9 @@ static void read_row (lua_State *L, int row, struct sim_schedule *schedule) {
   }
 }
 
-/* Raises an error for an invalid row. The schedule is passed as light
-** userdata, and freed by the caller. */
+/* Adds the rows of a Lua fault schedule (argument 1) to a struct sim_schedule
+** (argument 2, a light userdata). Raises an error for an invalid row; the
+** caller then frees the struct. */
 static int read_rows (lua_State *L) {
   struct sim_schedule *schedule = lua_touserdata (L, 2);
   for (int i = 1; i <= (int)lua_rawlen (L, 1); i++) {
@@ -187,9 +188,10 @@ static void push_scope (lua_State *L, unsigned subject, uint32_t scope) {
   }
 }
 
-/* Pushes the schedule row for the recorded decision at index 'at'. Returns the
-** index at which the next row starts, since a "keep" row covers several
-** decisions. */
+/* Pushes the recorded random decision at index 'at' as a row of the Lua fault
+** schedule. Returns the index of the first decision that is not part of that
+** row. Only a "keep" row, which lists the disk changes that survive a crash,
+** combines several decisions. */
 static size_t push_decision (lua_State *L, const struct sim_schedule *schedule,
                              size_t at) {
   const struct sim_recorded_decision *decision = &schedule->decisions[at];

@@ -264,15 +264,15 @@ static int method_take (lua_State *L) {
     lua_pushnil (L);
     return 1;
   }
-  /* The operation is released before its fields are pushed, so that it does not
-  ** leak if pushing raises an error. The bytes stay valid until the next
-  ** operation begins. */
+  /* The operation is put back on the client's free list before it is converted
+  ** to Lua, so that it does not leak if the conversion raises an error. Its
+  ** memory stays valid until the next operation begins. */
   sim_client_give_back (client, operation);
   binding_sim_push_operation (L, operation);
   return 1;
 }
 
-/* recorded () -> the schedule rows recorded so far, and whether the run has
+/* recorded () -> the fault schedule recorded so far, and whether the run has
 ** begun */
 static int method_recorded (lua_State *L) {
   struct simulation *sim = check_simulation (L);

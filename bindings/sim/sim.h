@@ -91,15 +91,16 @@ bool binding_sim_is_interrupted (void);
 /* ---- turn_limit.c: limits for one turn of a user's coroutine ----------- */
 
 /* sim_watch (thread, prefix, { instructions, bytes, patience } [, source]):
-** sets limits for one turn of 'thread', which lasts until the coroutine next
-** waits. Exceeding a limit raises an error in the coroutine. The error names
-** the innermost line in a file whose name does not begin with 'prefix'. If
-** 'source' is given, the current line in that file is tracked. */
+** sets limits for the coroutine 'thread', which apply until it next yields.
+** Exceeding a limit raises an error in the coroutine. The error names the
+** innermost line in a file whose name does not begin with 'prefix'. If 'source'
+** is given, sim_followed reports the line of that file that ran last. */
 int binding_sim_begin_turn (lua_State *L);
-/* sim_unwatch () ends the turn that sim_watch began, and returns whether the
+/* sim_unwatch () removes the limits that sim_watch set, and returns whether the
 ** coroutine exceeded its instruction or memory limit. */
 int binding_sim_end_turn (lua_State *L);
-/* sim_watch_step () resets the instruction count and timer of the turn. */
+/* sim_watch_step () gives the watched coroutine its full instruction and time
+** limits again. */
 int binding_sim_restart_turn (lua_State *L);
 /* sim_followed () -> the line that ran last in the file that sim_watch tracks,
 ** as "file:line: ", or nil */
@@ -117,7 +118,7 @@ unsigned action_find (const char *word);
 ** error for an invalid argument. */
 void action_read (lua_State *L, enum sim_action_kind kind,
                   int index, int row, struct sim_action *action);
-/* Pushes the row of an action. */
+/* Pushes an action as a Lua table, in the form that fault schedules use. */
 void action_push (lua_State *L, const struct sim_action *action);
 /* Returns the integer at 'index', which must be between 0 and 'most'. 'what'
 ** names the value in the error message. */
@@ -129,8 +130,8 @@ uint64_t action_read_field (lua_State *L, int row, const char *name);
 
 /* ---- schedule.c: schedules as lists of rows ---------------------------- */
 
-/* Reads the rows at 'index' of the stack. The caller frees the result. Raises
-** an error for an invalid row. */
+/* Reads the Lua fault schedule at stack index 'index'. The caller frees the
+** result. Raises an error for an invalid row. */
 struct sim_schedule *binding_sim_read_schedule (lua_State *L, int index);
 void binding_sim_push_schedule (lua_State *L,
                                 const struct sim_schedule *schedule);

@@ -2,10 +2,11 @@
 **
 ** turn_limit.c - limits for one turn of a user's coroutine.
 **
-** A turn lasts from resuming the coroutine until it waits. A count hook stops
-** endless loops. It is set from C, because coroutines that the user's code
-** creates inherit such a hook, but not one that was set from Lua. During the
-** turn, a wrapper around Lua's allocator enforces a memory limit.
+** A turn lasts from resuming the coroutine until it waits. A debug hook counts
+** instructions to stop endless loops. The hook is set with lua_sethook, because
+** coroutines that the user's code creates would not inherit a hook set with
+** debug.sethook. During the turn, a wrapper around Lua's allocator enforces a
+** memory limit.
 **
 ** Once the instruction limit is exceeded, every instruction raises an error, so
 ** even a loop that contains a pcall ends. Turns cannot be nested. */
@@ -25,11 +26,11 @@ struct turn {
   ** LuaJIT applies hooks to all threads. */
   lua_State *driver;
   lua_State *thread; /* NULL: no turn */
-  int patience;      /* factor for the time limit of the turn */
+  int patience;      /* multiplies the limit on processor time */
   lua_Number count;  /* instructions so far */
   lua_Number limit;
   char text[LUA_IDSIZE + 200]; /* error message; empty: not raised yet */
-  lua_Alloc allocate; /* the allocator of the state before the turn */
+  lua_Alloc allocate; /* Lua's allocator, which this file wraps */
   void *context;
   double bytes; /* memory in use */
   double bytes_max;
@@ -66,8 +67,9 @@ static struct turn *get_turn (lua_State *L) {
 
 /* ---- instructions ------------------------------------------------------ */
 
-/* Raises the limit error. Later calls reuse the first message, so that it keeps
-** pointing at the runaway code and not at the code that caught the error. */
+/* Raises the error for exceeding the instruction limit. Later calls reuse the
+** first message, so that it keeps pointing at the runaway code and not at the
+** code that caught the error. */
 static void raise_limit_error (lua_State *L, struct turn *turn) {
   if (turn->text[0] == '\0') {
     char place[LUA_IDSIZE + 16] = "";

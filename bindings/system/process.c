@@ -169,7 +169,7 @@ static struct process_box *push_box (lua_State *L) {
   return box;
 }
 
-/* Reads the arguments of process_start. The plan points into Lua strings, which
+/* Reads the arguments of process_start. *plan points into Lua strings, which
 ** are left on the stack to keep them alive. */
 static void read_plan (lua_State *L, struct process_plan *plan) {
   size_t count = lua_rawlen (L, 1);

@@ -2,10 +2,10 @@
 **
 ** time_limit.c - ending the process when a user's code computes for too long.
 **
-** A count hook cannot stop a loop inside a C function, such as a string
-** pattern with endless backtracking. So a timer signal interrupts the process,
-** and ends it if one turn of a coroutine, or one call of a state machine in
-** the simulator, has used too much time.
+** A Lua debug hook that counts instructions cannot stop a loop inside a C
+** function, such as a string pattern with endless backtracking. So a timer
+** signal interrupts the process, and ends it if a coroutine runs too long
+** without yielding, or one call of a simulated state machine takes too long.
 **
 ** There is no safe way to leave a C function from a signal handler. The only
 ** option is to exit the process, so only the luaraft command enables this
@@ -26,11 +26,11 @@
 #define TICKS 10 /* timer signals within the time limit */
 #define WORDS_MAX 8192
 
-/* The turn that is being timed. turn.state is set to NULL while the other
-** fields change, so that the signal handler never uses a half-written
+/* Describes the user code that is being timed. turn.state is set to NULL while
+** the other fields change, so that the signal handler never uses a half-written
 ** struct. */
 static volatile struct timed_turn turn;
-static volatile sig_atomic_t ticks; /* timer signals in this turn */
+static volatile sig_atomic_t ticks; /* timer signals since timing began */
 static double seconds;
 static int descriptor;
 static int exit_code;
@@ -82,16 +82,17 @@ static void end_process (lua_State *L) {
   exit_with (place);
 }
 
-/* Makes the count hook run at every instruction, so that the hook stops the
-** code unless it is stuck inside a C function. */
+/* Makes Lua's debug hook run at the next instruction, where the hook notices
+** that the time is up. Only code that is stuck in a C function escapes this. */
 static void hook_every_instruction (lua_State *L) {
   lua_sethook (L, lua_gethook (L), lua_gethookmask (L), 1);
 }
 
-/* Handles the timer signal. If the code still runs one tick after
-** hook_every_instruction(), it must be stuck in a C function, so its Lua stack
-** can be read here. If reading the stack crashes, a SIGSEGV handler writes the
-** message without a line number. */
+/* Handles the timer signal. When the time is up, the debug hook gets one more
+** timer period to end the process. If that does not happen, the code is stuck
+** in a C function. Its Lua stack is then not changing, so this handler reads
+** the line number from it and exits. If reading the stack crashes, a SIGSEGV
+** handler writes the message without a line number. */
 static void on_tick (int number) {
   lua_State *L = turn.state != NULL ? *turn.state : NULL;
   int ticks_max = turn.patience * TICKS;

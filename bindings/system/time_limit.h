@@ -15,9 +15,9 @@
 struct timed_turn {
   /* points to the running Lua thread; NULL: nothing is being timed */
   lua_State *const *state;
-  /* path prefix of luaraft's own Lua files; must stay valid during the turn */
+  /* path prefix of luaraft's own Lua files; the string is not copied */
   const char *ours;
-  int patience; /* multiplies the time limit for this turn */
+  int patience; /* multiplies the limit on processor time */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -29,10 +29,11 @@ RAFT_HIDDEN_BEGIN
 ** */
 void binding_time_limit_open (lua_State *L);
 /* Starts timing a turn, which is one uninterrupted run of user code. Returns
-** the previous turn. Passing that back later starts timing it again from
-** zero. */
+** the previous turn. To return to the previous turn, pass it to this function;
+** its time then restarts from zero. */
 struct timed_turn binding_time_limit_begin (struct timed_turn next);
-/* Ends the process if the turn has exceeded its limit. */
+/* Ends the process if the user code that is being timed has used up its
+** processor time. */
 void binding_time_limit_check (lua_State *L);
 /* Finds the innermost line of the stack in a file whose name does not begin
 ** with 'prefix'. Returns false when there is none. */

@@ -295,8 +295,8 @@ static int encode_shaped (struct encoder *encoder, int table,
                          : encode_map (encoder, table, shape->count);
 }
 
-/* Whether the two values on top of the stack are the key 'position' and a
-** string, number or boolean. */
+/* Returns whether the pair that lua_next just pushed has the integer key
+** 'position' and a string, number or boolean as its value. */
 static bool is_scalar_at (lua_State *L, size_t position) {
   int type = lua_type (L, -1);
   return (type == LUA_TSTRING || type == LUA_TNUMBER || type == LUA_TBOOLEAN)

@@ -63,7 +63,8 @@ bool binding_value_is_null (lua_State *L, int index) {
   return same;
 }
 
-/* Adding the first key removes the raft.map metatable; see value.h. */
+/* The __newindex of the metatable that marks an empty table as a map. Adding
+** the first key removes this metatable; value.h explains why. */
 static int map_newindex (lua_State *L) {
   if (!lua_isnil (L, 3)) {
     lua_settop (L, 3);
@@ -104,7 +105,7 @@ static int map_call (lua_State *L) {
   lua_pushnil (L);
   if (lua_next (L, 1) != 0) {
     lua_settop (L, 1);
-    return 1; /* only an empty table needs the marker */
+    return 1; /* only an empty map could be mistaken for an array */
   }
   if (lua_getmetatable (L, 1)) {
     push_map_metatable (L);

@@ -8,9 +8,9 @@
 ** map, not an empty array.
 **
 ** Adding the first key to a table removes its raft.map marker, because a
-** non-empty table does not keep the marker through a snapshot. Otherwise, once
-** the table was emptied again, members that had restored a snapshot would
-** encode it differently from the other members.
+** non-empty table that is restored from a snapshot has no marker either. If the
+** marker stayed and the table was emptied later, restored members would encode
+** it as an array and the other members as a map.
 **
 ** These functions may raise the Lua error "not enough memory". To avoid a leak,
 ** the output buffer must belong to a userdata (binding_buffer_push), or be

@@ -2,8 +2,8 @@
 **
 ** admin_socket.c - the Unix domain socket for admin requests.
 **
-** This process has locked the directory. If the socket already exists, it was
-** left by an earlier process and is replaced. */
+** An existing socket file is replaced. No other member can be using it, because
+** this process holds the lock on the directory. */
 
 #include "uv/admin_socket.h"
 

@@ -16,7 +16,7 @@
 #include "uv/clock.h"
 
 /* How long one loop iteration may wait for events. The wait is kept short so
-** that the host program can handle signals promptly. */
+** that the application can handle signals promptly. */
 #define ITERATION_MAX (100 * RAFT_MILLISECOND)
 
 /* ---- completed calls ---------------------------------------------------- */
@@ -84,7 +84,8 @@ static struct real_call *call_new (struct real_client *caller,
   return call;
 }
 
-/* Removes a call that was not accepted. */
+/* Removes the newest pending call, after core/client has refused to start
+** it. */
 static void call_withdraw (struct real_client *caller,
                            struct real_call *call) {
   caller->pending = call->next;
@@ -284,8 +285,8 @@ static bool is_due (struct real_client *caller) {
 }
 
 /* Makes the event loop's descriptor readable. That costs two system calls and a
-** loop iteration, so it is done only if the host program has asked for the
-** descriptor and so may be polling it. */
+** loop iteration, so it is done only if the application may be polling the
+** descriptor, that is, after it has called real_client_descriptor. */
 static void wake_host (struct real_client *caller) {
   if (caller->is_watched) {
     (void)uv_async_send (&caller->wake);
@@ -339,8 +340,8 @@ static void turn (struct real_client *caller, raft_time wait_us) {
 }
 
 /* When libuv writes to a closed connection, it raises SIGPIPE, which would end
-** the host's process. The signal is therefore blocked while libuv has bytes to
-** write, and discarded before the host continues. */
+** the application. The signal is therefore blocked while libuv has bytes to
+** write, and discarded before control returns to the application. */
 static void block_pipe_signal (void *owner) {
   struct real_client *caller = owner;
   sigset_t ended, before;
@@ -465,9 +466,9 @@ static int start_loop (struct real_client *caller,
   }
   (void)uv_timer_init (&caller->loop, &caller->timer);
   caller->has_loop = true;
-  /* Libuv registers its descriptors with the kernel while the loop runs.
-  ** Before the first iteration the descriptor of the loop would never become
-  ** readable. */
+  /* Run the loop once, because libuv adds its descriptors to the epoll set only
+  ** while the loop runs. Otherwise an application that polls
+  ** real_client_descriptor would never be woken. */
   (void)uv_run (&caller->loop, UV_RUN_NOWAIT);
   return RAFT_OK;
 }

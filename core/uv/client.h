@@ -25,8 +25,9 @@ struct real_call {
   struct real_call *previous; /* used only in the 'pending' list */
   /* Identifies the call. Numbers start at 1 and are reused after
   ** real_client_recycle, so that Lua can keep the pending calls in an array.
-  ** With ever-growing numbers and 64 or 256 pending calls, Lua would rehash its
-  ** table on every call. */
+  ** Ever-growing numbers would go into the table's hash part, which Lua
+  ** rebuilds on every insertion if it is exactly full (for example with 64
+  ** pending calls). */
   uint64_t number;
   struct raft_buffer result;  /* the call's result, as MessagePack */
   bool is_command;            /* started by real_client_propose */
@@ -105,7 +106,8 @@ int real_client_descriptor (struct real_client *caller);
 ** timeout, or RAFT_TIME_MAX if there is none. */
 raft_time real_client_timeout (struct real_client *caller);
 
-/* Completes all pending calls, as described at client_free. */
+/* Ends all pending calls with an error (see client_free) and closes the
+** connections. */
 void real_client_close (struct real_client *caller);
 /* Closes the client and frees everything except the struct itself. */
 void real_client_free (struct real_client *caller);

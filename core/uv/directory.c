@@ -62,8 +62,9 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   disk->last = request;
 }
 
-/* Performs one request. After an interruption all further requests fail, which
-** ends the operation like a disk error. */
+/* Performs one request. Once the user has interrupted the command, all requests
+** except FS_CLOSE fail, so the operation cleans up as it would after a disk
+** error. */
 static bool perform_one (const struct directory_maker *maker,
                          struct waiting_disk *disk) {
   struct fs_request *request = disk->first;
@@ -304,9 +305,9 @@ static int make_new (const char *into, struct raft_detail *detail) {
                       "finish or remove the directory");
 }
 
-/* Removes what a failed attempt has created. The file that marks the directory
-** as unfinished is removed last, after the other removals are durable. Returns
-** false if anything could not be removed. */
+/* Removes the files that a failed recovery or restore has created. The file
+** that marks the directory as unfinished is removed last, after the other
+** removals are durable. Returns false if anything could not be removed. */
 static bool remove_made (struct real_disk *disk) {
   struct fs_request request;
   struct raft_buffer names;
@@ -384,9 +385,8 @@ int real_directory_recover (const char *from, const char *into,
 
 /* ---- backups ------------------------------------------------------------ */
 
-/* A restore creates missing parent directories, as the 'init' command does.
-** Errors are ignored here, because creating the directory itself then fails
-** too. */
+/* Creates the missing parent directories of 'path'. Errors are ignored here,
+** because the caller then fails to create 'path' and reports that. */
 static void make_parent (const char *path) {
   struct fs_request request = { .operation = FS_MAKE };
   struct real_disk disk;

@@ -223,8 +223,8 @@ static int do_list (struct real_disk *disk, struct fs_request *request) {
 ** btrfs needs a new block for every overwrite, which fails on a full disk even
 ** if the file has preallocated blocks. The attribute only takes effect on empty
 ** files. It also disables btrfs checksums, but our files have their own. Errors
-** are ignored, because without the attribute the log simply waits for free
-** space (wal/writer.c). */
+** are ignored, because the log writer can cope with a full disk by waiting for
+** free space (wal/writer.c). */
 static void overwrite_in_place (int file) {
 #ifdef __linux__
   struct statfs about;
@@ -373,9 +373,10 @@ static int do_sync (int file) {
 }
 
 /* Returns the number of hard links to an open file, or 1 if that is unknown.
-** fstat is avoided where possible because it also reads the timestamps. Linux
-** then updates them at the next write (see "Multigrain Timestamps" in the
-** kernel documentation), which slows down the next sync. */
+** statx is preferred to fstat, which also reads the file's timestamps. After
+** the timestamps were read, Linux stores a new timestamp at the next write, and
+** that slows down the next sync (see "Multigrain Timestamps" in the kernel
+** documentation). */
 static uint64_t link_count (int descriptor) {
   struct stat about;
 #ifdef STATX_NLINK
@@ -445,8 +446,8 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
       request->status = do_list (disk, request);
       break;
     case FS_OPEN:
-      /* A backup is read without locking, so its directory may not be open
-      ** yet. */
+      /* The directory is normally opened when it is locked. A backup's
+      ** directory is never locked, so it is opened here. */
       request->status = open_directory (disk);
       if (request->status == RAFT_OK) {
         request->status = do_open (disk, request, 0);
@@ -516,7 +517,7 @@ void real_disk_free (struct real_disk *disk) {
   if (disk->directory >= 0) {
     /* A forked child inherits the descriptor and would keep the lock after we
     ** close our copy. LOCK_UN releases the lock for both processes (flock(2)),
-    ** so only the process that took the lock may use it. */
+    ** so a child must not call it, or the parent would lose its lock. */
     if (disk->locked_by == getpid ()) {
       (void)flock (disk->directory, LOCK_UN);
     }

@@ -2,8 +2,8 @@
 **
 ** disk.h - implements port/fs.h for a member's directory.
 **
-** A thread performs the requests in order. Tools that may block need not start
-** the thread, and call real_disk_perform instead.
+** A thread performs the requests in order. Offline commands such as 'recover'
+** do not start the thread; they call real_disk_perform, which blocks.
 **
 ** An flock on the directory itself ensures that only one process uses it at a
 ** time. Unlike a lock file, this leaves nothing behind if the user names the
@@ -36,12 +36,13 @@ struct real_disk {
   char *path;
   int directory;       /* descriptor, or -1 if not open yet */
   int remote_lock;     /* descriptor of the lock file (remote_lock.h), or -1 */
-  /* Causes of failures that the error codes do not distinguish. The disk's
-  ** thread sets these flags. */
+  /* The disk thread sets these flags when it finds that files were deleted or
+  ** that the file system is read-only. real_disk_explain adds that cause to the
+  ** error message. */
   _Atomic bool was_removed;
   _Atomic bool was_read_only;
-  /* The job of real_disk_watch. Its 'done' is NULL while no check is
-  ** running. */
+  /* The request with which real_disk_watch checks that the directory still
+  ** exists. watch.done is NULL while no check is running. */
   struct fs_request watch;
   pid_t locked_by;     /* the process that locked the directory; 0: none */
   /* If set, files are opened for reading only, and operations that would change
@@ -58,8 +59,8 @@ struct real_disk {
   struct fs_request measuring;
   bool is_measuring;
   void *owner;
-  /* Set by the caller. This function must call request->done inside the owner's
-  ** guard, which catches failed assertions. */
+  /* The owner sets this callback. It must call request->done, and catch any
+  ** assertion that fails in that call (base/panic.h). */
   void (*complete) (void *owner, struct fs_request *request);
 };
 

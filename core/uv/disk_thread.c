@@ -72,8 +72,9 @@ static bool is_short (void *owner, const void *job, const void *previous) {
   uint64_t size = 0;
   (void)owner;
   if (request->operation == FS_READ) {
-    /* An empty read does no I/O. Fault injection (fault/fs.c) submits such
-    ** reads in place of the writes that it holds back. */
+    /* An empty read does no I/O. When fault injection (fault/fs.c) keeps a
+    ** write in memory, it submits an empty read instead, just to get a
+    ** completion callback. */
     return request->size == 0;
   }
   if (request->operation != FS_WRITE) {

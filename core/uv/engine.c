@@ -161,7 +161,7 @@ static void end_threads (struct real_server *server) {
   }
 }
 
-/* Closes the handle through which the host's thread wakes the event loop. */
+/* Closes the handle through which the application wakes the event loop. */
 static void close_wake (struct real_server *server) {
   uv_mutex_lock (&server->mailbox.mutex);
   server->is_wake_closed = true;

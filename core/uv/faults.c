@@ -295,9 +295,10 @@ struct port_clock *real_faults_clock (struct real_server *server) {
   return &server->faults.clock.port;
 }
 
-/* The member must refuse the forged message, unless it ignores everything from
-** the supposed sender. To detect that case, a truncated copy is delivered too.
-** It causes no error only if the sender is ignored. */
+/* Delivers a message a second time under the name of a different sender, and
+** asserts that the member reports an error. There is no error if the member
+** ignores all messages from that sender. To recognise this case, a truncated
+** copy is delivered too, which would otherwise always cause an error. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size) {
   struct real_faults *faults = &server->faults;

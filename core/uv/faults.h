@@ -2,14 +2,15 @@
 **
 ** faults.h - fault injection in a running member, for chaos tests.
 **
-** The decorators of core/fault wrap the member's disk, network and clock. The
-** test controls them with commands on standard input, one per line.
+** Wrappers from core/fault inject faults into the member's disk, network and
+** clock. The test controls the wrappers with commands on standard input, one
+** per line.
 **
 ** Commands are read only if options.is_controlled is set, so faults cannot be
-** injected into a production member. The option hold_unsynced alone installs
-** just the decorator that keeps unsynced writes in memory. If the test's end of
-** the pipe is closed, the member kills its own process, so that no process is
-** left behind.
+** injected into a production member. If only options.hold_unsynced is set, the
+** sole effect is that writes stay in memory until they are synced. If the
+** test's end of the pipe is closed, the member kills its own process, so that
+** no process is left behind.
 **
 ** Commands. P is a member, or 0 for all clients; US is in microseconds:
 **   cut P, mend P           drop all messages to P; stop doing so
@@ -53,30 +54,34 @@ struct real_faults {
   bool is_open;            /* the pipe and the timer are open */
   char line[REAL_COMMAND_BYTES];
   size_t size;             /* number of bytes in 'line' */
-  /* The disk request of the "die" command. The process kills itself when this
-  ** request completes. */
+  /* The last disk request of a simulated power failure (the command "die"). The
+  ** process kills itself when this request completes. */
   struct fs_request last;
   uint64_t forge_every;
-  uint64_t received;       /* member messages received since the last forgery */
+  /* Number of messages from other members since real_faults_maybe_forge last
+  ** forged one. */
+  uint64_t received;
   raft_id last_sender;
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates the decorators that the options request.
-** Errors: RAFT_ENOMEM, RAFT_EINVALID (standard input is not a pipe). */
+/* Creates the fault-injecting wrappers for disk, network and clock that the
+** options ask for. Errors: RAFT_ENOMEM, RAFT_EINVALID (standard input is not a
+** pipe). */
 int real_faults_start (struct real_server *server);
 /* Stops reading commands. Delayed operations are not completed any more. */
 void real_faults_close (struct real_server *server);
 void real_faults_free (struct real_server *server);
 
-/* These functions return the interfaces that the member uses, wrapped in the
-** fault decorators if there are any. */
+/* These functions return the disk, network and clock interfaces for the member.
+** If fault injection is on, they return the wrappers that inject the faults. */
 struct port_fs *real_faults_fs (struct real_server *server);
 struct port_net *real_faults_net (struct real_server *server);
 struct port_clock *real_faults_clock (struct real_server *server);
 
-/* Called after each loop iteration: sets the timer for delayed operations. */
+/* Called after each loop iteration: sets the timer for the messages and syncs
+** that fault injection has delayed. */
 void real_faults_set_timer (struct real_server *server);
 
 /* Called for each message from another member. With "set forge_every N", about

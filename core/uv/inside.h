@@ -40,9 +40,10 @@
 /* How long a client may go without reading while responses are queued for
 ** it. */
 #define REAL_STUCK_US (60 * RAFT_SECOND)
-/* The connection number that the host's own requests use. */
+/* The connection number for requests from the application that embeds the
+** member. These requests use no socket. */
 #define REAL_HOST_CONNECTION ((uint64_t)1 << 52)
-/* Descriptors reserved for files, outgoing connections and the host program. */
+/* Descriptors reserved for files, outgoing connections and the application. */
 #define REAL_DESCRIPTORS_KEPT 64
 
 struct real_link;
@@ -66,7 +67,8 @@ struct real_notice {
   struct raft_detail detail;
 };
 
-#define REAL_EXTRAS 32 /* maximum number of values added to the status */
+/* Maximum number of fields that the server adds to the member's status. */
+#define REAL_EXTRAS 32
 
 struct real_server {
   struct real_server_options options; /* its strings are owned by the server */
@@ -77,17 +79,18 @@ struct real_server {
   uv_thread_t thread;
   struct real_mailbox mailbox;
 
-  /* Shared with the host's thread, and protected by the mailbox's lock: */
+  /* Shared with the application's thread, and protected by the mailbox's
+  ** lock: */
   bool stop_requested;
   bool is_wake_closed;        /* 'wake' is closed */
-  uint32_t calls;             /* number of requests from the host so far */
-  /* The host's request that the member's thread has not picked up yet, or
-  ** empty. It is allocated from raft_memory_plain. */
+  uint32_t calls;             /* requests from the application so far */
+  /* The application's request that the member's thread has not picked up yet,
+  ** or empty. It is allocated from raft_memory_plain. */
   struct raft_buffer request;
 
   /* Used by the member's thread only: */
   uv_loop_t loop;
-  uv_async_t wake;                /* signalled by the host's thread */
+  uv_async_t wake;                /* signalled by the application's thread */
   uv_prepare_t iteration_end;
   uv_timer_t time;                /* fires at replica_deadline */
   uv_timer_t sweep;
@@ -116,7 +119,7 @@ struct real_server {
   struct real_admin admin;
   struct real_link *links;
   uint64_t links_up;
-  uint64_t bulk_up;               /* number of separate links for snapshots */
+  uint64_t bulk_up;               /* open outgoing connections for snapshots */
   /* The incoming connections, each at the index 'number % slot_count'. */
   struct real_connection **slots;
   size_t slot_count;
@@ -167,7 +170,8 @@ void real_engine_run (void *server);
 /* ---- link.c ------------------------------------------------------------- */
 void real_link_init_port (struct port_net *net);
 void real_links_flush (struct real_server *server);
-/* Closes the links to members whose certificate is no longer valid. */
+/* Closes the outgoing connections to members whose certificate is no longer
+** valid. */
 void real_links_sweep (struct real_server *server);
 void real_links_close (struct real_server *server);
 /* Returns whether any member has a non-loopback address on a host other than
@@ -176,7 +180,7 @@ bool real_links_have_other_host (struct real_server *server,
                                  const char *host);
 /* Connects to 'member' without waiting for the backoff. Called when that member
 ** has connected to us, which shows that it is running. 'address' is the address
-** in its greeting, or empty if unknown. */
+** that it announced when it connected, or empty if unknown. */
 void real_link_connect_now (struct real_server *server, raft_id member,
                             const char *address);
 /* Closes the connection to a member, as if its process had ended. */
@@ -197,7 +201,8 @@ void real_connections_sweep (struct real_server *server);
 /* Closes the connections of all clients, except those on the admin socket. */
 void real_connections_reset (struct real_server *server);
 /* Returns whether a connection is exempt from injected network faults. That is
-** true of the host program's connection and of those on the admin socket. */
+** true of the admin socket, and of requests from the application that embeds
+** the member. */
 bool real_connection_is_exempt (struct port_net *net, uint64_t number);
 /* Closes all connections. With 'finish', pending responses are sent first. */
 void real_connections_close (struct real_server *server, bool finish);

@@ -8,7 +8,8 @@
 #include <time.h>
 
 /* Reading the processor time is a system call, so the loop does it only after
-** this much work. 'longest_cpu' can be wrong by about this amount. */
+** it has been busy for this many nanoseconds. 'longest_cpu' can be wrong by
+** about this amount. */
 #define SAMPLE_NS 500000u
 
 int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** prefill.c - decides when zeros are written ahead, and writes them. */
+** prefill.c - writes zeros beyond the end of a file's data, to speed up later
+** syncs. */
 
 #include "uv/prefill.h"
 
@@ -12,12 +13,13 @@
 
 #define PREFILL_BLOCK_BYTES 4096
 #define PREFILL_BLOCKS 64
-/* Zeros are written ahead only of writes up to this size. For larger writes
-** they would cost more time than they save. */
+/* Only a write of at most this size is followed by writing zeros after it. For
+** larger writes, the zeros would cost more time than they save in later
+** syncs. */
 #define PREFILL_WRITE_MAX (PREFILL_BLOCKS * PREFILL_BLOCK_BYTES / 4)
 
-/* Enables prefilling, but only on ext4 and XFS. On a copy-on-write file system
-** the zeros would only use up space. */
+/* Enables writing zeros ahead of the appends to this file, but only on ext4 and
+** XFS. On a copy-on-write file system the zeros would only use up space. */
 void real_prefill_on_allocated (struct real_file *file, uint64_t size) {
 #ifdef __linux__
   struct statfs about;

@@ -11,7 +11,8 @@
 **                        written            reserved
 **
 ** Invariant: all bytes after the offset 'written' are zero. So prefilling never
-** changes its contents, whether it succeeds, fails or is torn by a crash. */
+** changes the file's contents, whether it succeeds, fails or is torn by a
+** crash. */
 
 #ifndef RAFT_UV_PREFILL_H
 #define RAFT_UV_PREFILL_H

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** runner.c - the runner thread and the standby thread of an event loop. */
+** runner.c - two threads that share an event loop. The runner thread alternates
+** between the loop and short jobs. The standby thread runs the loop when such a
+** job takes too long. */
 
 #include "uv/runner.h"
 
@@ -12,8 +14,9 @@
 
 /* ---- both threads ------------------------------------------------------- */
 
-/* Returns a worker with jobs for the runner thread, or NULL. The workers take
-** turns, because under steady load one of them may always have a job. */
+/* Returns a worker (disk or state machine) that has short jobs to be performed
+** between loop iterations, or NULL. The workers take turns, so that a worker
+** that always has jobs cannot starve the other. */
 static struct real_worker *next_worker (const struct real_runner *runner) {
   struct real_worker *next = NULL;
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
@@ -25,9 +28,11 @@ static struct real_worker *next_worker (const struct real_runner *runner) {
   return next;
 }
 
-/* Makes uv_run return if the runner thread has jobs to perform or wants the
-** loop back. After uv_stop, the iteration still handles the events that have
-** arrived, but does not wait for more (libuv's "Design overview"). */
+/* Makes uv_run return in two cases: short jobs are waiting to run between loop
+** iterations, or the runner thread has finished a long job and is waiting to
+** take the loop back from the standby thread. After uv_stop, the iteration
+** still handles the events that have arrived, but does not wait for more
+** (libuv's "Design overview"). */
 void real_runner_on_iteration_end (struct real_runner *runner) {
   if (runner->is_runner_waiting || next_worker (runner) != NULL) {
     uv_stop (runner->loop);
@@ -130,8 +135,9 @@ static void stand_by (struct real_runner *runner) {
       uv_sleep (1);
     }
     uv_mutex_lock (&runner->mutex);
-    /* If the current job started only recently, it has restarted the timer and
-    ** there is no need to take over yet. */
+    /* Take over the event loop only if the runner thread has been busy with its
+    ** current job for too long. For a job that started recently, the timer will
+    ** fire again. */
     if (runner->holder == REAL_LOOP_FREE
         && uv_hrtime () - runner->free_since_ns >= REAL_RUNNER_PATIENCE_NS) {
       take_over (runner);
@@ -141,8 +147,9 @@ static void stand_by (struct real_runner *runner) {
   }
 }
 
-/* If a worker was abandoned, the runner thread may be stuck in that worker's
-** job, so the thread is detached instead of joined. */
+/* A worker is abandoned if its job did not finish in time at shutdown. The
+** runner thread may be the thread that is stuck in that job, so it is then
+** detached instead of joined. */
 static void end_runner_thread (struct real_runner *runner, uv_thread_t thread) {
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
     if (real_worker_is_abandoned (runner->workers[i])) {

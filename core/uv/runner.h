@@ -15,8 +15,8 @@
 ** loop to a thread; it only forbids concurrent calls.
 **
 ** The standby thread sleeps on a timer (timerfd_create(2)). The runner thread
-** pushes the timer back as it starts jobs, so a steady stream of short jobs
-** never wakes the standby thread. */
+** postpones the timer as it starts jobs, so a steady stream of short jobs never
+** wakes the standby thread. */
 
 #ifndef RAFT_UV_RUNNER_H
 #define RAFT_UV_RUNNER_H

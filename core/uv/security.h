@@ -14,7 +14,7 @@ struct real_security {
   ** log. */
   struct tls_folder *folder;
   struct tls_facts facts;     /* expiry times that the status shows */
-  struct raft_detail problem; /* the problem traced last; empty: none */
+  struct raft_detail problem; /* the problem logged last; empty: none */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -38,7 +38,8 @@ void real_security_describe (struct real_server *server,
                                           const uint64_t *numbers,
                                           uint32_t count));
 
-/* Formats the reason for a denial and passes it to replica_deny. */
+/* Formats the reason why a connection was denied, and logs it through
+** replica_deny. */
 void real_security_deny (struct real_server *server, const char *format, ...)
   __attribute__ ((format (printf, 2, 3)));
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** server.c - starts and stops a member, on the host's thread. */
+** server.c - starts and stops a member, on the application's thread. */
 
 #include "uv/server.h"
 
@@ -97,8 +97,10 @@ void real_server_expire_moved (struct real_server *server) {
   if (options->moved_count == 0 || raft == NULL) {
     return;
   }
-  /* An uncommitted configuration may be truncated. Until an entry of the
-  ** current term is committed, outdated configurations may still arrive. */
+  /* Keep the address overrides until this member's configuration is known to be
+  ** current. An uncommitted configuration may be truncated. Also, a member that
+  ** has not committed an entry of the current term may still be catching up,
+  ** and may receive configurations with old addresses. */
   raft_get_status (raft, &status);
   if (status.commit < status.configuration_index
       || status.leader == RAFT_ID_NONE

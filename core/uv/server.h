@@ -29,8 +29,8 @@ struct real_server_options {
   const char *dir;         /* created by real_directory_create */
   const char *listen;      /* "host:port"; NULL: the member's own address */
   /* These addresses override the addresses in the log until the configuration
-  ** is updated. Without them, members that have moved could not form the
-  ** majority that the update needs. */
+  ** is updated. If a majority has changed its addresses, the members could
+  ** otherwise not reach each other to commit that update. */
   struct real_moved moved[RAFT_MEMBERS_MAX];
   uint32_t moved_count;
   const char *tls;         /* a folder of certificates (tls/files.h), or NULL */
@@ -64,8 +64,9 @@ RAFT_HIDDEN_BEGIN
 const char *real_server_moved (const struct real_server *server,
                                raft_id member, const char *address);
 
-/* Removes the addresses from options.moved that the cluster has committed, so
-** that later changes of these addresses take effect. */
+/* Drops each address override in options.moved once the committed configuration
+** has the same address. Otherwise the override would hide a later change of
+** that member's address. */
 void real_server_expire_moved (struct real_server *server);
 
 /* Starts the member's thread, which recovers the log and then listens.
@@ -84,8 +85,8 @@ int real_server_await (struct real_server *server,
 ** real_server_await. */
 const char *real_server_address (const struct real_server *server);
 
-/* Returns the mailbox from which the host reads the member's trace records and
-** state. */
+/* Returns the mailbox from which the application reads the member's trace
+** records and state. */
 struct real_mailbox *real_server_mailbox (struct real_server *server);
 
 /* Sends a request to the member, like a client with its own connection. Use

@@ -3,10 +3,10 @@
 ** compact.h - compact maps (map.h) in the Lua state of a machine.
 **
 ** The memory of the maps comes from the machine's heap and counts towards its
-** limit. Overwritten or deleted entries that only a snapshot in progress still
-** refers to do not count, because a snapshot must never push the machine over
-** its limit. Functions with an argument L run in a protected call and may raise
-** errors. */
+** limit. A snapshot in progress keeps overwritten and deleted values in memory.
+** These values are not counted, because taking a snapshot must never push the
+** machine over its limit. Functions with an argument L run in a protected call
+** and may raise errors. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_COMPACT_H
@@ -17,7 +17,7 @@
 
 struct lua_machine;
 
-/* What the compact maps of one Lua state share. */
+/* The allocator and counters that all compact maps of one Lua state share. */
 struct machine_compact {
   struct raft_memory memory; /* must be the first field */
   struct lua_machine *machine;
@@ -25,7 +25,8 @@ struct machine_compact {
   uint64_t bytes;              /* total size of all maps */
   size_t unreported; /* growth not yet reported to Lua's garbage collector */
   bool has_maps;     /* at least one compact map was created */
-  /* a map was created while loading the code or in the first new() */
+  /* Set if the machine created a compact map while its code was loaded or
+  ** during the first call of new(). */
   bool starts_with_maps;
   bool is_kv;            /* the machine is the current, unmodified raft.kv */
 };
@@ -55,8 +56,8 @@ int machine_compact_answer (const struct tree_record *record,
 /* ---- image.c ----------------------------------------------------------- */
 
 /* Returns whether decoding and re-encoding the bytes in this Lua version would
-** reproduce them exactly. Only such bytes may enter a map without passing
-** through Lua. */
+** reproduce them exactly. If so, the bytes can be stored in a compact map
+** directly, without being decoded first. */
 bool machine_compact_is_exact (struct wire_view bytes);
 /* Pushes the decoded snapshot, like machine_push_image. To learn which tables
 ** should become compact maps, it calls snapshot() on the new, empty instance

@@ -4,8 +4,9 @@
 **
 ** A state that fits the memory limit as compact maps might exceed it if it were
 ** first decoded into Lua tables. The encoding does not record which tables were
-** compact, so the snapshot of a new, empty instance serves as a pattern that
-** shows where compact maps belong. */
+** compact, so snapshot() is first called on a new, empty instance. Wherever
+** that result (the "pattern") has a compact map, the decoder creates a compact
+** map too. */
 
 #include "bindings/machine/state.h"
 #include "bindings/value/value.h"
@@ -37,9 +38,10 @@ static struct wire_view next_value (struct wire_cursor *cursor) {
   return bytes;
 }
 
-/* Decodes 'bytes', using the value on top of the stack as a pattern. A table
-** becomes a compact map if the pattern has one at the same path. The result
-** replaces the pattern. The bytes must satisfy machine_compact_is_exact. */
+/* Decodes 'bytes', using the value on top of the stack as a pattern. For
+** example, if pattern.users is a compact map, the decoded field 'users' becomes
+** a compact map too. The result replaces the pattern. The bytes must satisfy
+** machine_compact_is_exact. */
 static void decode (lua_State *L, struct machine_compact *shared,
                     struct wire_view bytes) {
   struct wire_cursor cursor = { bytes.data, bytes.size, 0 };
@@ -74,8 +76,9 @@ static void decode (lua_State *L, struct machine_compact *shared,
 }
 
 /* Replaces the new instance on top of the stack with the result of its
-** snapshot(). If snapshot() fails, the error message takes its place and acts
-** as a pattern that contains no compact maps. */
+** snapshot(). That result shows which tables of the state are compact maps. If
+** snapshot() fails, its error message is left on the stack instead, so no table
+** is treated as compact. */
 static void take_pattern (lua_State *L, struct lua_machine *self) {
   lua_getfield (L, -1, "snapshot");
   lua_insert (L, -2);
@@ -100,9 +103,9 @@ void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   decode (L, &self->compact, bytes);
 }
 
-/* Whether a value has a plain table where the pattern has a compact map. The
-** recursion is bounded, because the value is within the nesting limit of the
-** encoding. */
+/* Returns whether 'value' has a plain table at a path where 'pattern', the
+** snapshot of an empty instance, has a compact map. The recursion is bounded,
+** because the value is within the nesting limit of the encoding. */
 static bool lacks_map (lua_State *L, int value, int pattern) {
   int top = lua_gettop (L);
   bool is_lacking = false;

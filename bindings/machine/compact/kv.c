@@ -21,8 +21,8 @@ static void make_compact (lua_State *L) {
   lua_call (L, 1, 0);
 }
 
-/* Creates an instance with the original constructor (upvalue 1) and makes it
-** compact. */
+/* Creates an instance with the original constructor (upvalue 1) and switches
+** its storage to a compact map. */
 static int new_compact (lua_State *L) {
   lua_pushvalue (L, lua_upvalueindex (1));
   lua_call (L, 0, 1);
@@ -54,7 +54,8 @@ struct compact_map *machine_kv_map (lua_State *L, struct lua_machine *self) {
   return map;
 }
 
-/* Skips 'start' if the command begins with these bytes. */
+/* If the command begins with the bytes 'start', moves the cursor past them and
+** returns true. */
 static inline bool begins_with (struct wire_cursor *cursor, const char *start) {
   size_t size = strlen (start);
   if (cursor->size < size || memcmp (cursor->data, start, size) != 0) {
@@ -93,7 +94,7 @@ static bool is_storable (struct wire_cursor cursor, struct wire_view rest) {
 }
 
 /* Returns whether the key's current value fits into an answer. If not, the
-** command takes the Lua path, which reports the error. */
+** command is left to kv.lua, and encoding its answer reports the error. */
 static bool answer_fits (const struct compact_map *map,
                          const struct compact_key *key) {
   const struct tree_record *old

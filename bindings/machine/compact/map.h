@@ -63,8 +63,8 @@ const struct tree_record *compact_map_find (const struct compact_map *map,
 const struct tree_record *compact_map_next (const struct compact_map *map,
                                             const struct compact_key *after,
                                             struct compact_key *key);
-/* Stores a canonical value; a value of 0 bytes removes the key. See tree_put
-** for *old and the errors. */
+/* Stores 'value', which must be canonical MessagePack, under 'key'. A value of
+** 0 bytes removes the key. See tree_put for *old and the errors. */
 int compact_map_set (struct compact_map *map, const struct compact_key *key,
                      struct wire_view value, struct tree_record **old);
 

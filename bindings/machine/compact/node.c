@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** node.c - the records, hints and children of one node. */
+** node.c - searches and changes one node of a B-tree. */
 
 #include "bindings/machine/compact/node.h"
 
@@ -65,9 +65,9 @@ bool tree_node_unshare (struct raft_memory *memory, struct tree_node **place) {
 
 /* ---- hints ------------------------------------------------------------- */
 
-/* Returns the four bytes of 'key' after the common prefix, as a big-endian
-** number. A short key is padded with zeros, so that a smaller key never gets a
-** larger hint. */
+/* Returns the key's hint: the four bytes after the node's common key prefix, as
+** a big-endian number. A short key is padded with zeros, so that a smaller key
+** never gets a larger hint. */
 static inline uint32_t hint_of (struct wire_view key, size_t prefix) {
   uint32_t hint = 0;
   if (prefix + 4 <= key.size) {
@@ -110,8 +110,9 @@ static void set_all_hints (struct tree_node *node) {
   }
 }
 
-/* Sets the hint of the key at position 'at'. A new first or last key may change
-** the node's common prefix, and then all hints are recomputed. */
+/* Caches the hint (the four bytes after the node's common prefix) of the key at
+** index 'at'. A new first or last key may change that prefix, and then all
+** hints of the node are recomputed. */
 static void set_hint (struct tree_node *node, unsigned at) {
   if ((at == 0 || at == node->count - 1) && prefix_of (node) != node->prefix) {
     set_all_hints (node);
@@ -138,7 +139,8 @@ bool tree_node_search (const struct tree_node *node, struct wire_view key,
   struct wire_view near = key_at (node, node->hints[low] == hint
                                           && low < node->count ? low : 0);
   size_t shared = shared_size (key, near);
-  /* The key lacks the node's common prefix, so the hints do not apply. */
+  /* The key does not start with the prefix that all keys of this node share, so
+  ** it sorts before or after all of them. */
   if (shared < node->prefix) {
     *at = shared == key.size || key.data[shared] < near.data[shared]
             ? 0 : node->count;

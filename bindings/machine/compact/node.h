@@ -4,7 +4,8 @@
 **
 ** Each record that a search reads may be a cache miss. So a node keeps a hint
 ** for each key: the four bytes after the prefix that all its keys share. A
-** search reads more than one record only if hints are equal. */
+** search compares these hints first, and reads more than one record only if
+** several keys have the same hint. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_NODE_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_NODE_H

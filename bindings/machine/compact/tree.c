@@ -2,9 +2,10 @@
 **
 ** tree.c - searches, changes and reads a B-tree.
 **
-** Insertion and removal preemptively split or refill nodes on the way down.
-** Each such step leaves a valid tree with the same records, so nothing has to
-** be undone when memory runs out. */
+** Insertion and removal work from the root down. Before entering a node, they
+** split it if it is full, or add records from a sibling if it is at its minimum
+** size. Each such step leaves a valid tree with the same records, so nothing
+** has to be undone when memory runs out. */
 
 #include "bindings/machine/compact/tree.h"
 
@@ -152,11 +153,11 @@ static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   return true;
 }
 
-/* Makes room in the full child at 'at'. The last child passes a record to its
-** left sibling if that sibling has room. Otherwise the child is split. Always
-** splitting would leave nodes half empty during a restore, which inserts keys
-** in ascending order. The restored state could then exceed a memory limit that
-** the original met. */
+/* Makes room in the full child at 'at'. If it is the rightmost child and its
+** left sibling has room, one record moves to that sibling. Otherwise the child
+** is split. Always splitting would leave nodes half empty during a restore,
+** which inserts keys in ascending order. The restored state could then exceed a
+** memory limit that the original met. */
 static bool make_room (struct tree *tree, struct tree_node *parent,
                        unsigned at) {
   if (at == parent->count && parent->children[at - 1]->count < NODE_MAX - 1) {
@@ -183,7 +184,7 @@ static bool put_record (struct tree *tree, struct tree_record *record,
     if (node->count > 0
         && tree_node_search (node, tree_record_key (record), &at)) {
       *old = node->records[at];
-      node->records[at] = record; /* same key, so the hint stays valid */
+      node->records[at] = record; /* same key, so hints[at] stays valid */
       return true;
     } else if (node->is_leaf) {
       tree_node_insert (node, at, record, NULL, NODE_RIGHT);

@@ -4,8 +4,9 @@
 **
 ** Nodes and records are reference-counted. A copy of a tree shares the root,
 ** and a change first copies the shared nodes on its path. So copying takes
-** constant time, and no change takes more than logarithmic time, whichever keys
-** clients choose. A tree and its copies are used by one thread at a time. */
+** constant time, and no change takes more than logarithmic time, even if
+** clients choose keys maliciously. A tree and its copies are used by one thread
+** at a time. */
 
 #ifndef RAFT_BINDINGS_MACHINE_COMPACT_TREE_H
 #define RAFT_BINDINGS_MACHINE_COMPACT_TREE_H
@@ -32,15 +33,15 @@ struct tree {
   size_t bytes; /* size of its nodes and records, whether shared or not */
 };
 
-/* Iterates over a copy of a tree in key order, releasing nodes as it goes. This
-** spreads out the cost of freeing the nodes that only the copy still
-** references. */
+/* Iterates over a copy of a tree in key order, releasing nodes as it goes.
+** Freeing all the copy's nodes at the end would cause one long pause. */
 struct tree_reader {
   struct raft_memory *memory;
   unsigned height;
   struct tree_level {
     unsigned at, count;
-    /* The reader holds a reference to the items from 'at' on. */
+    /* The reader owns a reference to each record and child at index 'at' or
+    ** higher. */
     struct tree_record *records[TREE_WIDTH - 1];
     struct tree_node *after[TREE_WIDTH - 1]; /* the child after each record */
   } levels[TREE_HEIGHT];
@@ -69,9 +70,9 @@ const struct tree_record *tree_find (const struct tree *tree,
 const struct tree_record *tree_after (const struct tree *tree,
                                       const struct wire_view *key);
 
-/* Both functions set *old to the key's previous record, or to NULL. The caller
-** must release that record. On RAFT_ENOMEM the contents of the tree are
-** unchanged. */
+/* tree_put and tree_remove set *old to the key's previous record, or to NULL.
+** The caller must release that record. On RAFT_ENOMEM the contents of the tree
+** are unchanged. */
 int tree_put (struct tree *tree, struct wire_view key, struct wire_view value,
               struct tree_record **old);
 int tree_remove (struct tree *tree, struct wire_view key,

@@ -259,8 +259,8 @@ static int map_newindex (lua_State *L) {
 }
 
 /* Implements next (map, key), where nil starts the traversal. The key need not
-** be in the map. Any number is ordered among the integer keys, and values such
-** as booleans and tables sort after all keys. */
+** be in the map. For example, next (map, 2.5) continues with the integer keys
+** from 3 upwards. A boolean or a table as the key ends the traversal. */
 static int map_next (lua_State *L) {
   struct compact_map *map = check_map (L);
   struct compact_key after, key;

@@ -2,8 +2,9 @@
 **
 ** child.c - a forked process that sends bytes to its parent.
 **
-** The result is passed in a shared memory page. The exit status is not used,
-** because a host program may reap all children itself. */
+** The child reports success or failure in a shared memory page. The exit status
+** is not used, because the program that embeds luaraft may call wait() and
+** collect that status first. */
 
 #include "bindings/machine/freeze/child.h"
 
@@ -26,9 +27,9 @@
 #define CHILD_NICE 5 /* the child yields the processor to its parent */
 /* A lock that another thread held during the fork stays locked in the child.
 ** The child can therefore deadlock. It counts as hung if it has used no
-** processor time for HANG_SECONDS and during HANG_READS reads by the parent.
-** Time alone is not enough, because it also passes while both processes are
-** suspended. */
+** processor time for HANG_SECONDS, and the parent has polled it HANG_READS
+** times in that period. Counting the polls avoids a false alarm after both
+** processes were suspended. */
 #define HANG_SECONDS 20
 #define HANG_READS 100
 
@@ -158,7 +159,9 @@ static bool hangs (struct machine_child *child) {
 
 int machine_child_read (struct machine_child *child, struct raft_buffer *out,
                         size_t most, struct child_result *result) {
-  bool had_ended = has_ended (child); /* if so, all output is in the pipe */
+  /* Checked before the read, so that an empty pipe then proves that the child
+  ** has no more output. */
+  bool had_ended = has_ended (child);
   ssize_t size;
   if (raft_buffer_reserve (out, most) != RAFT_OK) {
     return RAFT_ENOMEM;

@@ -77,8 +77,9 @@ static int copy_top (struct copier *copier, uint64_t *hash) {
   }
 }
 
-/* Copies the key below the top of the stack. *last is the highest key so far,
-** or INT64_MAX after a key that cannot be an array index. */
+/* Copies the table key at stack index -2. Updates *last, from which the caller
+** decides whether the table is an array: *last is the highest key so far, or
+** INT64_MAX once a key was not a positive integer. */
 static int copy_key (struct copier *copier, uint64_t *hash, int64_t *last) {
   struct wire_value key;
   int type = lua_type (copier->L, -2);
@@ -116,7 +117,8 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
   for (lua_pushnil (L); lua_next (L, -2) != 0; lua_pop (L, 1)) {
     uint64_t key = 0, value = 0;
     int status;
-    /* Prefetch the value, so that its cache miss overlaps with the key's. */
+    /* Prefetch the value, so that it is loaded into the processor's cache while
+    ** the key is being copied. */
     __builtin_prefetch (lua_topointer (L, -1));
     status = copy_key (copier, &key, &last);
     if (status == RAFT_OK) {

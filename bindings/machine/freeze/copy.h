@@ -44,9 +44,10 @@ void machine_copy_init (struct machine_copy *copy);
 void machine_copy_free (struct machine_copy *copy);
 
 /* Hashes the value on top of the stack into *hash, and appends a copy to 'out'
-** unless 'out' is NULL. The hash ignores the order of keys and the raft.map
-** marker. Members compare these hashes, so the algorithm must never change. The
-** errors are those of binding_value_encode. */
+** unless 'out' is NULL. The hash does not depend on the order of keys, and is
+** the same for an empty map and an empty array. Members compare these hashes,
+** so the algorithm must never change. The errors are those of
+** binding_value_encode. */
 int machine_copy_value (lua_State *L, struct machine_copy *out, uint64_t *hash,
                         struct raft_detail *detail);
 

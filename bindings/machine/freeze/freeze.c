@@ -4,12 +4,13 @@
 **
 ** Members compare state hashes to detect divergence. If the machine has
 ** digest(), its result is hashed. Otherwise the result of snapshot() is hashed.
-** A mismatch is then only weak evidence, because equal states may be saved
-** differently, for example if restore() drops deleted items. A forked child can
-** test for this with a round trip, in which it restores the snapshot and saves
-** it again. If the value is unchanged, the hash is strong evidence. If the
-** value changes once and a second round trip preserves it, members can compare
-** the hashes of the restored values instead. */
+** Different hashes then do not prove divergence (they are "weak evidence"),
+** because equal states may be saved differently, for example if restore() drops
+** deleted items. A forked child can test for this with a round trip, in which
+** it restores the snapshot and saves it again. If the value is unchanged,
+** different hashes count as proof of divergence ("strong evidence"). If the
+** first round trip changes the value but a second does not, members compare the
+** hashes taken after the first round trip. */
 
 #include "bindings/machine/freeze/freeze.h"
 
@@ -22,8 +23,8 @@
 
 /* Below this size, copying the Lua state takes no longer than forking. */
 #define FORK_BYTES ((uint64_t)1024 * 1024)
-/* Encoder steps for one MACHINE_PULL. They take about 1 ms, during which
-** commands have to wait. */
+/* Number of encoder steps, each for one table key, in one MACHINE_PULL request.
+** Together they take about 1 ms, during which commands have to wait. */
 #define PART_STEPS 2048
 
 struct machine_frozen {
@@ -31,8 +32,9 @@ struct machine_frozen {
   bool in_parts;
   struct machine_copy copy;     /* copy of the value that snapshot() returned */
   struct copy_encoder *encoder; /* NULL: snapshot() returned a function */
-  bool is_at_end;               /* that function has no more pieces */
-  struct raft_buffer ready;     /* encoded bytes that wait to be pulled */
+  /* Set when the iterator that snapshot() returned is exhausted. */
+  bool is_at_end;
+  struct raft_buffer ready;     /* encoded bytes for the next MACHINE_PULL */
   size_t ready_at;
   uint64_t hash;
   uint64_t restored_hash;
@@ -74,8 +76,9 @@ static void body_methods (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Calls snapshot() and stores the result for MACHINE_SLOT_IMAGE. A result that
-** is not a function is copied immediately. */
+/* Calls the machine's snapshot() and keeps the result under MACHINE_SLOT_IMAGE.
+** Unless the result is an iterator function, it is also copied, because the
+** next command may change it. */
 static void body_snapshot (lua_State *L, struct machine_job *job) {
   struct machine_frozen *frozen = job->self->frozen;
   struct raft_detail detail = { "" };
@@ -109,9 +112,10 @@ static void body_digest (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* Restores self->image into a new instance, and hashes its snapshot. If the
-** hash has changed, the new snapshot is stored in self->image for a second
-** round trip. */
+/* Restores the encoded snapshot in self->image into a new instance, and hashes
+** that instance's snapshot(). If the hash differs from the hash before the
+** restore, self->image is replaced by the new snapshot, so that the caller can
+** repeat the test on it. */
 static void body_round_trip (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   uint64_t before = self->frozen->hash;
@@ -270,9 +274,10 @@ static void try_restoring (struct machine_job *job,
   }
 }
 
-/* Releases the child's Lua heap if the child needs only its flat copy of the
-** state. Otherwise the parent's garbage collector, which writes to every
-** object, would force the kernel to duplicate every shared page. */
+/* In the forked child, releases the Lua heap once the snapshot value has been
+** copied out of it and no more Lua code has to run. As long as both processes
+** map the heap, the kernel duplicates each page that the parent writes to, and
+** the parent's garbage collector writes to all of them. */
 static void maybe_abandon_state (struct lua_machine *self) {
   if (!self->has_pieces && self->frozen->copy.map_count == 0
       && self->frozen->evidence != MACHINE_EVIDENCE_WEAK) {
@@ -302,7 +307,9 @@ static void in_child (struct machine_child *child, void *argument,
   result->hash = frozen->hash;
   result->evidence = frozen->evidence;
   machine_copy_free (&frozen->copy);
-  self->limit += self->bytes; /* room for the instance of the test restore */
+  /* Raise the memory limit, because try_restoring builds a second copy of the
+  ** state. */
+  self->limit += self->bytes;
   if (frozen->evidence == MACHINE_EVIDENCE_WEAK) {
     try_restoring (job, result);
   }
@@ -311,10 +318,10 @@ static void in_child (struct machine_child *child, void *argument,
 /* Returns whether to take the snapshot in a forked child. Unsandboxed code is
 ** never forked, because it may use files, threads and locks that the child
 ** lacks. Forking requires free memory of more than twice the state's size, for
-** copy-on-write pages and the flat copy. If the child will also test restoring
-** the snapshot, it needs three times the size. Without that test, a state below
-** FORK_BYTES is not worth a fork. Compact maps do not count towards FORK_BYTES,
-** because they are never copied. */
+** copy-on-write pages and the child's copy of the snapshot value. If the child
+** will also test restoring the snapshot, it needs three times the size. A state
+** below FORK_BYTES is forked only if that test is needed. Compact maps do not
+** count towards FORK_BYTES, because they are never copied. */
 static bool should_fork (const struct lua_machine *self) {
   bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
   return self->options.sandbox && !self->has_lost_child

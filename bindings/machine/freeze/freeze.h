@@ -41,8 +41,8 @@ void machine_snapshot_drop (struct lua_machine *self);
 ** the snapshot after an error. */
 void machine_snapshot_status (struct lua_machine *self,
                               struct machine_request *request, int status);
-/* Moves a value that was stored with machine_set_slot to the stack index
-** 'slot', where later protected calls expect it. */
+/* Moves the value that machine_set_slot stored in the Lua registry to the stack
+** index 'slot'. From there, machine_protected_call passes it to later calls. */
 void machine_fetch_slot (struct lua_machine *self, int slot);
 
 RAFT_HIDDEN_END

@@ -14,9 +14,10 @@ static void body_collect (lua_State *L, struct machine_job *job) {
   (void)lua_gc (L, LUA_GCCOLLECT, 0);
 }
 
-/* Lua 5.1 and LuaJIT do not collect garbage when an allocation fails. So
-** collect it here, or the garbage of the failed call could make the next
-** command run out of memory. */
+/* Lets a halted machine continue. If it ran out of memory, a full garbage
+** collection runs first. Lua 5.1 and LuaJIT do not collect when an allocation
+** fails, so the garbage of the failed call could make the next command fail
+** too. */
 void machine_resume (struct lua_machine *self) {
   struct machine_job job = { .self = self };
   uint64_t limit = self->limit;
@@ -54,9 +55,10 @@ static void name_place (lua_State *L, struct machine_request *request,
   }
 }
 
-/* Encodes the result of digest(), or else of snapshot(), for hashing. If
-** snapshot() is known to return a function, this fails without calling it,
-** because a call could disturb a snapshot that is being streamed. */
+/* Encodes the result of digest(), or else of snapshot(), for hashing. A machine
+** whose snapshot() returns an iterator can be hashed only with digest(). Once
+** that is known, snapshot() is not called here again, because the call could
+** disturb a snapshot in progress. */
 static void body_hash (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   if (machine_push_method (L, "digest")) {

@@ -4,9 +4,9 @@
 **
 ** The HTTP thread gets a descriptor that carries unencrypted data. Without TLS,
 ** this is the client's socket. With TLS, it is one end of a socket pair, and
-** this file relays data between the other end and the TLS session. The member
-** still owns the connection, so connection limits and certificate revocations
-** apply to it.
+** this file relays data between the other end and the TLS session. In both
+** cases the member's thread keeps owning the client's connection, so connection
+** limits and certificate revocations apply to it.
 **
 ** Rule: a loop iteration stops passing requests to the member once their total
 **       size reaches TURN_BYTES, so that heartbeats are not delayed. */
@@ -23,7 +23,8 @@
 #include "wire/greeting.h"
 
 #define TURN_BYTES (128 * RAFT_KIB)
-/* Each request counts towards TURN_BYTES with its size plus this overhead. */
+/* A request counts as its size plus this many bytes towards TURN_BYTES, the
+** limit for one loop iteration. */
 #define CALL_BYTES RAFT_KIB
 /* Reading from the socket pair pauses while this many bytes are waiting to be
 ** sent to the client. */
@@ -246,9 +247,9 @@ static void on_rpc_response (void *state, const uint8_t *data, size_t size) {
   }
 }
 
-/* Sends a client greeting to the member on behalf of the HTTP connection. Only
-** after a greeting do the member's errors include the leader's address, which
-** redirects need. */
+/* Sends the member the handshake message ("greeting") with which an RPC client
+** opens a connection. HTTP redirects need the leader's address, and the member
+** includes it in errors only for clients that sent a greeting. */
 static int greet_member (struct bridge_link *link,
                          const struct raft_client *client) {
   struct wire_greeting greeting = { .role = WIRE_ROLE_CLIENT,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** events.c - the latest trace records of a member, for the live page. */
+** events.c - the latest trace records of a member, for its status web page. */
 
 #include "uv/http/events.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** events.h - the latest trace records of a member, for the live page. The
+** events.h - the latest trace records of a member, for its status web page. The
 ** member's thread adds them while the HTTP thread reads. */
 
 #ifndef RAFT_UV_HTTP_EVENTS_H

@@ -8,8 +8,8 @@
 **   the member ◄── RPC ────► calls.c ─── the status ───► metrics, live page
 **
 ** The member receives the same requests as from any other client, and never
-** parses HTTP or JSON. The two other threads start when they are first needed.
-** The functions of this header run on the member's thread. */
+** parses HTTP or JSON. The HTTP thread and the rendering thread start when they
+** are first needed. The functions of this header run on the member's thread. */
 
 #ifndef RAFT_UV_HTTP_HTTP_H
 #define RAFT_UV_HTTP_HTTP_H
@@ -20,7 +20,7 @@
 
 #define REAL_HTTP_HOSTS_MAX 2048 /* bytes, including the final zero */
 #define REAL_HTTP_TOKEN_MAX 257  /* bytes, including the final zero */
-/* The levels of trace records that the live page shows. */
+/* The levels of trace records that the status web page shows. */
 #define REAL_HTTP_LEVELS (RAFT_TRACE_ERROR | RAFT_TRACE_WARN | RAFT_TRACE_INFO)
 
 struct real_server;
@@ -45,7 +45,7 @@ struct real_http_options {
   /* additional names allowed in the Host header, separated by commas */
   char hosts[REAL_HTTP_HOSTS_MAX];
   char token[REAL_HTTP_TOKEN_MAX];
-  struct real_pages *pages; /* the host frees it after real_server_free */
+  struct real_pages *pages; /* the caller frees it after real_server_free */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -61,7 +61,7 @@ int real_http_listen (struct real_server *server, struct raft_detail *why);
 /* Accepts a connection on the HTTP-only port that could not be accepted earlier
 ** because memory ran out. */
 void real_http_accept (struct real_server *server);
-/* Keeps a trace record for the live page. */
+/* Keeps a trace record for the status web page. */
 void real_http_record (struct real_server *server, raft_time wall,
                        const struct raft_trace *trace);
 /* Call this at the end of each loop iteration, after the connections have sent

@@ -30,7 +30,7 @@ struct http_message {
   struct http_message *next;
   enum http_message_kind kind;
   struct http_link *link;
-  enum raft_access access; /* HTTP_CALL: the role of the caller */
+  enum raft_access access; /* HTTP_CALL: the client's access rights */
   const uint8_t *data;
   size_t size;
 };

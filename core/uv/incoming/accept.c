@@ -38,7 +38,8 @@ int real_connections_init (struct real_server *server) {
   }
   beside = all > 2 * OTHER_CONNECTIONS ? OTHER_CONNECTIONS : all / 2;
   server->clients_most = clients < all - beside ? clients : all - beside;
-  /* The extra connection is for the host program's own requests. */
+  /* The extra connection is for requests from the application that embeds the
+  ** member, such as node:status(). */
   server->options.limits.connections = all + 1;
   server->slot_count = (size_t)all;
   server->slots = calloc (server->slot_count, sizeof (void *));
@@ -83,8 +84,9 @@ static void evict (struct real_applicant *applicant, const char *why) {
   incoming_free_slot (connection);
 }
 
-/* Closes connections that are not admitted yet until 'wanted' descriptors are
-** free. Returns false if that is not possible. */
+/* Closes new connections, which are not yet accepted as a member or client,
+** until 'wanted' descriptors are free. Returns false if that is not
+** possible. */
 static bool make_room (struct real_server *server, unsigned wanted) {
   while (server->connection_count + server->descriptors_reserved + wanted
          > server->slot_count) {
@@ -98,8 +100,9 @@ static bool make_room (struct real_server *server, unsigned wanted) {
   return true;
 }
 
-/* The last remaining unauthenticated connection may exceed the memory limit,
-** because the first message of a client without TLS may be a command of the
+/* Closes unauthenticated connections while together they use too much memory,
+** but never the last of them. A client without TLS counts as unauthenticated
+** until its first message is complete, and that message may be a command of the
 ** maximum size. */
 void incoming_charge (struct real_connection *connection) {
   struct real_server *server = connection->server;

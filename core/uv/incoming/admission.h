@@ -25,8 +25,7 @@ struct real_host {
   uint8_t bytes[16];
 };
 
-/* The admission state of an applicant, that is, of a new connection that has
-** not been admitted yet. */
+/* A new connection that has not yet been accepted as a member or client. */
 struct real_applicant {
   struct real_applicant *older;
   struct real_applicant *newer;
@@ -48,9 +47,10 @@ struct real_failures {
 struct real_admission {
   struct real_applicant *oldest;
   struct real_applicant *newest;
-  uint64_t count; /* number of applicants that are not authenticated */
+  uint64_t count; /* number of new connections that are unauthenticated */
   uint64_t bytes;
-  /* number of handshakes in this loop iteration, indexed by 'is_preferred' */
+  /* Number of TLS handshakes in this loop iteration: [1] from members'
+  ** addresses, [0] from all others. */
   unsigned handshakes[2];
   /* The IP addresses of members, most recently seen first. */
   struct real_host members[REAL_MEMBER_HOSTS];
@@ -72,11 +72,11 @@ void real_admission_add (struct real_admission *admission,
                          struct real_host host);
 void real_admission_remove (struct real_admission *admission,
                             struct real_applicant *applicant);
-/* Sets the memory that an applicant uses. */
+/* Records how much memory a new connection uses. */
 void real_admission_charge (struct real_admission *admission,
                             struct real_applicant *applicant, uint64_t bytes);
 /* Records that the connection has a valid certificate, so that it no longer
-** counts towards the limits. */
+** counts towards the limits for unauthenticated connections. */
 void real_admission_authenticate (struct real_admission *admission,
                                   struct real_applicant *applicant,
                                   bool is_member);
@@ -91,7 +91,7 @@ struct real_applicant *real_admission_surplus (
   const struct real_admission *admission,
   const struct real_applicant *applicant, uint64_t most);
 
-/* Counts a failed TLS handshake against the applicant's IP address. The count
+/* Counts a failed TLS handshake against the connection's IP address. The count
 ** for an address is reset 'period_us' after its first failure. */
 void real_admission_note_failure (struct real_admission *admission,
                                   const struct real_applicant *applicant,

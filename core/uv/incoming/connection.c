@@ -34,8 +34,9 @@ static void call_hang_up (struct real_server *server, void *argument) {
   replica_on_disconnect (server->replica, *number);
 }
 
-/* Stops serving requests on the connection and releases its share of the client
-** limit. The socket stays open, since it may still have data to send. */
+/* Stops serving requests on the connection and stops counting it towards the
+** limit on clients. The socket stays open, since it may still have data to
+** send. */
 static void leave (struct real_connection *connection) {
   struct real_server *server = connection->server;
   if (connection->is_detached) {
@@ -105,9 +106,9 @@ static void on_end (struct real_stream *stream, int status) {
   if (problem != NULL && tls_session_state (stream->tls) > TLS_STATE_OPEN) {
     incoming_note_failure (connection, problem);
   } else if (problem != NULL) {
-    /* The peer disconnected in the middle of the TLS handshake. This is not
-    ** counted as a failure of its address, because legitimate clients also
-    ** disconnect when this member stalls. */
+    /* The peer disconnected in the middle of the TLS handshake. This does not
+    ** count towards the limit on failed handshakes per IP address, because
+    ** legitimate clients also give up like this when this member stalls. */
     incoming_deny (connection, problem);
   } else if (status == UV_EPROTO && connection->role == ROLE_MEMBER
              && !connection->is_detached) {
@@ -211,7 +212,9 @@ static void reply (struct port_net *net, uint64_t number,
   }
   incoming_send (connection, message);
   if (connection->client.access == RAFT_ACCESS_NONE) {
-    real_connection_hang_up (connection); /* the response explains the denial */
+    /* A client without access rights gets one error response, and is then
+    ** disconnected. */
+    real_connection_hang_up (connection);
   }
 }
 
@@ -273,8 +276,9 @@ void real_connections_flush (struct real_server *server) {
   }
 }
 
-/* Accepts connections that had to wait because memory ran out. libuv does not
-** accept further connections until these are accepted. */
+/* Accepts connections that had to wait because memory ran out. libuv stops
+** watching a listening socket until uv_accept has taken its waiting
+** connection. */
 static void accept_pending (struct real_server *server) {
   server->has_unaccepted = false;
   real_connection_accept (server, (uv_stream_t *)&server->listener.tcp,

@@ -7,10 +7,10 @@
 ** request, it passes the connection to server->http_handler. Without a handler
 ** it closes such a connection.
 **
-** The handler limits the size and duration of requests, and idle time. A
-** connection with RAFT_ACCESS_NONE still counts as unauthenticated
-** (admission.h). Every other connection counts towards the client limit.
-** Everything runs on the member's thread. */
+** The handler limits the size and duration of requests, and idle time. An HTTP
+** connection without access rights (RAFT_ACCESS_NONE) counts towards the limits
+** for unauthenticated connections (admission.h). Every other connection counts
+** towards the client limit. Everything runs on the member's thread. */
 
 #ifndef RAFT_UV_INCOMING_CONNECTION_H
 #define RAFT_UV_INCOMING_CONNECTION_H
@@ -57,9 +57,9 @@ enum real_entrance real_connection_entrance (
 ** reads from this socket itself and may use it until 'closed' is called. When
 ** done, the handler calls real_connection_hang_up. */
 int real_connection_descriptor (const struct real_connection *connection);
-/* Counts extra descriptors that the handler needs towards the connection limit,
-** until this connection is closed. Returns false if the limit leaves no
-** room. */
+/* Reserves additional file descriptors for the handler, such as a socket pair.
+** Each counts as one connection towards the limit until 'connection' is closed.
+** Returns false if the limit leaves no room. */
 bool real_connection_reserve (struct real_connection *connection,
                               unsigned descriptors);
 

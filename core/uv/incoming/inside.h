@@ -26,7 +26,7 @@ struct real_connection {
   struct raft_client client;
   char address[REAL_ADDRESS_TEXT];
   raft_id member;       /* ROLE_MEMBER: the id of the member */
-  uint64_t incarnation; /* ROLE_MEMBER: the incarnation of the member */
+  uint64_t incarnation; /* ROLE_MEMBER: unique id of its data directory */
   bool is_bulk;         /* ROLE_MEMBER: a connection for snapshots */
   const struct real_handler *handler; /* set only for ROLE_HTTP */
   void *state;                        /* the handler's state */
@@ -66,9 +66,10 @@ bool incoming_is_open (const struct real_connection *connection);
 void incoming_deny (struct real_connection *connection, const char *why);
 
 /* ---- accept.c ----------------------------------------------------------- */
-/* Assigns the connection its role. If the peer has any access rights, the
-** limits for new connections stop applying to it. Returns false if the peer is
-** a client and the client limit is reached. */
+/* Accepts the connection as that of a member, an RPC client or an HTTP client.
+** If the peer has any access rights, the limits for new connections stop
+** applying to it. Returns false if the peer is a client and the client limit is
+** reached. */
 bool incoming_admit (struct real_connection *connection,
                      enum connection_role role);
 /* Updates the memory usage recorded for 'connection'. If unauthenticated

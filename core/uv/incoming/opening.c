@@ -5,8 +5,9 @@
 **   first byte ─┬─► TLS ─► identity ─► first plain byte ─┬─► MessagePack-RPC
 **               └────────────────────────────────────────┴─► HTTP
 **
-** Until its role is known, a connection is read here, one chunk at a time, and
-** the limits are checked after each chunk. */
+** Until the peer is accepted as a member or client, this file reads the
+** connection one chunk at a time. After each chunk it checks the size and
+** memory limits for new connections. */
 
 #include "uv/incoming/first_byte.h"
 #include "uv/incoming/inside.h"
@@ -85,8 +86,9 @@ static enum raft_access plain_access (const struct real_server *server) {
 
 /* ---- reading ------------------------------------------------------------ */
 
-/* Reads one chunk. The limit greeting_bytes applies only to clients without
-** access rights, because other clients may begin with a large command. */
+/* Reads one chunk. A peer without access rights is disconnected once it has
+** sent more than limits.greeting_bytes. Other peers are exempt, because their
+** first message may be a large command. */
 static void read_within_limits (struct real_connection *connection) {
   uint64_t most = connection->server->options.limits.greeting_bytes;
   struct real_stream *stream = &connection->stream;
@@ -106,8 +108,8 @@ static void read_within_limits (struct real_connection *connection) {
   incoming_charge (connection);
 }
 
-/* Returns whether the handshake may proceed in this loop iteration. If not, the
-** socket stays readable, so the next iteration tries again. */
+/* Returns whether this loop iteration may perform another TLS handshake. If
+** not, the socket stays readable, so the next iteration tries again. */
 static bool take_turn (struct real_connection *connection) {
   return real_admission_take_turn (&connection->server->admission,
                                    &connection->applicant);

@@ -2,9 +2,9 @@
 **
 ** rpc.c - MessagePack-RPC on incoming connections.
 **
-** The first message determines the role of a connection: the greeting of a
-** member, the greeting of a client, or a request from a third-party client
-** that sends no greeting.
+** Members and luaraft's clients open a connection with a "greeting", a message
+** that identifies the sender. If the first message is a request instead, the
+** peer is treated as a third-party client.
 **
 ** Rule: every message is attributed to the member that sent the greeting on its
 **       connection. With TLS, the greeting must name the same member as the
@@ -128,8 +128,8 @@ static bool is_greeting (const struct wire_rpc *rpc) {
 }
 
 /* It is not enough that a trusted authority signed the certificate. The
-** certificate must also name the same member as the greeting
-** (CVE-2021-37219). */
+** certificate must also name the member that the peer claims to be in its first
+** message (CVE-2021-37219). */
 static int check_identity (const struct real_connection *connection,
                            raft_id member, struct raft_detail *why) {
   const struct tls_session *tls = connection->stream.tls;
@@ -173,7 +173,8 @@ static int check_member (struct real_connection *connection,
   return status;
 }
 
-/* Determines the role of a connection from its first message. */
+/* Determines from the first message whether the peer is a member or a
+** client. */
 static int take_role (struct object_call *call) {
   struct real_connection *connection = call->connection;
   struct wire_greeting greeting = { 0 };

@@ -130,15 +130,15 @@ int real_address_find (const struct real_address *address, uint32_t choice,
                                   address->host, gai_strerror (status));
 }
 
-/* The part of a lookup that belongs to the loop. */
+/* The part of a host name lookup that the event loop owns. */
 struct real_search {
   uv_poll_t poll;
   int end; /* the read end of a pipe */
   struct real_lookup *lookup;
 };
 
-/* The part of a lookup that belongs to the thread. It shares nothing with the
-** loop, because the thread may run longer than the loop exists. */
+/* The part of a host name lookup that the resolver thread owns. It shares no
+** memory with the event loop, because the thread may outlive the loop. */
 struct question {
   struct real_address address;
   uint32_t choice;

@@ -14,8 +14,8 @@
 ** the largest possible command as its result. */
 #define ANSWER_BYTES (17 * RAFT_MIB)
 #define ANSWER_ELEMENTS (4 * RAFT_MIB)
-/* A connection is sending a large request if more than this many bytes are
-** unacknowledged. */
+/* If more than this many bytes await a TCP acknowledgement, real_dialer_check
+** treats new acknowledgements as a sign that the member is alive. */
 #define LARGE_BYTES ((uint64_t)64 * 1024)
 
 static struct real_dialer *of_dial (struct port_dial *dial) {
@@ -291,9 +291,10 @@ void real_dialer_report (struct real_dialer *dialer) {
   }
 }
 
-/* TCP acknowledgements count as progress only for large requests, which take
-** long to send. For small requests they prove nothing, because the remote
-** kernel sends them even if the member hangs. */
+/* Tells the client about new TCP acknowledgements while a large request is
+** being sent, so that a slow upload is not mistaken for a dead member.
+** Acknowledgements of small requests are ignored, because the remote kernel
+** sends them even if the member hangs. */
 void real_dialer_check (struct real_dialer *dialer) {
   for (unsigned i = 0; i < dialer->endpoint_count; i++) {
     struct real_attempt *attempt = dialer->attempts[i];

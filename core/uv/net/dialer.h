@@ -74,7 +74,8 @@ int real_dialer_init (struct real_dialer *dialer);
 int real_dialer_use_tls (struct real_dialer *dialer, const char *path,
                          struct raft_detail *why);
 
-/* Reports attempts that failed immediately. */
+/* Calls 'disconnected' for the connection attempts that failed inside
+** port_dial.connect, where callbacks are not allowed. */
 void real_dialer_report (struct real_dialer *dialer);
 
 /* Reports progress on the connections that are sending a large request. */

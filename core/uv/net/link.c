@@ -2,13 +2,14 @@
 **
 ** link.c - outgoing connections to other members.
 **
-** Each member sends on the connection that it has opened itself. The other
-** side sends only a greeting or a refusal on it.
+** Each member sends on the connection that it has opened itself. The other side
+** only answers the handshake, with its own identity (a "greeting") or with a
+** refusal.
 **
 ** Snapshots use a second connection (class NET_BULK), so that heartbeats do not
 ** wait behind large blocks. That connection is opened when there is a snapshot
-** to send and closed when idle. The Raft engine is not notified of either
-** event. While the second connection is down, snapshots use the first
+** to send and closed when idle. The Raft engine is not notified when it opens
+** or closes. While the second connection is down, snapshots use the first
 ** connection. */
 
 #include <stdlib.h>
@@ -90,9 +91,9 @@ void real_link_connect_now (struct real_server *server, raft_id member,
     address = "";
   }
   if (strcmp (address, link->greeted) != 0) {
-    /* The address is saved because the other member sends its greeting only
-    ** once. If an attempt is in progress and fails, the next attempt uses this
-    ** address. */
+    /* Save the address that the other member announced, because it does so only
+    ** once per connection. If our current attempt to connect fails, the next
+    ** attempt uses this address. */
     memcpy (link->greeted, address, strlen (address) + 1);
     link->uses_greeted = address[0] != '\0' && link->state == LINK_WAITING;
   }

@@ -8,22 +8,24 @@
 
 #include "uv/net/stream.h"
 
-/* A corrupt length is suspected once this many reads within one unfinished
-** object have begun like a new message (see has_damaged_length). */
+/* A message's length field is suspected to be corrupt once this many reads,
+** supposedly in the middle of the message, have started with a message header
+** (see has_damaged_length). */
 #define OPENINGS_MAX 16u
-/* An object that arrives at this rate (in bytes per millisecond) or faster is
-** not suspected of a corrupt length, because it will end soon even if it is
-** large. */
+/* A message that arrives at this rate (in bytes per millisecond) or faster is
+** never suspected of a corrupt length field. Even a wrong length would soon be
+** reached at this rate. */
 #define BRISK_RATE 256u
 
 /* ---- objects ------------------------------------------------------------ */
 
-/* Passes each complete object at the start of 'data' to the owner. The scanner
-** has already seen the first 'seen' bytes. Returns the total size of these
-** objects. */
+/* Passes each complete MessagePack object at the start of 'data' to the owner.
+** The scanner has already seen the first 'seen' bytes. Returns the total size
+** of these objects. */
 static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
                                size_t size, size_t seen) {
-  /* This is decided once, because 'on_object' may install 'on_batch' midway. */
+  /* 'on_object' may set 'on_batch' during the loop below. Testing it only once
+  ** keeps the calls of 'on_batch' before and after the loop paired. */
   bool is_batch = stream->on_batch != NULL;
   size_t start = 0;
   if (is_batch) {
@@ -51,10 +53,11 @@ static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
   return start;
 }
 
-/* Returns whether the length field of the unfinished object is probably
-** corrupt. The signs are that many reads begin like a new message and that data
-** arrives slowly. A client's command may also contain such bytes, but a real
-** command arrives quickly. */
+/* Returns whether the length field of the partly received message is probably
+** corrupt, so that later messages are being read as its contents. The signs are
+** that many reads start with a message header and that data arrives slowly. A
+** large command may also contain bytes that look like a header, but it would
+** arrive quickly. */
 static bool has_damaged_length (struct real_stream *stream, const uint8_t *data,
                                 size_t size) {
   uint64_t now = uv_now (stream->tcp.loop);
@@ -155,8 +158,8 @@ static void take_chunk (struct real_stream *stream, size_t size) {
     real_stream_deliver (stream, stream->chunk, size);
   }
   /* Reports progress if part of an object has arrived. With TLS every read
-  ** counts, because such a part may still be inside an incomplete TLS
-  ** record. */
+  ** counts as progress, because the bytes of an incomplete TLS record stay
+  ** inside OpenSSL and do not show in stream->in. */
   if ((stream->in.size > 0 || stream->tls != NULL)
       && stream->on_progress != NULL && !stream->is_closing) {
     stream->on_progress (stream);

@@ -208,8 +208,9 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
   if (ioctl (real_stream_descriptor (stream), SIOCOUTQ, &in_kernel) != 0) {
     in_kernel = 0;
   }
-  /* The size of 'flying' is not used here, because it still includes the bytes
-  ** of the pending write that the kernel has already accepted. */
+  /* libuv is asked how much of the pending write is left. flying.bytes would be
+  ** too high, because it includes bytes that the kernel has already
+  ** accepted. */
   *waiting = stream->queued.bytes + (uint64_t)in_kernel
              + uv_stream_get_write_queue_size (
                  (const uv_stream_t *)&stream->tcp);
@@ -352,7 +353,8 @@ static bool encrypt_queued (struct real_stream *stream) {
   return ok;
 }
 
-/* Fills 'flying' with the next bytes for the socket, if there are any. */
+/* Moves queued data to stream->flying, the list for the next socket write. With
+** TLS, the data is encrypted on the way. */
 static int prepare_write (struct real_stream *stream) {
   struct real_slices empty = stream->flying;
   struct raft_slice sealed;

@@ -51,8 +51,9 @@ struct real_stream {
   /* The prefix that every expected message has. NULL: anything may be
   ** received. */
   const char *opening;
-  /* Number of reads that started with 'opening' since the unfinished object
-  ** began. */
+  /* Number of reads that started with the prefix 'opening' although the
+  ** previous message was incomplete. A high count suggests a corrupt length
+  ** field. */
   unsigned openings;
   /* when the count in 'openings' began, in uv_now time */
   uint64_t since;
@@ -85,7 +86,8 @@ struct real_stream {
   /* Called for each complete object. 'data' is valid during the call. */
   void (*on_object) (struct real_stream *stream, const uint8_t *data,
                      size_t size);
-  /* Called before and after the objects of one read. May be NULL. */
+  /* Called before and after the series of 'on_object' calls that one read
+  ** causes. May be NULL. */
   void (*on_batch) (struct real_stream *stream, bool begins);
   /* Called when the socket is full, before the remaining bytes are passed to
   ** uv_write. Only that write can raise SIGPIPE, and 'is_writing' is set while
@@ -134,8 +136,9 @@ int real_stream_pause (struct real_stream *stream, bool yes);
 ** real_stream_read reads one chunk. Both may call 'on_end'. */
 bool real_stream_peek (struct real_stream *stream, uint8_t *byte);
 void real_stream_read (struct real_stream *stream);
-/* Passes bytes to the stream's current callbacks. 'on_bytes' uses this to hand
-** on its data after it has installed other callbacks. */
+/* Processes 'data' as if it had just been received and decrypted. An 'on_bytes'
+** callback that has detected the protocol uses this to pass its data on to that
+** protocol's callbacks. */
 void real_stream_deliver (struct real_stream *stream, const uint8_t *data,
                           size_t size);
 

@@ -23,8 +23,8 @@ struct real_apply {
   struct raft_durations took;
   raft_time batch_us;       /* duration of the current batch */
   void *owner;
-  /* Set by the caller. This function must call request->done inside the owner's
-  ** guard, which catches failed assertions. */
+  /* The owner sets this callback. It must call request->done, and catch any
+  ** assertion that fails in that call (base/panic.h). */
   void (*complete) (void *owner, struct machine_request *request);
 };
 

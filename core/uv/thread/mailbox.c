@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** mailbox.c - passes data from the member's thread to the host's thread. */
+** mailbox.c - passes data from the member's thread to the application's
+** thread. */
 
 #include "uv/thread/mailbox.h"
 

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** mailbox.h - passes data from the member's thread to the host's thread.
+** mailbox.h - passes data from the member's thread to the host's thread, that
+** is, to the application that embeds the member.
 **
-** Contains trace records in order, the phase of the member, and the response
-** to the host's current request, all protected by one lock. The descriptor is
-** readable while there are records to take, and after the member has ended.
+** Contains trace records in order, the member's phase (opening, open or ended),
+** and the response to the host's current request, all protected by one lock.
+** The descriptor is readable while there are records to take, and after the
+** member has ended.
 **
 ** If the host is too slow, new records are counted and dropped; the member
 ** never waits. No assertion may be evaluated while the lock is held, since a
@@ -45,7 +47,7 @@ struct real_mailbox {
   /* the error that ended the member; 0: a normal stop */
   int status;
   struct raft_detail detail;
-  /* The host's request, at most one at a time: */
+  /* The application's request, at most one at a time: */
   /* the request's number; 0: no response is awaited */
   uint32_t call;
   int call_status;
@@ -61,11 +63,12 @@ void real_mailbox_free (struct real_mailbox *mailbox);
 /* ---- for the member's thread -------------------------------------------- */
 void real_mailbox_put (struct real_mailbox *mailbox, raft_time wall,
                        const struct raft_trace *trace);
-/* Publishes the member's new phase to the host. 'detail' may be NULL. */
+/* Tells the application's thread that the member has opened or ended. 'detail'
+** may be NULL. */
 void real_mailbox_set_phase (struct real_mailbox *mailbox,
                              enum real_phase phase, int status,
                              const struct raft_detail *detail);
-/* Delivers the response to request number 'call'. Ignored if the host no
+/* Delivers the response to request number 'call'. Ignored if the application no
 ** longer waits for it. */
 void real_mailbox_answer (struct real_mailbox *mailbox, uint32_t call,
                           const uint8_t *data, size_t size);
@@ -80,8 +83,8 @@ enum real_phase real_mailbox_phase (struct real_mailbox *mailbox,
 /* Waits until the member has opened or failed to open. Returns true if it has
 ** opened, even if it has ended since; its records can still be taken. */
 bool real_mailbox_await (struct real_mailbox *mailbox);
-/* Records that the host is waiting for the response to request number 'call'.
-** Returns 'call'. */
+/* Records that the application is waiting for the response to request number
+** 'call'. Returns 'call'. */
 uint32_t real_mailbox_call (struct real_mailbox *mailbox, uint32_t call);
 /* Waits up to 'bound_us' for the response and moves it to 'answer', which must
 ** be empty and use raft_memory_plain.

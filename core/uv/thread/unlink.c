@@ -16,26 +16,33 @@
 
 #define STEP_BYTES (1024 * 1024)
 #define HUGE_BYTES (32 * STEP_BYTES)
-#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024) /* of free disk space */
-/* Each waiting file takes a descriptor. Further files are freed at once. The
-** last places are kept for huge files, which would delay the log most. */
+/* With less free disk space than this, the blocks of a removed file are freed
+** at once. */
+#define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024)
+/* Limits on the removed files that wait for the background thread, because each
+** holds a descriptor. Beyond the limit, a file's blocks are freed at once. Huge
+** files have a higher limit, because freeing them at once would delay log syncs
+** the most. */
 #define WAITING_MAX 12u
 #define WAITING_HUGE_MAX 16u
 
 /* ---- the thread --------------------------------------------------------- */
 
-/* A removed file may still be in use: a snapshot that is being sent or copied,
-** or a hard link in a backup. Linux grants a write lease only if nobody else
-** has the file open (fcntl(2)). Breaking a lease raises a signal, so we choose
-** a signal that is ignored by default. */
+/* Returns whether a removed file may be truncated. It may not if a backup has a
+** hard link to it, or if it is still open elsewhere, for example to send a
+** snapshot. To find out, we briefly take a write lease, which Linux grants only
+** if nobody else has the file open (fcntl(2)). An open() during the lease would
+** send us a signal, so we select SIGURG, which is ignored by default. */
 static bool is_last_user (int file, const struct stat *about) {
   return about->st_nlink == 0 && fcntl (file, F_SETSIG, SIGURG) == 0
          && fcntl (file, F_SETLEASE, F_WRLCK) == 0
          && fcntl (file, F_SETLEASE, F_UNLCK) == 0;
 }
 
-/* Without this sync, a power loss could bring back the name of a truncated
-** file. A separate descriptor leaves any error for the log's own sync, too. */
+/* Syncs the directory before a removed file is truncated. Otherwise a power
+** loss could undo the removal and leave a truncated file. The directory is
+** opened again because Linux reports a sync error once per open file, and the
+** log's next sync must see the error too. */
 static bool make_removal_durable (int directory) {
   int own = openat (directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   bool is_synced = own >= 0 && fsync (own) == 0;
@@ -58,8 +65,8 @@ static void free_in_steps (const struct real_unlinker *unlinker, int file) {
   }
 }
 
-/* A negative descriptor ends the thread. The end of the pipe would not do,
-** because a forked process may keep the pipe open. */
+/* A negative descriptor ends the thread. Closing the pipe would not be a
+** reliable signal, because a forked child may keep the write end open. */
 static void free_files (void *argument) {
   struct real_unlinker *unlinker = argument;
   int file;
@@ -78,7 +85,8 @@ static void close_queue (const struct real_unlinker *unlinker) {
   (void)close (unlinker->queue[1]);
 }
 
-/* Starts the thread at the first call. Returns whether this process has it. */
+/* Starts the thread at the first call. Returns false if the thread cannot be
+** started, or in a forked child, which does not inherit the thread. */
 static bool ensure_thread (struct real_unlinker *unlinker, int directory) {
   if (unlinker->started_by == 0 && uv_pipe (unlinker->queue, 0, 0) == 0) {
     unlinker->directory = directory;

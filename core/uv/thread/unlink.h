@@ -15,7 +15,8 @@
 
 #include "base/types.h"
 
-/* A zeroed struct is ready for use, with one directory. */
+/* A zeroed struct is ready for use. All calls of real_unlink with one struct
+** must pass the same directory. */
 struct real_unlinker {
   pthread_t thread;
   pid_t started_by; /* the process that has the thread; 0: none */
@@ -27,8 +28,9 @@ struct real_unlinker {
 
 RAFT_HIDDEN_BEGIN
 
-/* Like unlinkat. If the disk is nearly full, the space is free on return.
-** 'directory' must stay open until real_unlinker_finish. */
+/* Like unlinkat, but the blocks of a large file are freed in the background,
+** unless the disk is nearly full. 'directory' must stay open until
+** real_unlinker_finish. */
 int real_unlink (struct real_unlinker *unlinker, int directory,
                  const char *name);
 /* Frees the remaining files at once, and ends the thread. */

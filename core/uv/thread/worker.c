@@ -10,7 +10,8 @@
 
 #include "base/error.h"
 
-/* Jobs run inline only while they take less than this on average. */
+/* Jobs run on the event loop's thread ("inline") only while their average
+** duration is below this. */
 #define SHORT_NS 700000u
 
 static void **link_of (const struct real_worker *worker, void *job) {
@@ -39,21 +40,24 @@ static void *take (const struct real_worker *worker, void **first) {
 
 /* ---- the thread -------------------------------------------------------- */
 
-/* Returns whether this job can be reported together with the next one. */
+/* Returns whether waking the event loop for this finished job can wait until
+** the next job has finished too. */
 static bool can_wait (const struct real_worker *worker, const void *job) {
   return worker->can_wait != NULL && worker->first != NULL
          && worker->can_wait (job, worker->first);
 }
 
 /* Adds a duration to the moving average. The duration is capped, so that a
-** single slow job does not stop later jobs from running inline. */
+** single slow job does not stop later jobs from running on the event loop's
+** thread. */
 static void note_duration (struct real_worker *worker, uint64_t took_ns) {
   took_ns = took_ns < 4 * SHORT_NS ? took_ns : 4 * SHORT_NS;
   worker->typical_ns = (7 * worker->typical_ns + took_ns) / 8;
 }
 
 /* Performs the first job. The caller holds the mutex, which is released while
-** the job runs. Returns whether the loop should complete the job now. */
+** the job runs. Returns whether the event loop should be told now that the job
+** is done. */
 static bool perform_first (struct real_worker *worker) {
   void *job = take (worker, &worker->first);
   worker->performing = job;
@@ -98,8 +102,8 @@ static void run (void *argument) {
   uv_mutex_unlock (&worker->mutex);
 }
 
-/* Prevents the module from being unloaded. A thread that was abandoned may
-** still run when Lua closes the module. */
+/* Prevents this shared library from being unloaded. A thread that did not end
+** in time at shutdown may still be running its code when Lua calls dlclose. */
 static void keep_module_loaded (void) {
   static const char ours;
   Dl_info module;
@@ -166,8 +170,9 @@ int real_worker_start (struct real_worker *worker, uv_loop_t *loop) {
   return RAFT_ENOMEM;
 }
 
-/* Returns whether the runner thread should perform this job and the jobs that
-** are already queued. */
+/* Returns whether this job, and the jobs already queued, should run between
+** iterations of the event loop (uv/runner.h) instead of on the worker's
+** thread. */
 static bool should_inline (const struct real_worker *worker, const void *job) {
   bool is_idle = worker->first == NULL && worker->performing == NULL;
   return worker->allows_inline && worker->typical_ns < SHORT_NS
@@ -266,7 +271,8 @@ void real_worker_perform_claimed (struct real_worker *worker) {
     (void)perform_first (worker);
   }
   worker->is_claimed = false;
-  if (!worker->allows_inline) { /* the standby thread has taken the loop */
+  if (!worker->allows_inline) {
+    /* The jobs took so long that another thread now runs the event loop. */
     wake_loop (worker);
     uv_cond_broadcast (&worker->changed);
   }

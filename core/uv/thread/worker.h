@@ -45,9 +45,9 @@ struct real_worker {
   void *last_done;
   bool is_woken;           /* the loop was woken and has not run yet */
   bool allows_inline;
-  /* Set if the pending jobs are to be performed by the runner thread. Only the
-  ** loop's thread writes this flag, so that thread can read it without the
-  ** lock. */
+  /* Set if the pending jobs are to be performed between iterations of the event
+  ** loop (uv/runner.h) instead of by the worker's thread. Only the loop's
+  ** thread writes this flag, so that thread can read it without the lock. */
   bool has_inline_jobs;
   bool is_claimed;         /* the runner thread is performing the jobs */
   uint64_t typical_ns;     /* moving average of the durations of jobs */
@@ -65,8 +65,9 @@ struct real_worker {
   /* Returns whether the completion of 'job' may be delayed until 'next', the
   ** next job to do, is done as well. NULL: never. */
   bool (*can_wait) (const void *job, const void *next);
-  /* Returns whether 'job' may run inline. 'previous' is the inline job that is
-  ** queued before it, or NULL. Only a worker with a runner needs this. */
+  /* Returns whether 'job' is quick enough to run on the event loop's thread.
+  ** 'previous' is the job queued before it, or NULL. Only workers that are
+  ** listed in a struct real_runner need this callback. */
   bool (*is_short) (void *owner, const void *job, const void *previous);
 };
 
@@ -96,13 +97,15 @@ uint64_t real_worker_wakes (struct real_worker *worker);
 
 /* ---- for the runner ----------------------------------------------------- */
 
-/* Allows or forbids inline jobs. When they are forbidden, inline jobs that are
-** already queued are handed to the worker's thread. */
+/* Allows or forbids running jobs on the event loop's thread ("inline").
+** Forbidding it hands the jobs that are already queued to the worker's
+** thread. */
 void real_worker_allow_inline (struct real_worker *worker, bool yes);
 bool real_worker_has_inline_jobs (const struct real_worker *worker);
-/* Reserves the inline jobs for the runner thread, which must call this before
-** it releases the loop. The worker then cannot end until
-** real_worker_perform_claimed has returned. */
+/* Reserves the queued jobs for the calling thread, which then runs them with
+** real_worker_perform_claimed. Call this before another thread can take over
+** the event loop. The reservation keeps that thread from ending the worker
+** while the jobs run. */
 void real_worker_claim (struct real_worker *worker);
 void real_worker_perform_claimed (struct real_worker *worker);
 /* Calls 'complete' for the jobs that are done. */

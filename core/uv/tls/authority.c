@@ -24,7 +24,9 @@
 /* The resources of one operation, which end_work frees together. */
 struct work {
   STACK_OF (X509) *authorities;
-  X509 *issuer;          /* one of the authority's certificates, or 'made' */
+  /* The certificate of the signer: one of 'authorities', or 'made' if the new
+  ** certificate is self-signed. */
+  X509 *issuer;
   EVP_PKEY *issuer_key;
   STACK_OF (X509_CRL) *lists;
   STACK_OF (X509) *given; /* certificates to renew or to revoke */

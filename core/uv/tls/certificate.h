@@ -13,7 +13,8 @@
 #include "base/error.h"
 #include "uv/tls/identity.h"
 
-#define TLS_SUBJECT_MAX 80 /* maximum size of a subject in messages */
+/* Maximum size of a certificate's subject name in error messages. */
+#define TLS_SUBJECT_MAX 80
 
 RAFT_HIDDEN_BEGIN
 

@@ -25,10 +25,12 @@ enum tls_file {
 };
 
 struct tls_files {
-  /* The paths are absolute, because the host may change its working
+  /* The paths are absolute, because the application may change its working
   ** directory. */
   char paths[TLS_FILE_COUNT][PATH_MAX];
-  size_t given; /* offset of the part of each path that the user gave */
+  /* Length of the working directory that was prepended to each path. Error
+  ** messages omit that part. */
+  size_t given;
 };
 
 RAFT_HIDDEN_BEGIN

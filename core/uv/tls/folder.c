@@ -5,7 +5,7 @@
 ** Authorities, certificate and key are replaced together, and only if they
 ** match each other, so that a half-finished update of the files causes no
 ** outage. Revocation lists are replaced separately, so that a mistake in
-** another file cannot delay them. */
+** another file cannot delay a revocation. */
 
 #include "uv/tls/folder.h"
 
@@ -73,8 +73,8 @@ static int fail_in_library (struct raft_detail *why) {
 }
 
 /* Session tickets and the session cache are disabled, because a resumed session
-** would skip the checks of its certificate. The authorities of the system are
-** not trusted. */
+** would skip the checks of its certificate. The operating system's root
+** certificates are not trusted. */
 static bool configure (SSL_CTX *context, const struct credentials *set) {
   X509_STORE *store = SSL_CTX_get_cert_store (context);
   bool ok = SSL_CTX_set_min_proto_version (context, TLS1_3_VERSION)

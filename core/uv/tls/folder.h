@@ -3,8 +3,8 @@
 ** folder.h - the certificate, key, authorities and revocation lists that one
 ** member or client uses (files.h).
 **
-** A folder and its sessions belong to one thread at a time. The folder must
-** outlive its sessions. */
+** Only one thread at a time may use a struct tls_folder and the TLS sessions
+** created from it. The struct must outlive these sessions. */
 
 #ifndef RAFT_UV_TLS_FOLDER_H
 #define RAFT_UV_TLS_FOLDER_H

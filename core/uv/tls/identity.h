@@ -32,7 +32,8 @@ RAFT_HIDDEN_BEGIN
 ** cannot have this role. */
 enum raft_access tls_access_of (const char *role);
 
-/* Returns false if the URI has none of the forms above. */
+/* Parses "urn:luaraft:CLUSTER:member:ID" or "urn:luaraft:CLUSTER:ROLE:NAME".
+** Returns false for any other URI. */
 bool tls_identity_parse (const char *uri, size_t size,
                          struct tls_identity *identity);
 

@@ -23,8 +23,8 @@ enum tls_state {
   TLS_STATE_HANDSHAKE,
   TLS_STATE_OPEN,
   TLS_STATE_ENDED,     /* the peer has sent close_notify */
-  /* One side has refused the certificate of the other. The server has read no
-  ** application data. */
+  /* One side has refused the certificate of the other. The server has not read
+  ** any request, so none was executed. */
   TLS_STATE_DENIED,
   TLS_STATE_FAILED     /* any other error */
 };

@@ -8,7 +8,8 @@
 ** rebinding), the Host header reveals that instead. Rebinding is not possible
 ** with a numeric address.
 **
-** The member itself checks the role of each call, as for any other client. */
+** Whether the client's access rights permit a call is checked later by the
+** member, as it is for RPC clients. */
 
 #include <strings.h>
 

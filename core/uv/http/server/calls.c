@@ -47,8 +47,9 @@ void http_call (struct http_connection *connection, const char *method,
   http_connection_become (connection, HTTP_CALLING);
 }
 
-/* Makes the call and then clears 'params'. 'status' tells whether encoding the
-** params succeeded. */
+/* Sends the RPC request to the member and clears 'params'. If 'status', the
+** result of encoding 'params', is an error, responds with "out of memory"
+** instead. */
 static void call_encoded (struct http_connection *connection,
                           const char *method, struct raft_buffer *params,
                           int status) {

@@ -25,8 +25,9 @@
 #include "uv/http/server/inside.h"
 
 #define POLLED_MS 20
-/* Maximum number of connections that are polled instead of suspended. The
-** number is limited because each MHD_run visits all of them. */
+/* Maximum number of connections that stay active in libmicrohttpd while they
+** wait for the member's response. Further connections are suspended, because
+** each MHD_run visits all active connections. */
 #define POLLED_MOST 256
 
 static bool is_waiting_phase (enum http_phase phase) {

@@ -10,7 +10,9 @@
 #include "wire/value.h"
 
 #define DEADLINES_MS 50 /* how often deadlines are checked */
-#define POLL_MS 5       /* interval of MHD_run while a connection is polled */
+/* Interval of MHD_run while a connection waits for the member without being
+** suspended (HTTP_POLLED). */
+#define POLL_MS 5
 /* libmicrohttpd needs this many calls of MHD_run to pick up a response, send
 ** it, finish the request and read the next request. */
 #define RUNS_IN_A_ROW 4
@@ -97,7 +99,8 @@ static void on_wait_over (uv_timer_t *timer) {
 
 static uint64_t time_to_next_run (struct http_daemon *daemon) {
   MHD_UNSIGNED_LONG_LONG wait_ms;
-  /* While connections are polled, MHD_get_timeout would always report 0. */
+  /* MHD_get_timeout always reports 0 while a connection waits for the member
+  ** without being suspended. Using that value would make the loop spin. */
   if (daemon->polled > 0) {
     return daemon->advanced > 0 ? 0 : POLL_MS;
   }
@@ -174,8 +177,8 @@ static bool start_library (struct http_daemon *daemon) {
     MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
     MHD_OPTION_CONNECTION_MEMORY_LIMIT, HTTP_CONNECTION_MEMORY,
     /* Strict parsing is turned on only from libmicrohttpd 1.0. In older
-    ** versions it adds just two checks, which we make ourselves so that the
-    ** errors are reported in JSON. */
+    ** versions strict mode adds only two checks. Our own code makes these
+    ** checks instead, so that the client gets the error as JSON. */
     MHD_OPTION_STRICT_FOR_CLIENT, MHD_VERSION >= 0x01000000,
     MHD_OPTION_NOTIFY_CONNECTION, http_connection_notify, daemon,
     MHD_OPTION_URI_LOG_CALLBACK, http_request_begin, daemon,

@@ -45,7 +45,8 @@ static void keep_header (struct header_survey *survey, const char *name,
         && strcasecmp (name, known_headers[i].name) == 0) {
       const char **place
         = (void *)((char *)survey->headers + known_headers[i].offset);
-      /* Scripts often set Content-Type twice, which does no harm. */
+      /* A repeated header is an error, except for Content-Type, which scripts
+      ** often set twice by accident. */
       if (*place == NULL) {
         *place = value;
       } else if (place != &survey->headers->type) {

@@ -2,9 +2,10 @@
 **
 ** inside.h - the HTTP thread: its connections and their requests.
 **
-** Invariant: a connection in the phase HTTP_CALLING is either polled or
-**            suspended (connection.c). In HTTP_RENDERING it is suspended, so
-**            that libmicrohttpd does not close it. */
+** Invariant: a connection in the phase HTTP_CALLING is either checked for a
+**            response by each MHD_run ("polled") or suspended in libmicrohttpd.
+**            In HTTP_RENDERING it is always suspended, so that libmicrohttpd
+**            cannot close it while the rendering thread uses it. */
 
 #ifndef RAFT_UV_HTTP_SERVER_INSIDE_H
 #define RAFT_UV_HTTP_SERVER_INSIDE_H
@@ -75,7 +76,7 @@ struct http_request {
   const struct http_route *route;
   /* the path and query as the client sent them; empty if they are invalid */
   char target[HTTP_TARGET_MAX];
-  enum raft_access access;      /* the role used for calls to the member */
+  enum raft_access access;      /* access rights for calls to the member */
   struct http_headers headers;
   struct http_parameters parameters;
   unsigned step;                /* number of calls made for this request */
@@ -151,8 +152,9 @@ void http_connection_become (struct http_connection *connection,
 ** should run again without waiting. */
 void http_connection_set_advanced (struct http_connection *connection,
                                    bool has_advanced);
-/* Returns whether the connection can be polled while it waits for the member.
-** If not, making a call suspends the connection immediately. */
+/* Returns whether the connection may stay active in libmicrohttpd while it
+** waits for the member's response. If not, http_call suspends it
+** immediately. */
 bool http_connection_can_poll (const struct http_connection *connection);
 /* Called when libmicrohttpd polls for a response that is not ready yet. */
 void http_connection_on_poll (struct http_connection *connection);
@@ -212,7 +214,8 @@ bool http_refuse (struct http_connection *connection, unsigned status,
 /* Responds with an error of the member, or with a redirect to the leader. */
 void http_respond_failure (struct http_connection *connection,
                            const struct wire_rpc *rpc);
-/* Adds a header to a response that one of the three functions above made. */
+/* Adds a header to the response that http_respond, http_refuse or
+** http_respond_failure has created. */
 void http_add_header (struct http_connection *connection, const char *name,
                       const char *value);
 /* Writes an error response directly to the socket. This is needed while a

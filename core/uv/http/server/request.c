@@ -155,10 +155,11 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     }
     *size = 0;
   } else if (connection->phase == HTTP_BODY) {
-    /* If starting the request would suspend the connection, the start is put
-    ** off until the second callback after the body. Otherwise libmicrohttpd
-    ** would read from the socket again on resuming, and would drop the response
-    ** if the client has shut down its sending side. */
+    /* The body is complete. If calling the member would suspend the connection,
+    ** wait until libmicrohttpd calls this function once more. A connection that
+    ** is suspended in the first call is read again when it resumes. If the
+    ** client has shut down its sending side, libmicrohttpd would then see an
+    ** end of file and drop the response. */
     if (connection->is_read || http_connection_can_poll (connection)) {
       request->route->start (connection);
     }

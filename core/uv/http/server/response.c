@@ -12,7 +12,7 @@
 #define JSON_TYPE "application/json"
 #define ADDRESS_CHARACTERS                                                    \
   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]"
-/* This Content-Security-Policy keeps the live page from loading external
+/* This Content-Security-Policy keeps the status web page from loading external
 ** resources, and keeps its script from turning text into markup. */
 #define PAGE_POLICY                                                           \
   "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline';"\
