@@ -6,8 +6,8 @@
 ** shared block costs one allocation per block instead of one per slice.
 **
 ** Invariant: a range of the block is not used again while any slice of that
-** block exists. Once the chunk is the only owner of its block, it starts again
-** at the beginning of the block. */
+** block exists. Once all slices have been released, allocation starts again at
+** the beginning of the block. */
 
 #ifndef RAFT_BASE_CHUNK_H
 #define RAFT_BASE_CHUNK_H

@@ -4,8 +4,8 @@
 **
 ** Everything that can grow has a limit. A request that exceeds a limit fails
 ** with RAFT_EOVERLOADED, or with RAFT_ETOO_LARGE if it could never succeed.
-** Specs set limits to values between 2 and 4, so that every wrap-around is
-** tested. */
+** Specs set limits to values between 2 and 4, so that even short tests reach
+** them. */
 
 #ifndef RAFT_BASE_LIMIT_H
 #define RAFT_BASE_LIMIT_H
@@ -100,8 +100,8 @@ struct raft_limits {
 };
 
 /* At most this many applied entries stay in memory, however small they are. The
-** arrays of the cache double in one step, which stops the member for about
-** 10 ms per 100,000 entries. */
+** reason is that growing the entry cache copies its arrays, which blocks the
+** member for about 10 ms per 100,000 entries. */
 #define RAFT_CACHED_APPLIED_MAX 50000
 
 RAFT_HIDDEN_BEGIN

@@ -22,8 +22,9 @@
 #ifndef ARENA_SMALL_MAX
 #define ARENA_SMALL_MAX ((size_t)RAFT_ARENA_STEP * RAFT_ARENA_CLASSES)
 #endif
-/* Limit on the total size of the spare blocks. It is enough for the results of
-** a full batch of commands, even in the largest size class. */
+/* Limit on the total size of the freed blocks that are kept for reuse. It is
+** enough for the results of a full batch of commands, even in the largest size
+** class. */
 #define ARENA_SPARE_MAX ((size_t)512 * 1024)
 
 struct raft_arena_head {
@@ -131,7 +132,8 @@ static size_t arena_footprint (size_t size) {
                                    : ((size - 1) | (RAFT_ARENA_STEP - 1)) + 1);
 }
 
-/* The list of spare blocks for this size; NULL if the size is not small. */
+/* Returns the list of freed, reusable blocks of this size, or NULL if blocks of
+** this size are not reused. */
 static struct raft_arena_head **arena_spares (struct raft_arena *arena,
                                               size_t size) {
   return size > ARENA_SMALL_MAX || size == 0

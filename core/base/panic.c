@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** panic.c - the guard of each thread. */
+** panic.c - tracks where a failed assertion jumps to in each thread. */
 
 #include "base/panic.h"
 

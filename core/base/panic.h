@@ -40,15 +40,15 @@ struct raft_guard {
   char what[200];           /* the failed assertion: "EXPR file:line" */
 };
 
-/* Activates a guard for this thread. Usage:
+/* Makes failed assertions in this thread jump to 'guard'. Usage:
 **   raft_guard_enter (&guard);
 **   if (setjmp (guard.jump) == 0) { call; } else { report guard.what; }
 **   raft_guard_leave (&guard); */
 void raft_guard_enter (struct raft_guard *guard);
 void raft_guard_leave (struct raft_guard *guard);
 
-/* Reports a failed assertion to the guard of this thread, or aborts if there
-** is none. Never returns. */
+/* Reports a failed assertion by jumping to this thread's innermost raft_guard,
+** or aborts if there is none. Never returns. */
 void raft_panic (const char *expression, const char *file, int line)
   __attribute__ ((cold, noreturn));
 

@@ -93,8 +93,8 @@ struct trace_field {
   const char *text;
 };
 
-/* Parses the first field of 'at' into *field. Returns the position of the next
-** field, or NULL if there was none. */
+/* Parses the first "name:type" pair of the string 'at' into *field. Returns the
+** position of the next field, or NULL if there was none. */
 static const char *field_take (const char *at, struct trace_field *field) {
   const char *colon = at == NULL ? NULL : strchr (at, ':');
   if (colon == NULL) {

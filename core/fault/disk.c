@@ -5,7 +5,7 @@
 **   submit ─► | waiting … | ─► below ─► done
 **                 └ a slow sync delays all requests after it
 **
-** In place of a request that is to fail, the wrapped port receives FS_LIST.
+** A request that is to fail is replaced with FS_LIST before it is passed on.
 ** Listing the directory changes nothing, but keeps the completions in order. If
 ** memory runs out, an assertion fails, since this code is for tests only. */
 
@@ -18,16 +18,16 @@
 #include "base/panic.h"
 
 /* Pairs a request of the caller with the request that is submitted to the
-** wrapped port on its behalf. */
+** wrapped disk on its behalf. */
 struct fault_task {
-  struct fs_request request; /* submitted to the wrapped port */
+  struct fs_request request; /* submitted to the wrapped disk */
   struct fault_task *next;   /* in the queue */
   struct fault_task *older;  /* in the list of all tasks */
   struct fault_task *newer;
   struct fault_disk *fault;
   struct fs_request *above;
   /* The error to inject, or RAFT_OK to report the result of the wrapped
-  ** port. */
+  ** disk. */
   int status;
   struct raft_buffer nothing;
 };

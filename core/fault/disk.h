@@ -3,13 +3,13 @@
 ** disk.h - a wrapper around a port_fs that delays requests, reports a full
 ** disk, or makes writes and syncs fail.
 **
-** The wrapped port ('below') can be the real disk, the simulated disk, or the
+** The wrapped disk ('below') can be the real disk, the simulated disk, or the
 ** wrapper in fault/fs.h. Requests reach it in the order of their submission,
 ** and complete in that order, never inside submit().
 **
-** A request with an injected failure never reaches the wrapped port. The
-** callback of fault_disk_on_sync_failed reports failed syncs to fault/fs.h,
-** which then drops the unsynced changes. */
+** A request with an injected failure never reaches the wrapped disk. A callback
+** (fault_disk_on_sync_failed) therefore reports failed syncs to fault/fs.h,
+** which then never writes the unsynced changes. */
 
 #ifndef RAFT_FAULT_DISK_H
 #define RAFT_FAULT_DISK_H
@@ -27,7 +27,7 @@ RAFT_HIDDEN_BEGIN
 ** out of memory. */
 struct fault_disk *fault_disk_new (struct port_fs *below,
                                    struct port_clock *clock);
-/* Frees the wrapper and drops its pending requests. The wrapped port must not
+/* Frees the wrapper and drops its pending requests. The wrapped disk must not
 ** complete these requests afterwards. */
 void fault_disk_free (struct fault_disk *fault);
 

@@ -3,7 +3,7 @@
 ** fs.c - holding writes and renames back until they are synced.
 **
 ** Each request of the caller ('above') becomes one or more requests to the
-** wrapped port ('below'), and completes when the last of these completes.
+** wrapped disk ('below'), and completes when the last of these completes.
 ** Requests therefore complete in the order of their submission. For a write
 ** that is held back, an empty read is submitted to preserve that order. If
 ** memory runs out, an assertion fails, since this code is for tests only. */
@@ -24,22 +24,22 @@ struct fault_fs {
   struct port_fs port; /* must be the first field */
   struct port_fs *below;
   struct held held;
-  /* pending requests to the wrapped port, newest first */
+  /* pending requests to the wrapped disk, newest first */
   struct fault_call *calls;
   bool lies;                   /* syncs do nothing */
   unsigned moved; /* number of files renamed by free_name_below */
 };
 
-/* A request that was submitted to the wrapped port. */
+/* A request that was submitted to the wrapped disk. */
 struct fault_call {
   struct fs_request request;
   struct fault_call *older;
   struct fault_call *newer;
   struct fault_fs *fault;
   struct fs_request *above;
-  struct fault_call *first; /* the first of the calls that serve 'above' */
-  /* The combined result of the calls that serve 'above'; stored in the first
-  ** call. */
+  struct fault_call *first; /* first call made for the request 'above' */
+  /* The combined result of all calls made for the caller's request 'above'.
+  ** Only the first of these calls stores it. */
   int status;
   bool is_last;
   struct held_file *file;      /* for OPEN, CREATE and RENAME */
@@ -47,7 +47,7 @@ struct fault_call {
   ** its result. The call owns this list. */
   struct held_write *writes;
   size_t start;                /* size of the result buffer before a read */
-  char name[HELD_NAME_BYTES];       /* file name in the wrapped port */
+  char name[HELD_NAME_BYTES];       /* file name in the wrapped disk */
   char target[HELD_NAME_BYTES];
   struct raft_buffer nothing;  /* result buffer for a read of no bytes */
 };
@@ -108,7 +108,7 @@ static void insert_name (struct raft_buffer *out, size_t start,
   out->size += size;
 }
 
-/* Replaces the file names in the wrapped port's listing with the names that the
+/* Replaces the file names in the wrapped disk's listing with the names that the
 ** caller sees. */
 static void translate_names (const struct fault_call *call) {
   struct raft_buffer *out = call->above->bytes;
@@ -251,7 +251,7 @@ static void do_read (struct fault_fs *fault, struct fs_request *above) {
   send (call);
 }
 
-/* Submits the held writes of a file to the wrapped port. 'first' is the first
+/* Submits the held writes of a file to the wrapped disk. 'first' is the first
 ** call that was submitted for the request 'above', or NULL if there is none
 ** yet. Returns the new value of 'first'. */
 static struct fault_call *write_out (struct fault_fs *fault,
@@ -303,7 +303,7 @@ static void do_sync (struct fault_fs *fault, struct fs_request *above) {
   finish_with (fault, above, first, FS_SYNC);
 }
 
-/* Creates a call that renames a file in the wrapped port. It is one of several
+/* Creates a call that renames a file in the wrapped disk. It is one of several
 ** calls that serve the caller's request 'above'. */
 static struct fault_call *rename_below (struct fault_fs *fault,
                                         struct fs_request *above,
@@ -366,7 +366,7 @@ static void do_rename (struct fault_fs *fault, struct fs_request *above) {
 
 /* Makes a name available for a new file. If the caller has renamed a file but
 ** not synced the directory, the file still has its old name in the wrapped
-** port. In that case the file is moved to a temporary name. */
+** disk. In that case the file is moved to a temporary name. */
 static void free_name_below (struct fault_fs *fault, struct fs_request *above,
                              struct fault_call *call) {
   struct held_file *other = held_below (&fault->held, above->name);

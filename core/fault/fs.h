@@ -4,7 +4,7 @@
 ** wraps another port_fs ('below').
 **
 ** Writes and renames are held in memory until they are synced, and only then
-** submitted to the wrapped port. The caller sees its own changes at once.
+** submitted to the wrapped disk. The caller sees its own changes at once.
 ** SIGKILL alone does not test durability, because the page cache survives the
 ** process. With this wrapper, a killed process loses its unsynced changes as in
 ** a power loss.
@@ -26,7 +26,7 @@ RAFT_HIDDEN_BEGIN
 ** memory. */
 struct fault_fs *fault_fs_new (struct port_fs *below);
 /* Frees the wrapper and drops its unsynced changes and pending requests. The
-** wrapped port must not complete these requests afterwards. */
+** wrapped disk must not complete these requests afterwards. */
 void fault_fs_free (struct fault_fs *fault);
 
 /* Returns the port_fs that injects the faults. Valid until fault_fs_free. */
@@ -47,7 +47,7 @@ void fault_fs_on_sync_failed (struct fault_fs *fault,
 #define FAULT_FS_ALL UINT64_MAX
 
 /* Call this function before the process kills itself. It writes unsynced file
-** contents to the wrapped port, because some sectors may survive a real power
+** contents to the wrapped disk, because some sectors may survive a real power
 ** loss. 'bits' is the seed that selects the surviving data, or FAULT_FS_ALL to
 ** write everything. Unsynced renames are never performed. At the end last->done
 ** is called. The caller need not set the other fields of 'last'. */

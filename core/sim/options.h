@@ -17,7 +17,8 @@
 
 /*  X(name, default, unit, meaning) */
 #define SIM_OPTIONS(X)                                                         \
-  X(seed, 1, "number", "of all random outcomes")                               \
+  X(seed, 1, "number",                                                         \
+    "the seed from which all random outcomes are derived")                     \
   X(members, 3, "members", "voters of the first configuration, 1 to 15")       \
   X(spares, 0, "members", "more members that can be added later")              \
   X(clients, 3, "clients", "clients of the random workload")                   \
@@ -27,28 +28,31 @@
     "longest time until the cluster has converged; 0: not checked")            \
   X(heal, 0, "enum sim_heal",                                                  \
     "which members are healed after the fault phase")                          \
-  X(calm_us, 1500000, "us", "length of the quiet phase; 0: none")              \
+  X(calm_us, 1500000, "us",                                                    \
+    "length of the final, fault-free (quiet) phase; 0: none")                  \
   X(obey, 0, "yes or no",                                                      \
     "whether the quiet phase ends with a leadership transfer")                 \
-  X(events_max, 20000000, "events", "more events are a violation")             \
+  X(events_max, 20000000, "events",                                            \
+    "the run fails if it handles more events than this")                       \
   /* replica */                                                                \
   X(heartbeat_us, 0, "us", "time between heartbeats; 0: default")              \
   X(election_us, 0, "us", "fixed election timeout; 0: it adapts")              \
   X(election_spread_us, 0, "us",                                               \
     "random part of the election timeout; 0: default")                         \
   X(check_quorum_us, 0, "us",                                                  \
-    "a leader without a majority steps down after it; 0: default")             \
+    "time until a leader without a majority steps down; 0: default")           \
   X(idle_after_us, 0, "us",                                                    \
-    "a leader without work for so long sends fewer heartbeats; 0: never")      \
-  X(lease_us, 0, "us", "leases of the first configuration; 0: none")           \
+    "idle time after which a leader sends fewer heartbeats; 0: never")         \
+  X(lease_us, 0, "us",                                                         \
+    "lease duration in the first configuration; 0: no leases")                 \
   X(lease_drift_ppm, 0, "per million",                                         \
     "clock drift that leases allow for; 0: the default")                       \
   X(hash_interval, 16, "results",                                              \
     "how often members compare the hashes of their results")                   \
   X(compare_from, 0, "index",                                                  \
-    "states are compared after every command from here on; 0: at random")      \
+    "compare states after every command from this index on; 0: at random")     \
   X(memory_bytes, 64 * RAFT_MIB, "bytes",                                      \
-    "more memory in one member is a violation")                                \
+    "the run fails if one member uses more memory than this")                  \
   /* network */                                                                \
   X(delay_min_us, 200, "us", "shortest delay of a message")                    \
   X(delay_max_us, 3000, "us", "longest ordinary delay of a message")           \
@@ -62,16 +66,16 @@
     "longest additional delay of a reordered message")                         \
   X(corrupt, 0, "permille", "messages between members with flipped bits")      \
   X(forge_every, 0, "messages",                                                \
-    "every Nth also arrives on the link of a third member; 0: none")           \
+    "every Nth message is also delivered from a wrong sender; 0: none")        \
   X(wrong_expected, 0, "yes or no",                                            \
-    "changes of members are first requested for the wrong configuration")      \
+    "whether membership changes are first tried with a wrong expected index")  \
   X(redial_us, 50000, "us", "pause before a member reconnects")                \
   X(silent_us, 3 * RAFT_SECOND, "us",                                          \
-    "a member gives a link up after so long without an answer")                \
+    "time without an answer after which a member closes a link")               \
   X(link_messages, 1024, "messages",                                           \
-    "messages under way on one link; more are lost")                           \
+    "limit on messages in flight on one link; further ones are lost")          \
   X(backlog_messages, 1024, "messages",                                        \
-    "messages that wait for a paused member; more are lost")                   \
+    "limit on messages queued for a paused member; further ones are lost")     \
   /* disk */                                                                   \
   X(write_us, 50, "us", "longest duration of a write, a read and so on")       \
   X(sync_min_us, 100, "us", "shortest duration of a sync")                     \
@@ -100,7 +104,7 @@
   X(drift, 0, "weight", "fault: a monotonic clock is too fast or slow")        \
   X(drift_ppm, 50000, "per million",                                           \
     "largest drift of a monotonic clock; at most 50000")                       \
-  /* faults that come and go */                                                \
+  /* temporary faults */                                                       \
   X(fault_us, 0, "us", "mean time between two random faults; 0: no faults")    \
   X(fault_length_us, 1500000, "us", "longest duration of a fault")             \
   X(crash, 0, "weight", "fault: one member loses power and restarts")          \
@@ -109,8 +113,9 @@
     "fault: the process of a member is killed, its disk is not affected")      \
   X(split, 0, "weight", "fault: a partition into two parts")                   \
   X(isolate, 0, "weight",                                                      \
-    "fault: a partition of one member, often the leader")                      \
-  X(bridge, 0, "weight", "fault: two parts that share one member")             \
+    "fault: one member, often the leader, is cut off from the others")         \
+  X(bridge, 0, "weight",                                                       \
+    "fault: a partition in which one member reaches both sides")               \
   X(ring, 0, "weight", "fault: each member reaches two neighbours only")       \
   X(one_way, 0, "weight",                                                      \
     "fault: messages from one member to another are lost")                     \
@@ -137,7 +142,7 @@
   X(lost_entry, 0, "weight",                                                   \
     "fault: power loss; new names of files are lost if not synced")            \
   X(lying_sync, 0, "weight",                                                   \
-    "illegal fault: a sync succeeds, but makes nothing durable")               \
+    "fault that Raft cannot tolerate: syncs succeed but store nothing")        \
   X(wipe, 0, "weight", "fault: a member restarts with an empty disk")          \
   X(set_back, 0, "weight",                                                     \
     "fault: a member restarts with an older copy of its disk")                 \
@@ -145,10 +150,13 @@
     "fault: a file of a member is damaged while it is down")                   \
   X(change, 0, "weight", "fault: a request to change the members")             \
   X(transfer, 0, "weight", "fault: a request to transfer leadership")          \
-  X(upgrade, 0, "weight", "fault: a request to upgrade; needs editions")       \
+  X(upgrade, 0, "weight",                                                      \
+    "fault: a request to upgrade the machine; needs the option 'editions'")    \
   X(short_memory, 0, "weight", "fault: a member lacks memory for upgrades")    \
-  X(editions, 0, "yes or no", "the registers have versions; needs format 2")   \
-  X(renamed, 0, "member", "its file has another name until it restarts")       \
+  X(editions, 0, "yes or no",                                                  \
+    "whether members run the upgradable test machine; needs format 2")         \
+  X(renamed, 0, "member",                                                      \
+    "this member's machine file has a different name until it restarts")       \
   X(priorities, 0, "yes or no",                                                \
     "whether members have different priorities as leader")                     \
   X(losses_max, 1, "members",                                                  \
@@ -175,19 +183,21 @@
   X(retry_us, 0, "us", "first pause before a client retries; 0: the default")  \
   /* checks */                                                                 \
   X(checks, 1, "how many",                                                     \
-    "0: none, and no quiet phase, for benchmarks; 2: only those that "         \
-    "clients or disks would notice")                                           \
+    "1: all checks; 0: none, and no quiet phase (for benchmarks); 2: all "     \
+    "except 'own_term' and 'changes' (check/check.h)")                         \
   X(inspect_disk, 0, "per million",                                            \
     "acknowledgements after which the durable log is read back")               \
   X(record, 0, "yes or no",                                                    \
-    "1: records a schedule; 2: only of a run that fails")                      \
+    "1: record the run for replay; 2: only if the run fails")                  \
   X(redraw, 0, "yes or no",                                                    \
-    "replays the actions of a schedule, but draws decisions anew")             \
+    "whether a replay repeats only faults and operations, and chooses "        \
+    "message delays, losses and so on at random")                              \
   X(bits_by_time, 0, "yes or no",                                              \
     "random numbers of members depend on the time, not on how many were "      \
     "drawn before")                                                            \
   X(starts, 1, "yes or no", "whether all members start at the beginning")      \
-  X(keep_traces, 0, "records", "records to keep; 0: only their hash")          \
+  X(keep_traces, 0, "records",                                                 \
+    "number of trace records to keep; 0: only their hash")                     \
   X(format, 1, "1 or 2", "the newest stored format that members announce")     \
   X(features, 0, "set of bits",                                                \
     "features that members announce in addition to their own")                 \

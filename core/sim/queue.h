@@ -42,7 +42,9 @@ struct sim_event {
   uint64_t number;       /* order among events of the same time */
   uint32_t position;     /* index in the heap, or SIM_NOT_QUEUED */
   uint8_t kind;          /* enum sim_event_kind */
-  uint8_t reason;        /* enum net_down or enum sim_fault */
+  /* depending on 'kind': an enum net_down, an enum sim_fault, a client's
+  ** endpoint number, or 1 for a message with flipped bits */
+  uint8_t reason;
   bool is_owned;         /* embedded in another struct; never recycled */
   uint32_t target;       /* the member or client that handles it, from 1 */
   uint32_t source;       /* the sending member or client, from 1; 0: none */
@@ -52,10 +54,11 @@ struct sim_event {
   ** attempt. */
   uint64_t process;
   /* identifies what the event is about, depending on 'kind': for example a link
-  ** (by its epoch), a client connection or a disk request */
+  ** (sim_link.epoch), a client connection or a disk request */
   uint64_t tag;
   uint64_t message;      /* message id, used only for the trace */
-  /* for a message, 'start' and 'batch' are the sender's log position */
+  /* for a message, 'start' and 'batch' identify the last log batch that the
+  ** sender has synced (struct wal_position) */
   uint64_t start;
   uint64_t batch;
   uint8_t *bytes;

@@ -23,8 +23,8 @@ struct sim_client *sim_run_client (struct simulation *sim) {
   bool has_session = sim_chance (sim, SIM_DECISION_SESSIONLESS, subject,
                                  sim->options.sessionless, 1)
                      == 0;
-  /* With a bound of 1, sim_decide returns 0. So 'home' and 'is_pinned' are
-  ** nonzero only if a replayed schedule sets them. */
+  /* Random runs never tie a client to a member: with a bound of 1, sim_decide
+  ** returns 0. Only a replayed schedule can supply other values. */
   raft_id home = sim_decide (sim, SIM_DECISION_HOME, subject, 1);
   bool is_pinned = sim_decide (sim, SIM_DECISION_PINNED, subject, 1) != 0;
   return sim_client_new_at (sim, has_session,
@@ -165,9 +165,9 @@ static void end_dead_connections (struct simulation *sim, void *argument) {
 static bool run_quiet_phase (struct simulation *sim) {
   struct activity before = { 0 };
   struct activity after = { 0 };
-  /* A clock jump may have expired sessions. If a command of such a session is
-  ** first sent on a dead connection, its outcome is unknown and the call
-  ** legitimately fails. So close the dead connections first. */
+  /* A clock jump may have expired sessions. A command that is lost on a broken
+  ** connection cannot be retried safely in an expired session, so its call
+  ** would fail. To prevent that, close the broken connections first. */
   if (sim->counters.jumps > 0 && sim->provider == NULL) {
     sim_guarded (sim, end_dead_connections, NULL);
     if (!converge (sim)) {

@@ -206,8 +206,9 @@ static void handle_first (struct simulation *sim, void *argument) {
   count_event (sim, event);
   dispatch (sim, event);
   /* A handler that keeps the event (the backlog of a paused member) sets
-  ** 'current' to NULL. After a failed assertion the owner is unknown, so the
-  ** event stays in 'current' until simulation_free. */
+  ** 'current' to NULL. After a failed assertion it is unknown whether the
+  ** handler kept the event, so the event stays in 'current' until
+  ** simulation_free. */
   if (sim->current != NULL && !simulation_has_ended (sim)) {
     sim->current = NULL;
     sim_event_recycle (&sim->queue, event);

@@ -69,13 +69,13 @@ struct simulation {
   struct sim_net *net;
   struct sim_checks *checks;
   struct sim_nemesis *nemesis;
-  struct sim_partial_heal partial_heal;  /* after the fault phase */
-  struct sim_provider *provider; /* NULL: the register machine */
+  struct sim_partial_heal partial_heal;  /* the faults that are never healed */
+  struct sim_provider *provider; /* NULL: use the built-in key-value machine */
   bool has_panicked; /* an assertion failed; members may be in any state */
   bool is_settling; /* after the fault phase: no more random faults */
   struct sim_violation violation;
   uint64_t trace_hash;
-  struct raft_trace *traces;     /* ring buffer of the last records */
+  struct raft_trace *traces;     /* ring buffer of the latest trace records */
   /* capacity of 'traces', taken from options.keep_traces at creation */
   size_t trace_capacity;
   /* number of all records so far, overwritten ones included */

@@ -14,8 +14,8 @@
 
 static const uint8_t zeros[WAL_SECTOR];
 
-/* Besides its records about peers and process starts, a checkpoint has two
-** records: CHECKPOINT and CONFIGURATION. */
+/* The checkpoint at the start of a segment has two fixed records, CHECKPOINT
+** and CONFIGURATION, besides those about peers and process starts. */
 #define CHECKPOINT_RECORDS 2
 #define PEER_RECORDS 3 /* records per peer: PEER, PEER_START, PEER_BATCH */
 
@@ -75,8 +75,9 @@ int wal_batch_reserve (struct wal_batch *batch, size_t records,
     batch->heads = array;
   }
   if (status == RAFT_OK) {
-    /* One slice each for the heads, the configuration in the checkpoint and
-    ** the padding, and one for each body. */
+    /* One slice for each record body, plus three: one for all headers, one for
+    ** the configuration that a segment's first batch repeats, and one for the
+    ** padding. */
     array = batch->slices;
     status = raft_reserve (batch->memory, &array, &batch->slice_capacity,
                            own + 3, sizeof *batch->slices);
@@ -138,7 +139,7 @@ uint64_t wal_batch_size_with_checkpoint (
 struct sealing {
   struct wal_batch *batch;
   uint64_t salt;
-  size_t count;     /* number of record heads written */
+  size_t count;     /* number of record headers written */
   uint64_t bytes;   /* total size of bodies */
 };
 
@@ -230,8 +231,8 @@ static void seal_checkpoint (struct sealing *sealing,
   }
 }
 
-/* Adds records for the peers whose log position has changed, as long as the
-** batch has space. */
+/* Adds records for the peers that have reported a newer synced batch than this
+** log has stored for them, as long as the batch has space. */
 static void seal_notes (struct sealing *sealing, size_t count,
                         struct wal_contents *contents) {
   size_t left = (sealing->batch->heads_capacity - WAL_BATCH_HEAD)
@@ -311,7 +312,7 @@ static void apply_entry (const struct wal_pending_record *pending,
   struct wal_new_entry entry;
   entry.index = pending->record.a;
   entry.term = pending->record.b;
-  entry.time = 0; /* only needed during recovery */
+  entry.time = 0; /* only recovery uses the times of entries */
   entry.is_configuration = pending->body.data[0] == RAFT_ENTRY_CONFIGURATION;
   entry.bytes = pending->body;
   wal_contents_append (contents, place, &entry);

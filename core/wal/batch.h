@@ -30,13 +30,13 @@ struct wal_batch {
   uint64_t last_ticket;
   raft_term term;           /* term and vote of its last write */
   raft_id vote;
-  /* True if the batch advances this log's wal_position. A batch that only
-  ** stores the log positions of peers does not. */
+  /* True if this batch's number is reported to peers once it is durable
+  ** (wal_position). False if the batch only stores what peers have reported. */
   bool is_position;
   struct wal_pending_record *records;
   size_t record_count;
-  /* Number of entries that need no record head of their own, because they share
-  ** a WAL_ENTRIES record with the preceding entry. */
+  /* Number of entries that need no record header of their own, because they
+  ** share a WAL_ENTRIES record with the preceding entry. */
   size_t joined_count;
   size_t record_capacity;
   uint64_t body_bytes;
@@ -48,9 +48,9 @@ struct wal_batch {
   struct raft_slice *slices;
   size_t slice_count;
   size_t slice_capacity;
-  /* The configuration entry in the batch's checkpoint. The batch holds its own
-  ** reference until it is written, because a truncation in the same batch may
-  ** release the log's reference. */
+  /* The configuration entry that the first batch of a segment repeats. The
+  ** batch holds its own reference until it is written, because a truncation in
+  ** the same batch may release the log's reference. */
   struct raft_slice configuration;
   uint64_t sealed_size; /* size on disk, in bytes */
 };
@@ -62,8 +62,9 @@ struct wal_batch_place {
   uint64_t offset;
   uint64_t salt;
   bool begins_segment; /* the batch starts with a checkpoint */
-  /* Maximum number of records with log positions of peers that may be added.
-  ** The limit does not apply to a checkpoint, which contains all positions. */
+  /* Maximum number of PEER_START and PEER_BATCH records that may be added. The
+  ** limit does not apply to the first batch of a segment, which has these
+  ** records for all peers. */
   size_t note_count;
 };
 
@@ -91,17 +92,18 @@ size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
                     uint64_t a, uint64_t b, struct raft_slice body);
 
-/* Returns the size of the batch's heads and bodies, without padding. */
+/* Returns the size of the batch's headers and bodies, without padding. */
 uint64_t wal_batch_used (const struct wal_batch *batch);
 /* These functions return the size of the batch on disk. The second function
-** includes a checkpoint of 'contents'. */
+** includes the summary of 'contents' (the checkpoint) that the first batch of a
+** segment needs. */
 uint64_t wal_batch_size (const struct wal_batch *batch);
 uint64_t wal_batch_size_with_checkpoint (const struct wal_batch *batch,
                                          const struct wal_contents *contents);
 
 /* Encodes the batch for writing at 'place'. 'contents' is the state of the log
-** before the batch. Any peer positions that go into the batch are marked as
-** stored in 'contents'. */
+** before the batch. If the batch records how far a peer has synced its log,
+** that peer's field 'stored' in 'contents' is updated. */
 void wal_batch_seal (struct wal_batch *batch,
                      const struct wal_batch_place *place,
                      struct wal_contents *contents);

@@ -101,7 +101,8 @@ static void make_segment (struct wal_init *init) {
   struct wal_maker *maker = &init->maker;
   uint64_t least = wal_batch_size_with_checkpoint (init->batch,
                                                    &init->nothing)
-                   + 2 * WAL_SECTOR; /* the segment head and one empty batch */
+                   /* the segment header and one empty batch */
+                   + 2 * WAL_SECTOR;
   uint64_t wanted = wal_sectors (init->options.limits.segment_bytes);
   place.salt = init->options.clock->random (init->options.clock);
   wal_batch_seal (init->batch, &place, &init->nothing);

@@ -22,16 +22,16 @@
 #include "wal/recovery/contents.h"
 #include "wal/wal.h"
 
-/* After this time without writes, an empty batch (a mark) is written to prove
-** that the last batch is durable. A busy member writes more often than this,
-** and so needs no marks. */
+/* After this time without writes, an empty batch (a mark) is written. It shows
+** recovery that the batch before it was synced, so damage to that batch is not
+** mistaken for an interrupted write. */
 #define WAL_IDLE_US (100 * RAFT_MILLISECOND)
-/* A change of a peer's log position is normally written along with the next
-** batch. If there is no batch within this time, the position is written in a
-** batch of its own. */
+/* When a peer reports that it has synced more of its log, this log stores the
+** report with its next batch. If there is no batch within this time, the report
+** gets a batch of its own. */
 #define WAL_NOTE_US RAFT_SECOND
-/* Maximum number of peer position records in a mark (an otherwise empty batch).
-** Each peer needs two records. */
+/* Maximum number of PEER_START and PEER_BATCH records in an otherwise empty
+** batch. Each peer needs one of each. */
 #define WAL_MARK_NOTES (2 * 3 * RAFT_MEMBERS_MAX)
 /* Maximum length of the directory's path in messages, in bytes. */
 #define WAL_PLACE_SHOWN 100
@@ -61,7 +61,7 @@ struct wal_segment {
 struct wal_reader {
   struct wal_load *first;   /* the read request being served */
   struct wal_load *last;
-  raft_index next;          /* next entry to read for that load */
+  raft_index next;          /* next entry to read for that request */
   uint64_t bytes_loaded;
   struct wal_place reading; /* the batch being read */
   raft_index reading_end;
@@ -90,13 +90,14 @@ struct wal {
 
   struct wal_segment current;
   struct wal_segment spare;
-  bool spare_is_made;   /* the spare segment is complete */
+  bool spare_is_made;   /* the next segment file is ready for use */
   uint64_t next_number; /* number of the next batch */
   bool is_marked;       /* the last batch is empty (a mark, see record.h) */
   raft_time quiet_since;
   /* The newest durable batch of this process (wal_position); 0: none yet. */
   uint64_t newest_batch;
-  /* Time of the oldest unwritten change to a peer's position. */
+  /* When the oldest report from a peer (wal_note) arrived that is not written
+  ** yet. */
   raft_time noted_since;
 
   struct wal_batch *queue;  /* oldest first */
@@ -107,15 +108,16 @@ struct wal {
   bool is_delayed;
   bool is_repeating;        /* the batch is being written again */
   struct wal_batch *unused; /* kept for reuse */
-  struct wal_batch *mark;   /* a batch without records, for marks and votes */
+  /* reused for all batches that have no queued records */
+  struct wal_batch *mark;
   raft_index queued_last;   /* last index after all queued batches */
   /* Memory in 'contents' reserved for queued batches. */
   struct wal_reservation reserved;
   struct fs_request write_request;
   struct fs_request sync_request;
   struct fs_request close_request;
-  /* Ticket to report to the callback 'voted' when the current write is durable,
-  ** or 0. */
+  /* The sequence number (wal_write.ticket) to pass to the callback 'voted' when
+  ** the current write is durable, or 0. */
   uint64_t voted;
   raft_time sync_started;
 
@@ -175,12 +177,14 @@ void wal_writer_continue (struct wal *wal);
 bool wal_writer_has_work (const struct wal *wal);
 void wal_writer_free (struct wal *wal);
 
-/* Queues the START record of this process. Errors: RAFT_ENOMEM. */
+/* Queues a START record, which stores the random id of this process.
+** Errors: RAFT_ENOMEM. */
 int wal_writer_start (struct wal *wal);
 
 /* ---- position.c -------------------------------------------------------- */
 
-/* Returns whether any peer has a new log position that is not written yet. */
+/* Returns whether a peer has reported a newer synced batch than this log has
+** stored for that peer. */
 bool wal_has_notes (const struct wal *wal);
 
 /* ---- spare.c ----------------------------------------------------------- */
@@ -191,7 +195,7 @@ void wal_spare_continue (struct wal *wal, uint64_t size);
 /* Tells the log's owner whether the disk is full. If the disk is full, also
 ** sets 'retry_at'. */
 void wal_spare_set_full (struct wal *wal, bool yes);
-/* Makes the spare segment the current one. */
+/* Continues the log in the segment that was created in advance. */
 void wal_spare_use (struct wal *wal);
 /* Closes the file of a segment and sets its number to 0. */
 void wal_close_segment (struct wal *wal, struct wal_segment *segment);
@@ -210,8 +214,8 @@ void wal_remover_free (struct wal *wal);
 
 void wal_reader_init (struct wal *wal);
 void wal_reader_free (struct wal *wal);
-/* Fails all waiting loads with RAFT_ECLOSED. Must not be called while a disk
-** read is pending. */
+/* Fails all waiting read requests with RAFT_ECLOSED. Must not be called while a
+** disk read is pending. */
 void wal_reader_stop (struct wal *wal);
 
 /* ---- recovery.c -------------------------------------------------------- */

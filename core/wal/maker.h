@@ -2,7 +2,7 @@
 **
 ** maker.h - creates a segment file.
 **
-** The file is created as "log-new", allocated, filled with its head and
+** The file is created as "log-new", allocated, filled with its header and
 ** optional further data, synced and then renamed, and the directory is synced.
 ** A segment with its final name is therefore always complete. After a crash
 ** before the rename, "log-new" remains and is ignored. Another Raft library had
@@ -34,7 +34,8 @@ struct wal_maker {
   /* Remembers which step failed while the incomplete file is being removed. */
   enum wal_maker_step failed;
   struct wal_segment_head head;
-  const struct raft_slice *slices; /* data after the head; valid until 'done' */
+  /* data after the header; valid until 'done' */
+  const struct raft_slice *slices;
   size_t slice_count;
   int64_t file; /* the created file, which the caller must close */
   int status;
@@ -53,7 +54,7 @@ RAFT_HIDDEN_BEGIN
 void wal_maker_init (struct wal_maker *maker, struct port_fs *fs);
 
 /* Starts to create a segment. The caller has set 'head', 'slices', 'done' and
-** 'owner'. The previous segment must be finished. */
+** 'owner'. Only one segment can be created at a time. */
 void wal_maker_start (struct wal_maker *maker);
 
 /* Returns the name of the failed step for messages. */

@@ -21,8 +21,8 @@ bool wal_has_position (const struct wal *wal,
                                  wal->next_number - 1);
 }
 
-/* Batch numbers keep increasing across restarts, so the position with the
-** highest batch number is the latest. */
+/* Batch numbers keep increasing across a peer's restarts, so comparing them is
+** enough to ignore an outdated report. */
 void wal_note (struct wal *wal, raft_id member,
                const struct wal_position *position) {
   struct wal_peer *peer = wal_contents_find_peer (&wal->contents, member);

@@ -20,7 +20,8 @@
 #include "wal/walk.h"
 #include "wire/entry.h"
 
-/* The arrays 'entries' and 'described' of a load are one allocation. */
+/* The arrays 'entries' and 'described' of a struct wal_load share one
+** allocation. */
 #define LOAD_BYTES_PER_ENTRY \
   (sizeof (struct raft_slice) + sizeof (struct raft_entry))
 
@@ -151,9 +152,9 @@ static uint32_t find_entries (struct wal *wal,
   return count;
 }
 
-/* Returns how many of the next 'count' entries fit within the load's byte
-** limit, and charges them to that limit (see wire_entry_weight). Sets *bytes to
-** their encoded size. */
+/* Returns how many of the next 'count' entries fit within the read request's
+** byte limit, and charges them to that limit (see wire_entry_weight). Sets
+** *bytes to their encoded size. */
 static uint32_t count_fitting (struct wal *wal, uint32_t count, size_t *bytes) {
   struct wal_reader *reader = &wal->reader;
   const struct wal_load *load = reader->first;
@@ -409,8 +410,8 @@ static void read_batch (struct wal *wal, const struct wal_place *place) {
 
 /* ---- reading ahead ----------------------------------------------------- */
 
-/* An error while reading ahead is ignored. A load that needs these batches will
-** read them again. */
+/* An error while reading ahead is ignored. A request that needs these batches
+** will read them again. */
 static void on_read_ahead (struct fs_request *request) {
   struct wal *wal = request->owner;
   wal->reader.is_busy = false;
@@ -418,7 +419,7 @@ static void on_read_ahead (struct fs_request *request) {
     wal->reader.bytes_segment = 0;
   }
   serve (wal);
-  wal_remover_continue (wal); /* a removal may have waited for this read */
+  wal_remover_continue (wal); /* removing a segment waits for reads */
   wal_maybe_close (wal);
 }
 
@@ -463,7 +464,7 @@ static void refuse (struct wal *wal, int status, const char *reason) {
 }
 
 /* Allocates the array of entries. Its size is limited by the length of the log
-** and by 'max_bytes', not just by the requested number. */
+** and by the request's 'max_bytes', not just by the requested number. */
 static bool make_room (struct wal *wal) {
   struct wal_load *load = wal->reader.first;
   uint64_t most = wal->contents.last_index - load->first + 1;

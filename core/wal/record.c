@@ -39,7 +39,8 @@ uint64_t wal_segment_number (const char *name) {
 
 /* ---- segment heads ------------------------------------------------------ */
 
-#define HEAD_CHECKSUM (WAL_SECTOR - 8) /* offset of the checksum in the head */
+/* offset of the checksum in the header */
+#define HEAD_CHECKSUM (WAL_SECTOR - 8)
 
 void wal_segment_head_encode (const struct wal_segment_head *head,
                               uint8_t *sector) {
@@ -58,7 +59,7 @@ void wal_segment_head_encode (const struct wal_segment_head *head,
 }
 
 /* Checks version and features. Called only after the checksum was verified, so
-** that a damaged head is not reported as a newer version. */
+** that a damaged header is not reported as a newer version. */
 static int check_version (const uint8_t *data, const char *name,
                           struct raft_detail *detail) {
   uint32_t version = raft_load_u32 (data + 8);

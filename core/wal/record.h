@@ -12,13 +12,13 @@
 **
 ** All numbers are little-endian. A sector is 512 bytes.
 **
-** A segment is a file of fixed length: a head of one sector, batches that
+** A segment is a file of fixed length: a header of one sector, batches that
 ** start at sector boundaries, and zeros.
 **
 **   | head | batch 17    | batch 18 | batch 19 (mark) | 0 0 0 0 0 0 … |
 **   0     512                                               'size' bytes
 **
-**   head, 512 bytes
+**   header, 512 bytes
 **   offset  size  field
 **        0     8  magic           "luaraft" and a zero byte
 **        8     4  format version  1
@@ -33,9 +33,9 @@
 **      504     8  checksum        of bytes 0 … 503, salted with WAL_HEAD_SALT;
 **                                 at this offset in every version
 **
-** The head is written and synced before the file is renamed.
+** The header is written and synced before the file is renamed.
 **
-**   batch: head, record heads, bodies in the same order, zeros up to a sector
+**   batch: header, record headers, bodies in that order, zeros up to a sector
 **        0     4  magic           "BATC"
 **        4     4  size            in bytes with padding, a multiple of 512
 **        8     8  number          from 1, increasing by 1 across segments
@@ -43,11 +43,11 @@
 **       24     8  vote            in that term, 0 for none
 **       32     4  record count
 **       36     4  reserved        0
-**       40     8  records' checksum  of all record heads
+**       40     8  records' checksum  of all record headers
 **       48     8  reserved        0
 **       56     8  checksum        of bytes 0 … 55
 **
-**   record head, 32 bytes
+**   record header, 32 bytes
 **        0     1  kind            enum wal_record_kind; unknown kinds below
 **                                 128 are errors, others are skipped
 **        1     3  reserved        0
@@ -71,18 +71,19 @@
 ** 131 PEER_BATCH    member              batch        -
 **
 ** The first batch of a segment starts with a checkpoint: a CHECKPOINT record,
-** one PEER for each known incarnation, the most recent START records and the
-** positions of peers, and the latest configuration as CONFIGURATION or MEMBERS
-** (except in the very first segment). Together with the term and vote in the
-** batch head, it contains everything that is needed from earlier segments
-** besides their entries. These segments can therefore be removed, oldest first,
-** once a snapshot covers their entries.
+** one PEER for each peer whose incarnation (the random id of its directory) is
+** known, the most recent START records and the positions of peers, and the
+** latest configuration as CONFIGURATION or MEMBERS (except in the very first
+** segment). Together with the term and vote in the batch header, it contains
+** everything that is needed from earlier segments besides their entries. These
+** segments can therefore be removed, oldest first, once a snapshot covers their
+** entries.
 **
 ** ENTRIES holds consecutive entries back to back. It is the only kind of record
 ** that storage format 2 adds, and it may follow records of older kinds in the
-** same batch. Its checksum is computed as for any other record. A build without
-** format 2 therefore reports an unsupported kind instead of damage or an
-** incomplete batch.
+** same batch. Its checksum is computed as for any other record. A release
+** without format 2 therefore reports an unsupported kind instead of damage or
+** an incomplete batch.
 **
 ** RESET empties the log after a snapshot was installed. The snapshot covers the
 ** entries up to 'index', and the log continues after it. (Earlier versions
@@ -98,25 +99,27 @@
 **
 ** START, PEER_START, PEER_BATCH and RETIRED serve to detect a directory that
 ** was replaced by an older copy. Each time a process starts, it writes a random
-** start number in a START record. A start number and a batch number together
-** form a position. Members include their position in their messages, and store
+** id, its start number, in a START record. A start number and a batch number
+** together form a position, which says which process wrote which batch. Members
+** include the position of their last synced batch in their messages, and store
 ** the newest position of each peer. When a peer's position changes, the next
 ** batch gets a PEER_BATCH record, preceded by PEER_START if the start number
-** has changed too. If a peer has stored a position that this log does not
-** contain, a RETIRED record is written and the log is never opened again.
+** has changed too. If a peer remembers a batch of this log that the log no
+** longer contains, a RETIRED record is written and the log is never opened
+** again.
 **
 ** All checksums of a batch are salted with wal_batch_salt, which combines the
-** random salt of the segment with the number and the position of the batch.
+** random salt of the segment with the number and the file offset of the batch.
 ** Data that looks like a batch, such as a copy of an old batch inside a
 ** payload, is therefore not mistaken for one.
 **
 ** Recovery distinguishes crashes from damage:
 ** - A batch is written only after the sync of the previous batch has returned.
-**   A valid batch head therefore proves that all batches before it were
+**   A valid batch header therefore proves that all batches before it were
 **   durable.
-** - If a valid batch head follows an invalid batch, in the same or in a later
+** - If a valid batch header follows an invalid batch, in the same or in a later
 **   segment, the invalid batch was damaged after it had become durable. The
-**   same is true for a segment that is shorter than its head says. The log is
+**   same is true for a segment that is shorter than its header says. The log is
 **   then refused with RAFT_ECORRUPT.
 ** - An invalid batch without such a proof is assumed to be a write that a crash
 **   interrupted, and is removed.
@@ -200,12 +203,12 @@ struct wal_record {
   uint64_t checksum; /* checksum of the body */
 };
 
-/* Bytes of a segment, with the position and salt that are needed to verify
+/* Bytes of a segment, with the file offset and salt that are needed to verify
 ** them. */
 struct wal_bytes {
   const uint8_t *data;
   size_t size;
-  uint64_t offset; /* position of data[0] in the file */
+  uint64_t offset; /* offset of data[0] in the file */
   uint64_t salt;   /* salt of the segment */
 };
 
@@ -218,12 +221,12 @@ void wal_segment_name (uint64_t number, char *name);
 ** segment. */
 uint64_t wal_segment_number (const char *name);
 
-/* Encodes a segment head into one sector. */
+/* Encodes a segment header into one sector. */
 void wal_segment_head_encode (const struct wal_segment_head *head,
                               uint8_t *sector);
-/* Decodes and verifies a head. 'name' is used in messages. Errors, with an
-** explanation in *detail: RAFT_ECORRUPT: too short, or wrong magic or
-** checksum; RAFT_EUNSUPPORTED: unknown version or feature. */
+/* Decodes and verifies a header. 'name' is used in messages. Errors, with an
+** explanation in *detail: RAFT_ECORRUPT: too short, or wrong magic or checksum;
+** RAFT_EUNSUPPORTED: unknown version or feature. */
 int wal_segment_head_decode (const uint8_t *data, size_t size,
                              const char *name, struct wal_segment_head *head,
                              struct raft_detail *detail);
@@ -233,7 +236,7 @@ uint64_t wal_batch_salt (uint64_t salt, uint64_t number, uint64_t offset);
 
 void wal_batch_head_encode (const struct wal_batch_head *head, uint64_t salt,
                             uint8_t *bytes);
-/* Decodes the batch head at file offset 'at'. Returns false if there is no
+/* Decodes the batch header at file offset 'at'. Returns false if there is no
 ** valid one. Does not verify the records. */
 bool wal_batch_head_decode (const struct wal_bytes *bytes, uint64_t at,
                             struct wal_batch_head *head);
@@ -246,8 +249,8 @@ void wal_record_decode (const uint8_t *bytes, struct wal_record *record);
 const char *wal_batch_check (const struct wal_bytes *bytes, uint64_t at,
                              const struct wal_batch_head *head);
 
-/* Searches the sectors from offset 'at' on for a valid batch head whose batch
-** number exceeds 'number'. Returns the offset of the first such head, or 0 if
+/* Searches the sectors from offset 'at' on for a valid batch header whose batch
+** number exceeds 'number'. Returns the offset of the first such header, or 0 if
 ** there is none. */
 uint64_t wal_find_proof (const struct wal_bytes *bytes, uint64_t at,
                          uint64_t number);

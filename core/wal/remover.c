@@ -5,8 +5,8 @@
 ** Segments are removed one at a time, and the directory is synced after each.
 ** The remaining segments therefore have no gaps, even after a power failure.
 ** The current and the next segment are never removed. Older segments are needed
-** only for their entries, because the first batch of each segment repeats
-** everything else. */
+** only for their entries, because the first batch of each segment repeats the
+** term, vote, configuration and peers. */
 
 #include <string.h>
 
@@ -57,9 +57,9 @@ static bool reader_lets_go (struct wal *wal) {
     return false;
   }
   if (reader->opened.number == wal->oldest) {
-    /* Only one file can be closed at a time. If the spare segment is being
-    ** replaced, wait, because spare.c must be able to close the old spare at
-    ** once. */
+    /* Only one file can be closed at a time. If spare.c is replacing the
+    ** preallocated next segment with a larger one, wait, because it must be
+    ** able to close the smaller file at once. */
     bool spare_needs_close = wal->is_making && wal->spare.number != 0;
     if (!wal->is_closing_file && !spare_needs_close) {
       wal_close_segment (wal, &reader->opened);

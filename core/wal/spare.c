@@ -54,7 +54,7 @@ void wal_spare_use (struct wal *wal) {
 }
 
 void wal_spare_continue (struct wal *wal, uint64_t size) {
-  /* Add one sector for the segment head and one for a final empty batch (a
+  /* Add one sector for the segment header and one for a final empty batch (a
   ** mark). */
   uint64_t needed = size + 2 * WAL_SECTOR;
   uint64_t wanted = wal_sectors (wal->options.limits.segment_bytes);

@@ -61,7 +61,7 @@ void wal_fail (struct wal *wal, int status, const char *what,
     wal_format_error (wal, status, wal->detail.text, &wal->detail);
     wal->options.failed (wal->options.owner, status, &wal->detail);
   }
-  if (is_closing) { /* otherwise the owner may have freed the log */
+  if (is_closing) { /* otherwise 'failed' may have freed the log */
     wal_maybe_close (wal);
   }
 }

@@ -26,7 +26,7 @@
 #include "port/fs.h"
 #include "raft/raft.h"
 
-/* The identity of a log, stored in the head of every file. */
+/* The identity of a log, stored in the header of every file. */
 struct wal_identity {
   uint64_t cluster; /* the cluster id, a hash of the first entry */
   /* Random, chosen when the directory was created; not 0. */
@@ -35,20 +35,21 @@ struct wal_identity {
 };
 
 /* Identifies a durable batch by its number and by a random id that the writing
-** process drew at startup. A log can lack such a batch only if its directory
-** was replaced by an older copy. */
+** process drew at startup. A log loses a durable batch from its history only if
+** its directory was replaced by an older copy. */
 struct wal_position {
-  uint64_t start; /* 0: no position */
+  uint64_t start; /* the random id of the process; 0: no batch is known */
   uint64_t batch;
 };
 
-/* What this log knows about another member: the incarnation that the member had
-** at first contact, and its newest known log position. */
+/* What this log knows about another member: the id that the member's directory
+** had at first contact (its incarnation), and the last batch that the member
+** has reported as synced. */
 struct wal_peer {
   raft_id member;
   uint64_t incarnation;
   struct wal_position noted;
-  /* The position that was last written to this log. */
+  /* The value of 'noted' that was last written to this log. */
   struct wal_position stored;
 };
 
@@ -63,7 +64,7 @@ struct wal_recovered {
   uint32_t run_count;
   raft_index last_index;
   raft_time last_time;              /* time of the last entry */
-  /* The latest configuration entry with its envelope, possibly from a snapshot.
+  /* The latest configuration entry with its header, possibly from a snapshot.
   ** The slice is empty if only a snapshot contains the configuration. */
   struct raft_slice configuration;
   raft_index configuration_index;
@@ -89,9 +90,10 @@ struct wal_options {
   const char *place;
   /* Last index of the newest snapshot. Entries up to it may be missing. */
   raft_index covered;
-  /* Set while the directory is being created from another directory. wal_init
-  ** then creates the marker file WAL_NAME_UNFINISHED, and wal_open ignores that
-  ** file. The caller removes the file at the end. */
+  /* Set while the directory is being rebuilt from existing data
+  ** (recover/recover.h). wal_init then creates the marker file
+  ** WAL_NAME_UNFINISHED, and wal_open ignores that file. The caller removes the
+  ** file at the end. */
   bool is_unfinished;
   /* A random number that identifies this start of the process. wal_open writes
   ** it to the log. With 0, nothing is written, and wal_position reports no
@@ -114,8 +116,9 @@ struct wal_options {
   /* Called when the disk becomes full ('yes' is true) or has space again. Term
   ** and vote can still be written, because some space is reserved for them. */
   void (*full) (void *owner, bool yes);
-  /* Called on a full disk when the term and vote of the write with this ticket
-  ** are durable, although entries are still waiting for space. */
+  /* Called on a full disk when the term and vote of the write with this
+  ** sequence number are durable, although entries are still waiting for
+  ** space. */
   void (*voted) (void *owner, uint64_t ticket);
 };
 
@@ -126,8 +129,8 @@ struct wal_write {
   raft_term term;
   raft_id vote;
   raft_index first;
-  /* Removes all entries first. The log continues at 'first', since a snapshot
-  ** covers the entries before it. */
+  /* If true, the whole log is discarded before the write. The log continues at
+  ** 'first', since a snapshot covers the entries before it. */
   bool is_reset;
   raft_term reset_term;      /* term of the entry before 'first' */
   raft_index members_index;  /* index of the snapshot's configuration */
@@ -157,7 +160,7 @@ struct wal_load {
   void (*done) (struct wal_load *load);
   void *owner;
   struct wal *wal;       /* set by the log */
-  struct wal_load *next; /* used by the log while the load waits */
+  struct wal_load *next; /* links the queue of waiting requests */
 };
 
 struct wal_status {
@@ -212,14 +215,14 @@ struct wal_position wal_position (const struct wal *wal);
 bool wal_has_position (const struct wal *wal,
                        const struct wal_position *position);
 
-/* Records the log position of a peer, unless a later position is known or the
-** peer's incarnation is not durable yet. The position is written with the next
-** batch. If no batch follows, it is written after WAL_NOTE_US or when the log
-** is closed. */
+/* Records the last batch that a peer has reported as synced (its position).
+** Does nothing if a later batch is known, or until wal_persist_peer has stored
+** the peer. The position is written with the next batch. If no batch follows,
+** it is written after WAL_NOTE_US or when the log is closed. */
 void wal_note (struct wal *wal, raft_id member,
                const struct wal_position *position);
-/* Returns the newest known log position of a member. Its 'start' is 0 if no
-** position is known. */
+/* Returns the last batch that 'member' has reported as synced. The result's
+** 'start' is 0 if there was no report. */
 struct wal_position wal_noted (const struct wal *wal, raft_id member);
 
 /* Queues a record that prevents the log from ever being opened again. Call this
@@ -239,8 +242,8 @@ void wal_load_free (struct wal_load *load);
 void wal_compact (struct wal *wal, raft_index index);
 
 /* Must be called at wal_deadline. Writes an empty batch (a mark) if the log is
-** idle, writes pending peer positions, and retries the allocation of space if
-** the disk is full. */
+** idle, writes what wal_note has recorded, and retries the allocation of space
+** if the disk is full. */
 void wal_on_time (struct wal *wal);
 raft_time wal_deadline (const struct wal *wal);
 

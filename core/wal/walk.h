@@ -4,7 +4,7 @@
 **
 ** An ENTRIES record is returned as one ENTRY record per entry, so callers need
 ** not know the storage format. The kind ENTRIES is returned only for a record
-** whose body does not match its head. */
+** whose body does not match its header. */
 
 #ifndef RAFT_WAL_WALK_H
 #define RAFT_WAL_WALK_H
@@ -15,7 +15,7 @@
 struct wal_walk {
   struct wal_record record; /* the current record */
   const uint8_t *body;      /* body of that record */
-  /* Number of the record's head in the batch, from 0. */
+  /* Number of the record's header in the batch, from 0. */
   uint32_t position;
   const uint8_t *heads;
   uint32_t head_count;

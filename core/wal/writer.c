@@ -260,8 +260,8 @@ static void submit_sync (struct wal *wal) {
   wal->fs->submit (wal->fs, request);
 }
 
-/* Returns how many peer position records fit into the batch. One sector of the
-** segment is kept free for a final empty batch (a mark). */
+/* Returns how many PEER_START and PEER_BATCH records fit into the batch. One
+** sector of the segment is kept free for a final empty batch (a mark). */
 static size_t notes_for (const struct wal *wal,
                          const struct wal_batch *batch) {
   uint64_t size = wal_batch_size (batch);
@@ -415,9 +415,9 @@ static void on_synced (struct fs_request *request) {
     fail_write (wal, request->status, "sync");
   } else {
     if (wal->is_delayed && wal->spare_is_made) {
-      /* The retried write succeeded, so the disk has space again. If the spare
-      ** segment is still missing, spare.c reports this once it has created that
-      ** segment. */
+      /* The retried write succeeded, so the disk has space again. Without a
+      ** spare segment, however, the disk counts as full until spare.c has
+      ** created one. */
       wal_spare_set_full (wal, false);
     }
     wal->is_delayed = false;
@@ -538,7 +538,7 @@ void wal_writer_continue (struct wal *wal) {
 
 /* Returns the time at which a mark (an empty batch) is due, unless another
 ** batch is written first. A mark proves that the last batch was synced, and can
-** carry new peer positions. */
+** carry what peers have reported about their logs (wal_note). */
 static raft_time mark_deadline (const struct wal *wal) {
   if (wal->state != WAL_OPEN || wal->writing != NULL || wal->queue != NULL
       || wal->is_full || !fits_current (wal, wal->mark)) {

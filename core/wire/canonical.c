@@ -12,8 +12,8 @@
 struct check_level {
   bool is_map;
   uint64_t missing;       /* keys and values still to be read */
-  /* The keys 1 to 'dense' have been seen in this map. A map that has only these
-  ** keys is not canonical, because it must be encoded as an array. */
+  /* The keys 1 to 'dense' have been seen in this map. A map with no other keys
+  ** is not canonical, because it must be encoded as an array. */
   uint32_t dense;
   uint32_t pairs;         /* number of pairs in the map */
   bool has_key;
@@ -165,8 +165,8 @@ static int check_open (struct check *check, const struct wire_value *value) {
   return RAFT_OK;
 }
 
-/* Checks one scalar or container header, and its position in the enclosing
-** container. */
+/* Checks one scalar or container header, and for a map key, its type and
+** order. */
 static int check_step (struct check *check) {
   struct check_level *level
     = check->depth > 0 ? &check->levels[check->depth - 1] : NULL;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** entry.c - encodes and decodes the envelope of a log entry. */
+** entry.c - encodes and decodes the header of a log entry. */
 
 #include "wire/entry.h"
 

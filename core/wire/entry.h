@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** entry.h - the encoding of a log entry: an envelope and a payload.
+** entry.h - the encoding of a log entry: a header (the envelope) and a payload.
 **
 ** The leader encodes each entry once. The same bytes are sent to followers,
 ** written to every log and kept in caches.
@@ -50,7 +50,7 @@
 #include "base/types.h"
 #include "wire/rpc.h"
 
-#define WIRE_ENTRY_HEAD 80 /* bytes of an envelope in format 1 */
+#define WIRE_ENTRY_HEAD 80 /* bytes of an entry's header in format 1 */
 #define WIRE_ENTRY_MIN 22  /* bytes of the shortest entry in any format */
 /* The size of an encoded entry is less than wire_entry_weight plus this number
 ** of bytes. */
@@ -81,7 +81,7 @@ struct wire_entry {
   /* Idempotency key of a command without a session; empty: none. */
   struct wire_view key;
   raft_time keep_us;       /* for how long the key is kept */
-  size_t size;             /* after decoding: bytes of envelope and payload */
+  size_t size;             /* after decoding: bytes of header and payload */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -94,9 +94,9 @@ static inline size_t wire_entry_weight (const struct wire_entry *entry) {
          + entry->payload_size;
 }
 
-/* Writes envelope and payload, and returns their size. 'bytes' must have space
-** for wire_entry_weight bytes, plus WIRE_ENTRY_SLACK in format 2. Uses
-** entry->payload_checksum as given. */
+/* Writes the entry's header and payload, and returns their size. 'bytes' must
+** have space for wire_entry_weight bytes, plus WIRE_ENTRY_SLACK in format 2.
+** Uses entry->payload_checksum as given. */
 size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 
 /* Decodes the entry at the start of 'bytes'. More bytes may follow it.

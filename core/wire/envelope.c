@@ -29,7 +29,8 @@ int wire_envelope_find (const uint8_t *data, size_t size,
   return RAFT_OK;
 }
 
-/* Reads the sender's log position, which may follow the body. */
+/* Reads the two optional numbers after the body, which identify the last log
+** batch that the sender has synced. */
 static bool read_position (struct wire_cursor *cursor, uint32_t count,
                            struct wire_envelope *envelope) {
   envelope->start = 0;

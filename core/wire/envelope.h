@@ -9,7 +9,8 @@
 
 #include "wire/rpc.h"
 
-/* The shortest encoding of [2, "raft", which precedes the params. */
+/* The bytes before the params of the notification [2, "raft", params], in their
+** shortest encoding. */
 #define WIRE_ENVELOPE_PREFIX "\x93\x02\xa4raft"
 #define WIRE_ENVELOPE_PREFIX_BYTES (sizeof WIRE_ENVELOPE_PREFIX - 1)
 
@@ -19,8 +20,8 @@ struct wire_envelope {
   raft_id from;
   raft_id to;
   struct wire_view body;
-  /* 'start' and 'batch' form the sender's log position (wal/record.h). Both are
-  ** 0 if no position was sent. */
+  /* The last log batch that the sender has synced: the random id of the process
+  ** that wrote it, and its number. Both are 0 if they were not sent. */
   uint64_t start;
   uint64_t batch;
 };

@@ -33,18 +33,18 @@ struct wire_greeting {
   uint64_t cluster;
   uint64_t group;
   raft_id member;        /* 0 if the sender is a client */
-  uint64_t incarnation;  /* 0 if the sender is a client */
+  uint64_t incarnation;  /* id of the data directory; 0 from a client */
   uint64_t machine_hash; /* 0: unknown */
   /* The highest version of the sandbox rules that the sender supports
   ** (machine_version.h), or 0 if the sender does not support machine
   ** versions. */
   uint64_t semantics;
   /* The random number that identifies this start of the member's process
-  ** (wal/record.h), or 0 if its build does not track log positions. */
+  ** (wal/record.h), or 0 from a release that has no such number. */
   uint64_t start;
-  /* Set in the answer to a greeting: the newest log position that the answering
-  ** member has recorded for the other member, or 0. The other member uses it to
-  ** detect that its own directory is an older copy. */
+  /* Set in the answer to a greeting: the last log batch that the connecting
+  ** member is known to have synced, or 0. If the connecting member lacks that
+  ** batch, its directory was replaced by an older copy. */
   uint64_t noted_start;
   uint64_t noted_batch;
   char vm[16];           /* such as "Lua 5.4"; empty for a client */
@@ -69,8 +69,8 @@ int wire_greeting_encode (struct raft_buffer *out,
                           const struct wire_greeting *greeting);
 
 /* Decodes the params of a "hello" notification. Unknown keys are skipped. A
-** member must send its id, its cluster and its incarnation. A client sends at
-** most the cluster.
+** member must send its id, its cluster and its incarnation (the id of its data
+** directory). A client sends at most the cluster.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail. */
 int wire_greeting_decode (struct wire_view params,
                           struct wire_greeting *greeting,

@@ -6,8 +6,9 @@
 **
 ** 'body' is a bin that contains [kind, term, …fields…]. 'checksum' is XXH3-64
 ** over group, from, to and the bytes of the body, mixed with 'start' and
-** 'batch'. These two are the position of the sender's log (wal/record.h); they
-** are sent only to members with WIRE_FEATURE_POSITION. Fields by kind:
+** 'batch'. These two identify the last log batch that the sender has synced
+** (wal/record.h); they are sent only to members with WIRE_FEATURE_POSITION.
+** Fields by kind:
 **
 **   PRE_VOTE, VOTE         last_index, last_term, transfer (optional)
 **   …_RESULT of these      granted
@@ -53,7 +54,8 @@ enum wire_message_kind {
   WIRE_MESSAGE_SNAPSHOT = 65,
   WIRE_MESSAGE_SNAPSHOT_RESULT = 66,
   WIRE_MESSAGE_SNAPSHOT_REQUEST = 67,
-  /* [kind, term]; sent only to deliver the log position in the envelope. */
+  /* [kind, term]; sent only to report the sender's last synced log batch, which
+  ** is in the fields 'start' and 'batch' after the body. */
   WIRE_MESSAGE_POSITION = 68,
   WIRE_MESSAGE_UPGRADE = 69,
   WIRE_MESSAGE_STATE_HASH = 70,
@@ -66,7 +68,7 @@ enum wire_message_kind {
 
 struct wire_result_hash {
   raft_term term;
-  raft_index index; /* a multiple of 256 */
+  raft_index index; /* a multiple of hash_interval (256 by default) */
   uint64_t hash;    /* hash of all results up to 'index' */
   /* The values that 'hash' had at the most recent indexes up to 'index'. They
   ** let the receiver find the first result that differs. Empty if not sent. */
@@ -112,8 +114,8 @@ struct wire_snapshot_request {
   raft_index index; /* the snapshot must cover this index */
 };
 
-/* A message that measures the round-trip time and carries its sender's latency
-** report. */
+/* A message that measures the round-trip time and carries its sender's own
+** measurements, such as the duration of its syncs. */
 struct wire_probe {
   raft_term term;
   bool is_answer;
@@ -145,8 +147,8 @@ struct wire_message {
   struct wire_result_hash result_hash;
   raft_id from;
   raft_id to;
-  /* 'start' and 'batch' form the sender's log position (wal/record.h). Both are
-  ** 0 if no position was sent. */
+  /* The last log batch that the sender has synced: the random id of the process
+  ** that wrote it, and its number. Both are 0 if they were not sent. */
   uint64_t start;
   uint64_t batch;
   /* AppendEntries: the encoded bytes of each entry, inside the received
@@ -201,22 +203,23 @@ struct wire_cursor;
 int wire_probe_read (struct wire_cursor *cursor, struct wire_message *message,
                      struct raft_detail *detail);
 
-/* Appends a message whose only purpose is to carry the sender's log position.
-** The caller adds the position with wire_message_add_position. */
+/* Appends a message whose only purpose is to report the sender's last synced
+** log batch. The caller adds that batch with wire_message_add_position. */
 int wire_position_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to, raft_term term);
 
-/* Adds the sender's log position to the message at the start of the buffer.
+/* Adds 'start' and 'batch', which identify the sender's last synced log batch,
+** to the message at the start of the buffer.
 ** Errors: RAFT_ENOMEM. The message is unchanged then. */
 int wire_message_add_position (struct raft_buffer *out, uint64_t start,
                                uint64_t batch);
 
-/* Returns the checksum of a message that carries no log position. */
+/* Returns the checksum of a message without the fields 'start' and 'batch'. */
 uint64_t wire_message_checksum (uint64_t group, raft_id from, raft_id to,
                                 struct wire_view body);
 
-/* Returns the checksum of a message that carries a log position. 'checksum' is
-** the result of wire_message_checksum. */
+/* Returns the checksum of a message with the fields 'start' and 'batch'.
+** 'checksum' is the result of wire_message_checksum. */
 uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
                                  uint64_t batch);
 
@@ -233,7 +236,8 @@ int wire_message_decode (struct wire_view params,
                          struct wire_message_scratch *scratch,
                          struct wire_message *message,
                          struct raft_detail *detail);
-/* Like wire_message_decode, for params whose envelope is already decoded. */
+/* Like wire_message_decode, but continues from the result of
+** wire_envelope_decode, which has read the fields around the body. */
 int wire_message_open (const struct wire_envelope *envelope,
                        struct wire_message_scratch *scratch,
                        struct wire_message *message,

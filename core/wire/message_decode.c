@@ -16,8 +16,8 @@
 #include "wire/message.h"
 #include "wire/value.h"
 
-/* Minimum size of an entry in a message: the header of a bin and an
-** envelope. */
+/* Minimum size of an entry in a message: a MessagePack bin header and the
+** shortest possible entry. */
 #define ENTRY_BYTES_MIN (2 + WIRE_ENTRY_MIN)
 
 struct message_reader {

@@ -55,8 +55,8 @@ static inline void put_number (struct message_frame *frame, uint64_t number) {
   }
 }
 
-/* The prefix is followed by the header of an array of 5, and by a uint 64 for
-** the checksum. The body is a bin 32. */
+/* A message begins with WIRE_ENVELOPE_PREFIX, the header of an array of 5, and
+** a uint 64 for the checksum. The body is always encoded as a bin 32. */
 #define PARAMS_AT WIRE_ENVELOPE_PREFIX_BYTES
 #define CHECKSUM_AT (PARAMS_AT + 2)
 static const char message_head[CHECKSUM_AT + 8]

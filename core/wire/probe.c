@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** probe.c - decodes the probes that members send to each other. */
+** probe.c - decodes the latency probes that members send to each other. */
 
 #include "wire/message.h"
 #include "wire/value.h"

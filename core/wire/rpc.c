@@ -175,8 +175,8 @@ static int rpc_decode_our_error (struct wire_view view,
   return status;
 }
 
-/* Decodes an error: nil, one of our own format, a string, or any other value
-** that a different server may send. */
+/* Decodes an error: nil, an array in luaraft's format, a string, or any other
+** value that a different server may send. */
 static int rpc_decode_error (struct wire_cursor *cursor,
                              struct wire_rpc *rpc) {
   struct wire_view view;

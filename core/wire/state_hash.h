@@ -22,9 +22,10 @@ struct wire_state_hash {
   raft_index index;
   uint64_t hash;     /* hash of the sender's state after that entry */
   uint64_t code;     /* hash of the machine's code */
-  uint64_t evidence; /* enum machine_evidence */
+  uint64_t evidence; /* what unequal hashes prove (enum machine_evidence) */
   bool differs;      /* the receiver's state differed when last compared */
-  /* Hash of the state after a save and restore (see port/state.h). */
+  /* Hash of the state after it was saved and restored, or 0. It allows a
+  ** comparison when a machine saves equal states in different ways. */
   uint64_t restored;
 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** upgrade.c - decodes the reports about versions of the machine. */
+** upgrade.c - decodes the messages that coordinate machine upgrades. */
 
 #include "wire/upgrade.h"
 

@@ -16,11 +16,13 @@
 enum wire_upgrade_subject {
   /* Tells the leader which code the sender runs, in 'hash' and 'parts'. */
   WIRE_UPGRADE_RUNS,
-  /* The leader answers that it has no machine version yet. */
+  /* The leader's answer to WIRE_UPGRADE_RUNS if its log has no machine code
+  ** yet. */
   WIRE_UPGRADE_NO_VERSION,
   WIRE_UPGRADE_READY,      /* the state is converted, and has this 'hash' */
   WIRE_UPGRADE_FAILED,     /* the state cannot be converted */
-  /* Conversion failed after the version was activated. */
+  /* The sender failed to convert its state for a version that is already
+  ** active. */
   WIRE_UPGRADE_STOPPED,
   /* Forwards an operator's upgrade request to the leader. 'text' holds its
   ** params, and 'hash' is a request id that the answer repeats. */

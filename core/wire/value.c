@@ -4,8 +4,8 @@
 **
 ** msgpack-c passes each header or scalar to our callback in one piece, so that
 ** it is appended completely or not at all, and returns the result of the
-** callback. A string has two pieces; the function for it reserves memory for
-** both first.
+** callback. A string takes two calls, for header and bytes, so memory for both
+** is reserved first.
 **
 ** Only inline functions of msgpack-c are used, because the name of its library
 ** differs between versions. */

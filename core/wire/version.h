@@ -36,8 +36,8 @@ enum wire_feature {
   WIRE_FEATURES_NONE = 0
 };
 
-/* Features that concern two members only. They are used as soon as both have
-** them, without agreement in the cluster. */
+/* Features that affect only the messages between two members. They are used as
+** soon as both members have them, without agreement in the cluster. */
 #define WIRE_FEATURES_PAIRWISE \
   (WIRE_FEATURE_AGREE | WIRE_FEATURE_READ | WIRE_FEATURE_SNAPSHOT_REQUEST \
    | WIRE_FEATURE_POSITION | WIRE_FEATURE_PROBE | WIRE_FEATURE_IDLE)

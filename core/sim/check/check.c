@@ -115,8 +115,8 @@ static void check_recovered (struct simulation *sim,
   if (own->installing != 0 && status->base == own->installing) {
     return;
   }
-  /* Entries up to status->base are in a snapshot, which sim_check_base
-  ** checks. */
+  /* Entries up to status->base are in a snapshot, and sim_check_base verifies
+  ** that they are committed. */
   for (raft_index index = status->base + 1; index <= own->stable; index++) {
     raft_term term = 0;
     if (raft_term_of (raft, index, &term) != RAFT_OK
@@ -138,9 +138,9 @@ void sim_check_opened (struct simulation *sim, struct sim_member *member) {
   if (sim->options.checks == 0) {
     return; /* 'is_open' stays false, so no check is run */
   }
-  /* A wiped member must never take part again. The entries that it stored
-  ** before the wipe still count towards commits, but are not compared with its
-  ** new log. */
+  /* A member whose disk was emptied or rolled back must never take part again.
+  ** The entries that it stored before that loss still count towards commits,
+  ** but are not compared with its new log. */
   if (member->is_wiped) {
     return;
   }
@@ -257,7 +257,7 @@ void sim_check_trace (struct simulation *sim, struct sim_member *member,
   } else if (trace->kind == RAFT_TRACE_VOTE && trace->fields[1] != 0) {
     raft_assert (trace->fields[0] <= SIM_MEMBERS_MAX);
     bool is_repeated = own->vote == trace->fields[0]
-                       && own->term == trace->term; /* a repeated request */
+                       && own->term == trace->term;
     uint32_t transfer_targets
       = sim_check_leadership (checks, trace->term)->transfer_targets;
     if ((transfer_targets >> trace->fields[0] & 1) == 0 && !is_repeated) {
@@ -335,10 +335,10 @@ static void check_order (struct simulation *sim, struct sim_member *member,
 static void check_bounds (struct simulation *sim, struct sim_member *member,
                           const struct raft_status *status) {
   const struct sim_counters *counters = &sim->counters;
-  /* Compute an upper bound on the log length. A new leader may append extra
-  ** entries for the feature agreement and for machine version 1. An upgrade
-  ** takes two entries, and any entry may be followed by an entry that marks a
-  ** snapshot. */
+  /* Compute an upper bound on the log length. Besides its no-op, a new leader
+  ** may append entries that enable protocol features and store the initial code
+  ** of the state machine. An upgrade takes two entries, and any entry may be
+  ** followed by an entry that tells the members to take a snapshot. */
   bool is_format_2 = sim->options.format >= 2;
   uint64_t most = 1 + counters->requests + counters->configurations
                   + counters->leaders * (sim->options.features != 0 ? 2 : 1);

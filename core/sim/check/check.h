@@ -78,9 +78,9 @@
 #include "wire/message.h"
 
 #define SIM_CHECKS_HARM 2 /* skip the checks 'own_term' and 'changes' */
-/* after a restart or truncation, this many acks are verified on the disk */
+/* number of acks to verify on the disk after a restart or log truncation */
 #define SIM_INSPECTIONS 4
-/* size of the buffer of check_claim; a full buffer is checked at once */
+/* at most this many sent votes and acks of a member wait to be checked */
 #define SIM_CLAIMS_MAX 32
 
 /* An entry of a member's log. */
@@ -107,7 +107,7 @@ struct check_applied {
   bool is_known;
   uint64_t payload; /* checksum of the command */
   uint64_t chain;   /* hash of all commands and results up to this one */
-  uint64_t key;     /* checksums of key and value, for a set */
+  uint64_t key;     /* for "set": checksums of key and value */
   uint64_t value;
 };
 
@@ -140,7 +140,7 @@ struct check_member {
   raft_index last;
   raft_index base;           /* index before the first entry of the log */
   bool awaits; /* the member has no state, and waits for a snapshot */
-  raft_index dirty;          /* lowest index that may have changed */
+  raft_index dirty;          /* lowest index changed since the last check */
   enum raft_role role;
   raft_term term;
   raft_id vote;
@@ -149,7 +149,7 @@ struct check_member {
   raft_time leader_heard_at;
   /* time of the member's last event as leader, by its own clock */
   raft_time last_leader_event;
-  /* duration of the current leadership transfer, without pauses */
+  /* time spent in the current leadership transfer, excluding process pauses */
   raft_time transferring;
   raft_time transfer_us; /* the timeout when the current transfer began */
   raft_index commit;
@@ -175,7 +175,7 @@ struct check_member {
   raft_index next[SIM_MEMBERS_MAX + 1];
   /* number of consecutive times that the leader has lowered 'next' */
   unsigned steps[SIM_MEMBERS_MAX + 1];
-  /* last command that the current process has applied */
+  /* index of the last command that the current process has applied */
   raft_index machine_index;
   uint64_t machine_chain;
   /* number of upcoming acknowledgements to verify by reading the disk */
@@ -201,7 +201,7 @@ struct sim_checks {
   raft_term led;                    /* highest term that had a leader */
   struct check_leadership *leaders; /* indexed by term */
   size_t leader_capacity;
-  uint32_t *heads;                  /* indexed by log index: first variant */
+  uint32_t *heads;                  /* log index -> index in 'variants' */
   size_t head_capacity;
   struct check_variant *variants;   /* numbered from 1 */
   size_t variant_capacity;
@@ -216,12 +216,12 @@ struct sim_checks {
   struct check_states *states;      /* see state.c; allocated on first use */
   uint64_t *hashes;                 /* result hashes; 0: unknown */
   size_t hash_capacity;
-  /* checksum of a command -> its number in 'requested' */
+  /* maps the checksum of a command to its index in 'requested' */
   struct sim_map payloads;
   struct check_payload *requested;  /* numbered from 1 */
   size_t requested_capacity;
   uint32_t requested_count;
-  /* key -> latest version that a client knows */
+  /* maps a key to the log index of its latest write that a client has seen */
   struct sim_map latest_versions;
   struct check_configuration *configurations; /* in order of log index */
   size_t configuration_capacity;
@@ -229,7 +229,7 @@ struct sim_checks {
   struct check_known_version *known_versions; /* in order of time */
   size_t known_version_count;
   size_t known_version_capacity;
-  struct check_versions *versions;  /* versions.h */
+  struct check_versions *versions;  /* see versions.h */
   uint64_t agreed; /* features that any member has switched on */
   raft_id used;                     /* highest id in any configuration */
 };
@@ -237,7 +237,7 @@ struct sim_checks {
 struct check_payload {
   uint32_t invoked;
   uint32_t applied;
-  /* sent by a client without session, so it may be applied again */
+  /* the command has no session, so a retry may be applied a second time */
   bool may_repeat;
   bool is_refused;   /* the client was told that the command had no effect */
 };
@@ -278,14 +278,14 @@ void sim_check_done (struct simulation *sim, struct sim_client *client,
 /* Whether any state machine has applied the entry. */
 bool sim_check_has_applied (const struct simulation *sim, raft_index index);
 
-/* Returns whether member 'id' has stored the incarnation of member 'other'.
-** That is the case once 'id' has answered a message from 'other' or counted a
-** response from it. */
+/* Returns whether member 'id' has stored the incarnation (data directory id) of
+** member 'other'. That is the case once 'id' has answered a message from
+** 'other' or counted a response from it. */
 bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other);
 
-/* Whether 'incarnation' belongs to a wiped directory, and member 'id' has
-** stored the old incarnation. */
+/* Returns whether 'other' presents the id ('incarnation') of a new, empty data
+** directory, while member 'id' has stored the id of the previous directory. */
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);
 

@@ -2,11 +2,11 @@
 **
 ** client.c - comparing the answers to clients with the log.
 **
-** The version of a register is the log index of its last write. So the order of
-** all writes is known, and linearizability needs only comparisons: a write must
-** get a later version than every operation that completed before it began, and
-** a read must see at least the versions of those operations. No operation may
-** see a version that does not exist yet.
+** The version of a register (one key of the test machine) is the log index of
+** its last write. So the order of all writes is known, and linearizability
+** needs only comparisons: a write must get a later version than every operation
+** that completed before it began, and a read must see at least the versions of
+** those operations. No operation may see a version that does not exist yet.
 **
 ** A bounded read that begins at time t with a maximum age A must see at least
 ** the versions that clients knew at time t - A. A small tolerance is added,
@@ -64,7 +64,8 @@ void sim_check_invoked (struct simulation *sim, struct sim_client *client,
     struct check_payload *requested = payload_of (checks, operation->payload);
     requested->invoked++;
     requested->may_repeat |= !client->has_session;
-    /* The command is sent again, so an earlier refusal no longer applies. */
+    /* A client submits the same command anew, so the command may now be applied
+    ** even if an earlier submission was refused. */
     requested->is_refused = false;
   }
   if (sim_command_parse (bytes.data, bytes.size, &command) == RAFT_OK) {

@@ -22,7 +22,7 @@ static bool has_log (const struct sim_member *member,
     return false;
   }
   raft_get_status (replica_raft (member->replica), &status);
-  /* A member whose disk was full notices free space only on its next write. */
+  /* A member goes on reporting a full disk until one of its writes succeeds. */
   return !replica_is_full (member->replica) && status.term == leading->term
          && status.last == leading->last && status.applied == leading->last
          && status.stable == leading->last;
@@ -53,8 +53,8 @@ static bool will_end_term (struct simulation *sim,
   return status.term > leading->term;
 }
 
-/* Asks the simulated network instead of the leader, because the leader notices
-** a new partition only after a timeout. */
+/* Returns whether no partition separates the two members. The leader's status
+** cannot tell, because the leader notices a partition only after a timeout. */
 static bool are_connected (const struct simulation *sim, raft_id one,
                            raft_id other) {
   return one == other
@@ -77,9 +77,10 @@ static bool waits_for_old_leader (const struct sim_member *member,
   return status.awaits_snapshot;
 }
 
-/* Whether all healed members that must take part have the leader's log. If the
-** leader may be a member with a permanent fault (faults/partial_heal.h), only a
-** majority connected to the leader needs the log. */
+/* Returns whether every fault-free member that must take part has the leader's
+** log. In some runs a member keeps broken links forever and may still lead
+** (faults/partial_heal.h). Then only a majority connected to the leader needs
+** the log. */
 static bool have_log (struct simulation *sim,
                       const struct sim_member *leader,
                       const struct raft_status *leading) {

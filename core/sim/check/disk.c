@@ -63,8 +63,9 @@ static void compare (const struct inspection *inspection,
                  (number)status->durable_term,
                  (number)status->durable_vote);
   }
-  /* The leader's snapshot is on the disk, but the replica has not been
-  ** notified yet. Entries that the snapshot replaces may be gone (Paper 7). */
+  /* A snapshot received from the leader is already durable, but the member has
+  ** not handled the completion of that write yet. Entries that the snapshot
+  ** replaces may be gone (Paper 7). */
   if (own->installing != 0
       && (recovered->base_index == own->installing
           || (inspection->covered == own->installing

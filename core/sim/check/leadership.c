@@ -68,8 +68,8 @@ static void check_transfer (struct simulation *sim,
   }
 }
 
-/* Returns whether the status is up to date. After a pause it still shows the
-** old lease until the replica is called with the current time. */
+/* Returns whether the status was computed at the current time. A process that
+** was paused may show an expired lease until it handles its next event. */
 static bool is_current (const struct simulation *sim,
                         const struct sim_member *member,
                         const struct raft_status *status) {

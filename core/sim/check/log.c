@@ -137,9 +137,9 @@ static void take_committed (struct simulation *sim, struct check_member *own,
   own->dirty = 1;
 }
 
-/* Checks that the member's snapshot covers only committed entries. A member
-** whose snapshots are damaged may not know the term of the last entry before
-** its log. */
+/* Checks that the member's snapshot covers only committed entries. The term of
+** the last covered entry may be unknown if the member's snapshot files are
+** damaged. */
 void sim_check_base (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status) {
   struct sim_checks *checks = sim->checks;
@@ -313,10 +313,10 @@ void sim_check_commit (struct simulation *sim, struct sim_member *member,
 
 /* ---- leaders ----------------------------------------------------------- */
 
-/* Leader Completeness requires an entry committed in term T only of leaders of
-** terms after T. A candidate of an earlier term whose votes arrive late may
-** become leader without that entry. By Log Matching, it is enough to check the
-** last entry that was committed in an earlier term. */
+/* Leader Completeness: if an entry was committed in term T, all leaders of
+** terms after T must have it. A candidate of an earlier term whose votes arrive
+** late may become leader without that entry. By Log Matching, it is enough to
+** check the last entry that was committed in an earlier term. */
 static void check_completeness (struct simulation *sim,
                                 const struct sim_member *member,
                                 const struct raft_status *status) {

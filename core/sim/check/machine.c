@@ -140,7 +140,8 @@ void sim_check_applied (struct simulation *sim, struct sim_member *member,
 /* ---- snapshots --------------------------------------------------------- */
 
 /* After a restore the state machine continues from the last command that the
-** snapshot contains. Other members have applied it, so its hash is known. */
+** snapshot contains. Some member has applied that command before, so the
+** checker knows the hash of all results up to it. */
 void sim_check_restored (struct simulation *sim, struct sim_member *member,
                          raft_index base) {
   struct sim_checks *checks = sim->checks;

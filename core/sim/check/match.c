@@ -52,7 +52,8 @@ static unsigned runs_of (const struct check_member *own) {
   return runs;
 }
 
-#define STEPS_FREE 8 /* extra steps allowed for duplicated responses */
+/* extra decreases of the next index that duplicated responses may cause */
+#define STEPS_FREE 8
 
 static void check_steps (struct simulation *sim, struct check_member *own,
                          const struct raft_status *status,

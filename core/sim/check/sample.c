@@ -42,7 +42,8 @@ void sim_questions_free (struct sample_questions *questions) {
 
 /* ---- recording --------------------------------------------------------- */
 
-/* The caller owns request->bytes afterwards. */
+/* Queries the machine for the given view of its state. The caller must free
+** request->bytes. */
 static bool look (struct machine *machine, enum machine_view view,
                   struct machine_request *request, char place[80]) {
   memset (request, 0, sizeof *request);

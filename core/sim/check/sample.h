@@ -4,9 +4,9 @@
 **
 ** A sample holds the value returned by the machine's digest() or snapshot(). A
 ** faulty snapshot() may omit data, so a "thorough" sample also holds the
-** machine's answers to some client queries. The fields of the Lua instance may
-** contain caches, so they are used only to explain a difference, never to
-** detect one. */
+** machine's answers to some client queries. The fields of the machine's Lua
+** object may contain caches, so they are used only to explain a difference,
+** never to detect one. */
 
 #ifndef RAFT_SIM_CHECK_SAMPLE_H
 #define RAFT_SIM_CHECK_SAMPLE_H

@@ -6,8 +6,8 @@
 ** members then compare their state with that sample at the same index. The cost
 ** of a sample is proportional to the size of the state. Early in a run every
 ** command is sampled. Later, samples are taken at random indexes, and less
-** often as the state grows. Thorough samples (sample.h) are taken at snapshots,
-** after a restore and at the end of a run. */
+** often as the state grows. Samples that also include the answers to queries
+** are taken at snapshots, after a restore and at the end of a run. */
 
 #include "sim/check/state.h"
 
@@ -21,8 +21,8 @@
 /* The state is sampled after every command until the samples add up to this
 ** many bytes. */
 #define FIRST_BYTES (16 * RAFT_KIB)
-/* After that, samples are spaced so that they average this many bytes per
-** command. */
+/* Once FIRST_BYTES is used up, samples are spaced so that they average this
+** many bytes per command. */
 #define BYTES_PER_COMMAND 16
 #define SAMPLE_BYTES 256            /* overhead counted for each sample */
 #define HASH_BYTES 1024             /* size counted for a hash-only sample */
@@ -32,8 +32,9 @@
 typedef unsigned long long number;
 
 struct state_member {
-  /* Equals sim_member.process while the machine's state is known to be
-  ** complete, which is not the case during a restore or an upgrade. */
+  /* The number of the member's process (sim_member.process) if the machine has
+  ** a complete state that can be sampled. During a restore or an upgrade the
+  ** two numbers differ. */
   uint64_t process;
   uint64_t version;     /* version of the code that runs */
   uint64_t prepared;    /* version of the prepared upgrade */
@@ -215,7 +216,8 @@ static void follow (struct state_member *own, const struct sim_member *member,
   switch (request->status == RAFT_OK ? request->operation : MACHINE_CLOSE) {
     case MACHINE_OPEN:
       *own = (struct state_member){ .version = request->version.number };
-      /* versions 0 and 1 run the same code */
+      /* Version 0 means the local machine file, which later becomes version
+      ** 1. */
       own->version += own->version == 0;
       break;
     case MACHINE_PREPARE:

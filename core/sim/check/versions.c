@@ -15,12 +15,13 @@
 
 typedef unsigned long long number;
 
-/* A VERSION entry that has appeared in some member's log. */
+/* A log entry that proposes a new version of the machine's code, as seen in
+** some member's log. */
 struct proposal {
   raft_index index;
   raft_term term;
-  /* The version becomes active when an entry of 'term' is committed at this
-  ** index; 0: there is no such entry. */
+  /* Index of the entry that activates this version, or 0 if there is none. The
+  ** activation counts only if the entry committed at this index has 'term'. */
   raft_index from;
   uint64_t number;
   uint64_t hash;
@@ -228,10 +229,10 @@ void sim_check_version_request (struct simulation *sim,
 
 /* ---- clients ----------------------------------------------------------- */
 
-/* A write returns its log index, which determines the expected machine version.
-** A read must be answered by a committed machine version. That version may not
-** be older than the one that applied the latest write that the read has to
-** see. */
+/* Checks which version of the machine's code answered a client. For a write, it
+** must be the version that was active at the write's log index. For a read, it
+** must be a committed version, and at least the version that applied the latest
+** write that the read has to see. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation) {
   struct wire_cursor cursor = { operation->bytes, operation->size, 0 };

@@ -197,10 +197,10 @@ static void check_acknowledged (struct simulation *sim,
   const struct sim_checks *checks = sim->checks;
   const struct check_member *own = &checks->members[member->id];
   const struct check_member *leader = &checks->members[claim->to];
-  /* The member acknowledged the entry in 'claim->term', but the message waited
-  ** for a sync while a leader of a later term removed the entry. This is
-  ** correct: the acknowledgement was given before the member knew of the later
-  ** term, and counts as if it had been sent then. */
+  /* An acknowledgement is sent only after a sync. While it waits, a leader of a
+  ** later term may remove the acknowledged entry. This is correct: the
+  ** acknowledgement was given before the member knew of the later term, and
+  ** counts as if it had been sent then. */
   bool is_past = status->term > claim->term;
   if (status->durable_term < claim->term
       || (!is_past && status->stable < claim->match)) {

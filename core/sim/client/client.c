@@ -73,7 +73,7 @@ static void dial_connect (struct port_dial *dial, unsigned endpoint,
   at->attempt++;
   at->member = member_at (client->sim, address);
   if (client->is_pinned && at->member != client->home) {
-    at->member = RAFT_ID_NONE; /* a leader hint has named another member */
+    at->member = RAFT_ID_NONE; /* the client was redirected to another member */
   }
   if (at->member == RAFT_ID_NONE) {
     push_disconnected (client, endpoint, at->attempt);
@@ -350,8 +350,8 @@ uint64_t sim_client_invoke (struct sim_client *client,
   struct simulation *sim = client->sim;
   struct sim_operation *operation = operation_new (client);
   uint64_t number = ++sim->counters.invoked;
-  /* Results are kept only for operations that a scenario has started. Results
-  ** of workload, probe and replayed operations are discarded. */
+  /* Results are kept only for operations that a Lua scenario has started,
+  ** because only a scenario fetches them. */
   bool is_random = client->is_probing
                    || (sim->options.replay != NULL && sim->has_begun)
                    || sim->current == &client->work_event;
@@ -393,7 +393,8 @@ static void on_connected (struct sim_client *client,
     return;
   }
   if (sim_connection_find (client->sim->net, event->tag) == NULL) {
-    /* The connection closed before the client learned that it was open. */
+    /* The connection closed before the client was notified that it had
+    ** opened. */
     at->state = SIM_ENDPOINT_DOWN;
     client_on_disconnected (client->client, event->source, NET_DOWN_ENDED,
                             NULL);
@@ -428,7 +429,7 @@ static void on_reply (struct sim_client *client, struct sim_event *event) {
     struct sim_connection *connection
       = sim_connection_find (client->sim->net, event->tag);
     client->sim->counters.cut++;
-    if (connection != NULL) { /* the member has not closed it */
+    if (connection != NULL) { /* NULL if the member has closed it */
       connection->is_dead = true;
     }
     return;

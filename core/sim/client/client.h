@@ -35,8 +35,9 @@ struct sim_operation {
   uint64_t key;                /* checksum of the encoded key */
   uint64_t payload;            /* checksum of the encoded command */
   raft_time max_age_us;        /* limit of a bounded read; otherwise 0 */
-  /* newest version of the key that any client knew when the operation began; a
-  ** write must create a later version, and a read must see at least this one */
+  /* log index of the key's latest write that any client had seen when the
+  ** operation began; a write must get a higher index, and a read must see this
+  ** write or a later one */
   raft_index known_version;
   raft_time invoked;
   int status;
@@ -69,8 +70,8 @@ struct sim_client {
   bool is_over;
   bool is_worker;              /* belongs to the random workload */
   raft_time copied; /* when a message of this client was last duplicated */
-  /* set while the client sends the test operations of the quiet phase (run.h),
-  ** which are not recorded in the schedule */
+  /* set while the client sends the final operations that check that the healed
+  ** cluster answers; these operations are not recorded for replay */
   bool is_probing;
   struct raft_arena arena;
   struct client *client;
@@ -122,9 +123,9 @@ void sim_client_handle (struct sim_client *client, struct sim_event *event);
 /* Starts the random workload of a client, as the options say. */
 void sim_workload_start (struct sim_client *client);
 void sim_workload_on_event (struct sim_client *client);
-/* Starts operations that must succeed in the quiet phase: a read, and with a
-** session also a write (without a session a write may end with an unknown
-** outcome). Returns how many operations were started. */
+/* Starts operations that must succeed once all faults have ended: a read, and
+** with a session also a write (without a session a write may end with an
+** unknown outcome). Returns how many operations were started. */
 unsigned sim_workload_probe (struct sim_client *client);
 /* The number of calls that have not completed, of all clients. */
 unsigned sim_clients_outstanding (const struct simulation *sim);

@@ -11,9 +11,9 @@
 #include "sim/client/client.h"
 #include "wire/value.h"
 
-/* Deadline of the test operations (probes) of the quiet phase if some members
-** do not respond. It is long because the client may have to try several
-** members. */
+/* Deadline of the operations that test the cluster at the end of a run, if some
+** members remain unreachable. It is long because the client may have to try
+** several members. */
 #define PROBE_US (10 * RAFT_SECOND)
 
 #define KEY_PADDING_MAX 8192 /* in bytes; half of the largest entry */
@@ -24,8 +24,8 @@ static uint64_t draw (const struct sim_client *client, uint64_t bound) {
                    bound == 0 ? 1 : bound);
 }
 
-/* Operations of the quiet phase (probes) always use key 0, because a random key
-** would be different in a replay. */
+/* The operations that test the cluster at the end of a run always use key 0.
+** They are not recorded, so a replay could not reproduce a random key. */
 static int encode_key (struct sim_client *client, struct raft_buffer *out) {
   char key[24 + KEY_PADDING_MAX];
   uint64_t padding = client->sim->options.key_padding_bytes;
@@ -109,9 +109,9 @@ unsigned sim_workload_probe (struct sim_client *client) {
   raft_time deadline = client->sim->partial_heal.members != 0 ? PROBE_US : 0;
   bool may_write = client->has_session;
   client->is_probing = true;
-  /* Without a session a write may end with an unknown outcome: the first
-  ** request on a connection whose other end is gone gets no answer, and must
-  ** not be repeated. */
+  /* A client without a session only reads. Its write could be lost on a broken
+  ** connection, and it could not retry without the risk of applying the write
+  ** twice. */
   if (may_write) {
     invoke (client, SIM_WRITE, deadline);
   }

@@ -438,8 +438,8 @@ static void crash_file (struct sim_file *file, void *argument) {
   sim_file_crash (file, argument);
 }
 
-/* A keep policy that delegates to another policy, and counts the changes that
-** are not kept. */
+/* Wraps the policy that decides which unsynced changes survive a crash, and
+** counts the changes that are lost. */
 struct counting {
   struct sim_keep_policy policy; /* must be the first field */
   struct sim_keep_policy *inner;

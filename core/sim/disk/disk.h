@@ -100,8 +100,9 @@ void sim_disk_kill (struct sim_disk *disk);
 ** 'policy' keeps them. */
 void sim_disk_crash (struct sim_disk *disk, struct sim_keep_policy *policy);
 
-/* During a crash, returns true while the keep policy is deciding about a
-** directory change, and false while it is deciding about file contents. */
+/* Lets a sim_keep_policy find out what it is being asked about during a crash.
+** Returns true for a change of a file name, and false for a change of file
+** contents. */
 bool sim_disk_asks_names (const struct sim_disk *disk);
 /* The number of unsynced changes. A crash calls the policy once for each. */
 uint32_t sim_disk_unsynced (const struct sim_disk *disk);

@@ -91,8 +91,8 @@ void sim_file_begin (struct sim_file *file) {
   file->request_start = file->change_count;
 }
 
-/* The unsynced change of a sector. Several writes of one request to a sector
-** are one change. */
+/* Returns the record of the current request's unsynced change to 'sector', and
+** creates it if necessary. */
 static struct sim_change *change_of (struct sim_file *file,
                                      uint64_t sector) {
   struct sim_change *change;
@@ -121,7 +121,8 @@ void sim_file_write (struct sim_file *file, uint64_t offset,
     if (policy == NULL || policy->keep (policy)) {
       struct sim_change *change = change_of (file, sector);
       extend (file, offset + part);
-      /* Drop this reference first, to avoid a copy-on-write of the sector. */
+      /* Release the old contents first. Otherwise sim_image_edit would see the
+      ** sector as shared, and would copy it. */
       sim_sector_release (change->contents);
       change->contents
         = sim_sector_retain (sim_image_edit (&file->seen, sector));

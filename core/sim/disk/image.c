@@ -106,7 +106,8 @@ uint64_t sim_image_hash (const struct sim_image *image, uint64_t hash) {
 
 /* ---- writing ----------------------------------------------------------- */
 
-/* Returns the table for writing, with at least 'count' sectors. */
+/* Returns the file's table of sector pointers, unshared so that it can be
+** modified, and with at least 'count' elements. */
 static struct sim_sector_table *edit_table (struct sim_image *image,
                                             size_t count) {
   struct sim_sector_table *table = image->table;

@@ -16,7 +16,7 @@ struct sim_sector {
   uint8_t bytes[SIM_SECTOR_BYTES];
 };
 
-/* An image whose fields are all zero is empty. */
+/* The contents of a file. A zeroed struct is an empty file. */
 struct sim_image {
   struct sim_sector_table *table; /* NULL: no sector was written */
   uint64_t size;                  /* size of the file, in bytes */
@@ -37,7 +37,7 @@ struct sim_sector *sim_image_edit (struct sim_image *image, uint64_t number);
 /* Replaces the sector with that number, and retains the new one. */
 void sim_image_put (struct sim_image *image, uint64_t number,
                     struct sim_sector *sector);
-/* Sets the size. Bytes after it read as zeros if the image grows again. */
+/* Sets the file size. Truncated bytes read as zeros if the file grows later. */
 void sim_image_resize (struct sim_image *image, uint64_t size);
 
 void sim_image_read (const struct sim_image *image, uint64_t offset,

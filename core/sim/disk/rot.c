@@ -12,8 +12,9 @@
 ** completely. Truncation is always detectable, because the header of a segment
 ** states its size. A file is removed only if a later segment exists. The first
 ** segment is removed only if a later segment contains a batch (the last two
-** segments may be empty). So a member with such damage must refuse to start
-** (faults/loss_limit.h), unless a snapshot may have the same entries.
+** segments may be empty). A member can detect all such damage and must refuse
+** to start (faults/loss_limit.h), unless a snapshot has made the damaged
+** segment unnecessary.
 **
 ** Other files may be damaged at any position. A member fetches a lost snapshot
 ** from other members, provided that the damaged file's name is still there to

@@ -139,7 +139,8 @@ bool sim_storage_keeps_older (const struct simulation *sim) {
 }
 
 /* Called after each sync. Every 'older_pause' syncs, saves a copy of the
-** durable disk contents for the rollback fault. */
+** durable disk contents so that a fault can later roll the disk back to that
+** copy. */
 static void maybe_copy (struct sim_storage *storage) {
   const struct sim_member *member = storage->member;
   struct sim_keep_mask nothing;

@@ -47,14 +47,15 @@ struct sim_storage {
   uint64_t fails_in; /* the Nth write or sync from now on fails; 0: none */
   raft_time slow_us; /* added to the duration of each sync */
   raft_time slow_until; /* end of the last sync that 'slow_us' delayed */
-  uint32_t losses; /* number of crashes and failures so far */
+  /* number of crashes, failed writes and failed syncs so far */
+  uint32_t losses;
   /* number of unsynced changes kept or dropped so far in the current crash or
   ** failure */
   uint32_t decided;
   enum sim_keep keeps; /* what survives a crash */
-  /* Copies of the disk taken after earlier syncs, oldest first, for the
-  ** rollback fault (faults/set_back.h). When the array is full, every second
-  ** copy is dropped and copies are taken less often. */
+  /* Copies of the disk taken after earlier syncs, oldest first, to which a
+  ** fault can roll the disk back (faults/set_back.h). When the array is full,
+  ** every second copy is dropped and copies are taken less often. */
   struct sim_older older[SIM_OLDER_MAX];
   uint32_t older_count;
   uint32_t older_pause; /* syncs from one copy to the next */
@@ -68,15 +69,16 @@ RAFT_HIDDEN_BEGIN
 int sim_storage_init (struct sim_storage *storage,
                       struct sim_member *member);
 void sim_storage_free (struct sim_storage *storage);
-/* Performs the oldest request. 'number' is the request's sim_subject code,
-** which keys the random decision whether the request fails. */
+/* Performs the oldest request. 'number' identifies the request
+** (sim_subject.code), and is hashed with the seed to decide whether it
+** fails. */
 void sim_storage_step (struct sim_storage *storage, uint64_t number);
 /* Performs all pending requests immediately. Used while a member's data
 ** directory is initialised. */
 void sim_storage_drain (struct sim_storage *storage);
-/* Returns whether old copies of disks are kept for the rollback fault. A replay
-** keeps them regardless of its options, because the schedule may contain a
-** rollback. */
+/* Returns whether old copies of disks are kept so that a fault can roll a disk
+** back. A replay keeps them regardless of its options, because the schedule may
+** contain a rollback. */
 bool sim_storage_keeps_older (const struct simulation *sim);
 /* Replaces the disk by the older copy 'number'. The process must be down. */
 void sim_storage_set_back (struct sim_storage *storage, uint32_t number);

@@ -15,7 +15,7 @@
 bool sim_loss_may_damage (const struct simulation *sim, raft_id member) {
   const struct sim_member *victim = sim->members[member];
   return !victim->is_wiped && !victim->is_damaged
-         /* after a configuration change, future majorities are unknown */
+         /* if the voters change, the damaged members could become a majority */
          && !sim->nemesis->has_changed
          && (sim->nemesis->losses + 1) * 2 < sim->options.members;
 }

@@ -29,7 +29,8 @@ bool sim_loss_may_wipe (const struct simulation *sim, raft_id member);
 /* Counts a member that was wiped or damaged. */
 void sim_loss_count (struct simulation *sim);
 
-/* Checks how a member started: 'status' is RAFT_OK, or why it stopped. */
+/* Checks that the member started, or refused to start, as the damage to its
+** files requires. 'status' is RAFT_OK, or the error with which it stopped. */
 void sim_loss_check_start (struct simulation *sim,
                            const struct sim_member *member, int status);
 

@@ -7,12 +7,12 @@
 #include "sim/check/check.h"
 #include "sim/member/member.h"
 
-/* Keeps this file's random numbers independent of those in nemesis.c, which
-** uses scope 0 (see schedule/decision.h). */
+/* This number is hashed into the random numbers of this file. nemesis.c uses 0
+** instead, so the two files get independent sequences. */
 #define SCOPE_PARTIAL_HEAL 1
 #define FLAP_ONE_IN 8
-/* mean time between two link changes of a flapping member: 8 steps of 50 ms
-** (see run.c) */
+/* mean time until a flapping member is next disconnected or reconnected: run.c
+** steps every 50 ms, and one step in 8 toggles the links */
 #define FLAP_MEAN_US (400 * RAFT_MILLISECOND)
 
 static uint64_t draw (struct simulation *sim, uint64_t bound) {
@@ -72,7 +72,7 @@ static uint32_t settled_voters (const struct simulation *sim) {
     const struct check_member *own = &sim->checks->members[id];
     if (sim->members[id]->has_left || own->configuration.voters.count == 0
         || (voters != 0 && (voters >> id & 1) == 0)) {
-      continue; /* a spare or a removed member */
+      continue; /* this member was removed or has not been added yet */
     }
     if (own->configuration.outgoing.count > 0
         || has_requested_change (sim->members[id])
@@ -203,9 +203,10 @@ void sim_partial_heal_begin (struct simulation *sim) {
                     ? SIM_HEAL_ALL
                     : (enum sim_heal)(1 + draw (sim, SIM_HEAL_SOME - 1));
   }
-  /* If the check-quorum timeout is longer than the partitions, a flapping
-  ** leader never steps down and serves clients slowly. In that case, cut the
-  ** members off permanently instead. */
+  /* A flapping member is disconnected and reconnected repeatedly. If each
+  ** disconnection is shorter than the check-quorum timeout, such a leader never
+  ** steps down and serves clients slowly. In that case, cut the members off
+  ** permanently instead. */
   if (state->heal == SIM_HEAL_FLAPPING
       && sim->options.check_quorum_us > FLAP_MEAN_US) {
     state->heal = SIM_HEAL_SILENT;

@@ -18,7 +18,7 @@
 
 struct simulation;
 
-/* X(symbol, name, fault of the members that are not healed) */
+/* X(symbol, name, state in which the faulty minority is left) */
 #define SIM_HEALS(X)                                           \
   X(ALL, "all", "all members are healed")                      \
   X(DEAD, "dead", "without power")                             \
@@ -56,8 +56,8 @@ void sim_partial_heal_begin (struct simulation *sim);
 void sim_partial_heal_step (struct simulation *sim);
 
 bool sim_is_unhealed (const struct simulation *sim, raft_id member);
-/* Returns whether the permanent fault leaves an unhealed member enough links to
-** be leader. Some healed members may then be unable to reach the leader. */
+/* Returns whether a member that stays faulty has enough working links to be
+** leader. Some healthy members may then be unable to reach the leader. */
 bool sim_unhealed_may_lead (const struct simulation *sim);
 
 const char *sim_heal_name (enum sim_heal heal);

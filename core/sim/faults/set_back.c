@@ -2,10 +2,11 @@
 **
 ** set_back.c - members that restart with an older copy of their disk.
 **
-** The check does not rely on the replicas' own bookkeeping. It records the
-** sender's log position from each message that an engine has handled. A
-** receiver must remember a position across a restart if the position arrived at
-** least NOTED_AFTER earlier, unless the receiver's disk was slow or full. */
+** The check does not rely on the replicas' own bookkeeping. From each handled
+** message it records the sender's log position, which is the number of the last
+** batch that the sender has synced. A receiver must remember a position across
+** a restart if the position arrived at least NOTED_AFTER earlier, unless the
+** receiver's disk was slow or full. */
 
 #include "sim/faults/set_back.h"
 
@@ -74,9 +75,9 @@ static bool may_stop (const struct sim_member *member) {
          || member->arena.fail_at != 0;
 }
 
-/* Returns whether member 'id' must detect a rollback of its disk to 'batch'.
-** That requires that some member knows of a later batch, and that all other
-** members are up and connected. */
+/* Returns whether member 'id' must detect a rollback of its disk to a copy
+** whose log ends with batch number 'batch'. That requires that some member
+** knows of a later batch, and that all other members are up and connected. */
 static bool is_noticed (const struct simulation *sim, raft_id id,
                         uint64_t batch) {
   raft_time slowest = sim->options.election_us == 0 ? ROUND_TRIP_MAX : 0;

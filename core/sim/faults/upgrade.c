@@ -19,11 +19,11 @@ bool sim_has_editions (const struct simulation *sim) {
 }
 
 /* Once machine version 1 is committed, members take the code from the log. To
-** verify that, the local machine file is changed at each start. Two cases still
-** need the original file, so the member is allowed to stop in them. In the
-** first, the file is missing and the member's snapshot predates version 1. In
-** the second, the file was renamed, and the member receives version 1 after its
-** removal from the cluster. */
+** verify that, the local machine file is changed at each start. In two cases a
+** member needs the original file and may stop without it. In the first, the
+** file is missing and the member's snapshot predates version 1. In the second,
+** the file was renamed, and the member receives version 1 after its removal
+** from the cluster. */
 enum sim_edition sim_upgrade_file (struct sim_member *member) {
   struct simulation *sim = member->sim;
   uint64_t turn = (member->process + member->id) % 3;
@@ -39,8 +39,9 @@ enum sim_edition sim_upgrade_file (struct sim_member *member) {
   return turn == 1 ? SIM_EDITION_THIRD : SIM_EDITION_FIRST;
 }
 
-/* The nondeterministic edition (UNSTEADY) is used only with several voters,
-** because a single voter cannot detect that conversions differ. */
+/* SIM_EDITION_UNSTEADY converts the state differently on each member. It is
+** chosen only with several voters, because a single voter has no other result
+** to compare with. */
 void sim_upgrade_draw (struct simulation *sim) {
   struct sim_member *leader = simulation_leader (sim);
   struct sim_action action = { .kind = SIM_ACTION_UPGRADE };

@@ -9,18 +9,20 @@
 #include "sim/member/editions.h"
 #include "sim/simulation.h"
 
-/* Selects which state conversions run out of memory on a member. */
+/* An upgrade converts the machine's state for the new code. This enum selects
+** which of these conversions run out of memory on a member. */
 enum sim_shortage {
   SIM_SHORT_OFF,
-  SIM_SHORT_COPY, /* conversions that keep the old state open */
+  SIM_SHORT_COPY, /* conversions that keep the old state in memory */
   SIM_SHORT_ANY
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Whether the members run the machine of sim/member/editions.h. */
+/* Whether the members run the upgradable test machine (member/editions.h). */
 bool sim_has_editions (const struct simulation *sim);
-/* Returns the edition that the member's machine file contains at this start. */
+/* Returns which variant of the test machine's code the member finds in its
+** local file at this start. */
 enum sim_edition sim_upgrade_file (struct sim_member *member);
 
 /* Asks the leader for a random upgrade. */
@@ -33,8 +35,9 @@ void sim_shortage_set (struct sim_member *member, bool is_on);
 ** (SIM_EDITION_ENDLESS) and has not been cancelled yet. */
 bool sim_upgrade_goes_on (const struct sim_member *member,
                           const struct machine_request *request);
-/* Whether this is a conversion that the member lacks memory for. If the
-** conversion closes the old state first, that state is then lost. */
+/* Returns whether the request converts the state for an upgrade and is to fail
+** for lack of memory. A conversion that closes the old state first loses that
+** state when it fails. */
 bool sim_upgrade_lacks_memory (struct sim_member *member,
                                const struct machine_request *request);
 

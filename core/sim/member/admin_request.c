@@ -99,7 +99,8 @@ static void request_with_wrong_index (struct sim_member *member,
 
 void sim_admin_set_members (struct sim_member *member, uint32_t voters,
                             uint32_t learners) {
-  /* A member that is short of memory may be unable to answer. */
+  /* Skip the deliberately wrong request if an allocation is set to fail,
+  ** because the member might be unable to send the expected refusal. */
   if (member->sim->options.wrong_expected != 0 && sim_member_is_up (member)
       && !member->is_paused && member->arena.fail_at == 0) {
     request_with_wrong_index (member, voters, learners);

@@ -24,7 +24,7 @@ void sim_admin_transfer (struct sim_member *member, raft_id to);
 /* Asks for a snapshot of the state machine. */
 void sim_admin_snapshot (struct sim_member *member);
 /* Asks for a machine upgrade. action->bytes holds either the encoded code or
-** the name of an edition (editions.h). */
+** the name of a variant of the test machine (editions.h). */
 void sim_admin_upgrade (struct sim_member *member,
                         const struct sim_action *action);
 void sim_admin_on_answer (struct sim_member *member,

@@ -15,7 +15,8 @@
 #include "wire/machine_version.h"
 #include "wire/value.h"
 
-/* a snapshot begins with the lineage (editions.h), in this many bytes */
+/* size of the first field of a snapshot: the lineage, a number that every
+** upgrade changes (editions.h) */
 #define LINEAGE_BYTES 8
 
 struct instance {

@@ -20,26 +20,29 @@
 
 enum sim_edition {
   SIM_EDITION_FIRST,    /* the code in the members' machine file */
-  SIM_EDITION_SECOND,   /* becomes version 1 if the log has no commands yet */
+  /* the code that a new cluster, with no commands in its log yet, stores as
+  ** version 1 */
+  SIM_EDITION_SECOND,
   SIM_EDITION_THIRD,
-  /* its conversion requires closing the old state first */
+  /* an upgrade to this code must close the old state before converting it */
   SIM_EDITION_IN_PLACE,
-  SIM_EDITION_RAISES,   /* its conversion raises an error */
-  SIM_EDITION_ENDLESS,  /* its conversion never ends */
-  SIM_EDITION_UNSTEADY, /* its conversion differs between members */
-  SIM_EDITION_RENAMED,  /* the first edition under another name */
+  SIM_EDITION_RAISES,   /* an upgrade to this code raises an error */
+  SIM_EDITION_ENDLESS,  /* an upgrade to this code never ends */
+  SIM_EDITION_UNSTEADY, /* an upgrade gives each member a different state */
+  SIM_EDITION_RENAMED,  /* the code of FIRST under another file name */
   SIM_EDITION_NONE
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates a machine that behaves as if its local file contained the edition
-** 'file'. Returns NULL if out of memory. */
+/* Creates a machine that behaves as if its local file contained the code
+** variant 'file'. Returns NULL if out of memory. */
 struct machine *sim_editions_new (raft_id member, enum sim_edition file);
 
 const char *sim_edition_name (enum sim_edition edition);
-/* Appends the encoded "code" of the edition called 'name' to 'out'. Errors:
-** RAFT_ENOMEM. */
+/* Appends the test machine's "code" to 'out'. The code consists only of 'name',
+** which selects a behaviour from enum sim_edition.
+** Errors: RAFT_ENOMEM. */
 int sim_edition_encode (struct raft_buffer *out, struct wire_view name);
 enum sim_edition sim_edition_of (struct wire_view code);
 

@@ -51,8 +51,9 @@ void sim_machine_init (struct sim_machine *machine,
 int sim_machine_start (struct sim_machine *machine);
 /* Frees the state machine and drops pending requests. */
 void sim_machine_end (struct sim_machine *machine);
-/* Performs the oldest request. 'number' is the request's sim_subject code,
-** which keys the random decision whether the request fails. */
+/* Performs the oldest request. 'number' identifies the request
+** (sim_subject.code), and is hashed with the seed to decide whether it
+** fails. */
 void sim_machine_step (struct sim_machine *machine, uint64_t number);
 
 /* Makes a register machine. Returns NULL when out of memory. */

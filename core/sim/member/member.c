@@ -68,7 +68,8 @@ void sim_member_drift (struct sim_member *member, bool is_slower,
   sim->counters.drifts += parts > 0;
   sim_trace_fields (sim, RAFT_TRACE_SIM_DRIFT, member->id, fields);
   sim_drift_set (&member->drift, sim->now, is_slower, parts);
-  /* The new rate moves the member's deadline in simulated time. */
+  /* Reschedule the member's timer, which now expires at another simulated
+  ** time. */
   sim_member_settle (member);
 }
 
@@ -116,8 +117,8 @@ static void describe_cluster (struct simulation *sim,
   }
 }
 
-/* A spare member is not in the first configuration. It is initialised with the
-** same first log entry as the founding members. */
+/* A member that will be added later is not in the first configuration, but its
+** log starts with the same entry as the logs of the founding members. */
 static int init_or_join (const struct wal_options *options, raft_id id,
                          const struct wire_configuration *value) {
   struct raft_buffer first;

@@ -28,15 +28,16 @@ enum sim_member_state {
   SIM_MEMBER_STOPPED  /* stopped by itself, or failed to open */
 };
 
-/* What a member is expected to remember about another member's log position
-** (faults/set_back.c). */
+/* What a member is expected to remember about how much of its log another
+** member has synced. Used to check that disk rollbacks are detected. */
 struct sim_known {
   /* the other member's newest log batch, as reported in its messages */
   uint64_t batch;
-  /* the newest such batch that must be remembered across a restart */
+  /* the newest value of 'batch' that must be remembered across a restart */
   uint64_t durable;
   raft_time since;  /* when 'batch' arrived */
-  uint64_t process; /* the other member's process at the last greeting */
+  /* the other member's count of process starts when it last connected */
+  uint64_t process;
 };
 
 struct sim_member {
@@ -61,12 +62,12 @@ struct sim_member {
   /* the replica has accepted the message that was delivered last */
   bool has_taken;
   bool has_opened;      /* the replica has opened in this event */
-  /* number of the process, from 1: each start makes a new one */
+  /* the count of process starts, which identifies the current process */
   uint64_t process;
   /* the unique id of the member's data directory, as sent in its greetings; 0:
   ** none sent yet */
   uint64_t incarnation;
-  uint64_t first_incarnation; /* its incarnation before it was wiped */
+  uint64_t first_incarnation; /* the directory's id before it was wiped */
   raft_time wall_offset; /* added to its wall clock */
   struct sim_drift drift; /* drift of its monotonic clock */
   struct raft_arena arena;
@@ -77,11 +78,12 @@ struct sim_member {
   struct port_clock clock;
   struct raft_tracer tracer;
   struct sim_event time_event;
-  /* its disk was rolled back, and other members are expected to know that */
+  /* its disk was rolled back, and other members know of log data that it
+  ** lost */
   bool is_set_back;
   struct sim_known known[SIM_MEMBERS_MAX + 1]; /* by member */
-  /* Indexed by member id: the incarnation in the greeting that this process has
-  ** accepted from that member; 0: none. */
+  /* Indexed by member id: the data directory id in the greeting that this
+  ** process has accepted from that member; 0: none. */
   uint64_t greeted[SIM_MEMBERS_MAX + 1];
   struct sim_event *backlog; /* events that wait until the process resumes */
   struct sim_event *backlog_last;

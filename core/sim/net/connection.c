@@ -22,8 +22,9 @@ struct sim_connection *sim_connection_find (struct sim_net *net,
   return number != 0 && connection->number == number ? connection : NULL;
 }
 
-/* Returns the key ("subject", schedule/decision.h) for the next random decision
-** of this kind between a client and a member. */
+/* Returns the identifier of the next event of this kind between a client and a
+** member. Random decisions about the event, such as its delay, are derived from
+** the identifier. */
 static struct sim_subject next_subject (struct sim_net *net,
                                         enum sim_subject_kind kind,
                                         uint32_t client, raft_id member) {

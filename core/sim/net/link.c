@@ -179,8 +179,8 @@ static bool is_removed (const struct simulation *sim, int status) {
          && (status == RAFT_EREMOVED || status == RAFT_ENOT_FOUND);
 }
 
-/* Whether a refusal is correct because the member was added with a version
-** that lacks an agreed feature. */
+/* Returns whether the greeting was rightly refused because its sender was added
+** later and lacks a feature that the cluster has already enabled. */
 static bool is_outdated (const struct sim_member *member,
                          const struct wire_greeting *greeting, int status) {
   struct replica_status own;
@@ -314,7 +314,7 @@ void sim_link_on_down (struct sim_net *net, struct sim_member *member,
   if (link->epoch != event->tag || link->state == SIM_LINK_DOWN) {
     return;
   }
-  /* A partition that healed before the timeout has not ended the link. */
+  /* Ignore the link's timeout if the partition that caused it has healed. */
   if (was_up && event->reason == NET_DOWN_SILENT
       && !sim_net_is_blocked (net, member->id, event->source)
       && !sim_net_is_blocked (net, event->source, member->id)) {

@@ -20,7 +20,8 @@ void sim_link_set_wanted (struct sim_net *net, struct sim_member *from,
 /* Dials all members that the replica needs, once the replica has opened its
 ** log. */
 void sim_link_dial_all (struct sim_net *net, struct sim_member *from);
-/* Notifies the dialler that the dialled process has ended. */
+/* Reports a failed connection attempt to the connecting member, because the
+** target process has ended. */
 void sim_link_refuse (struct sim_net *net, const struct sim_event *event);
 /* To be called when a partition begins. Ends the link unless the partition
 ** heals within silent_us. */

@@ -196,8 +196,8 @@ static void send_now (struct sim_net *net, struct sim_member *from,
   if (flip > 0) {
     flip_bits (event, flip);
   }
-  /* A probe message never delays other messages, so schedules that were
-  ** recorded without probes replay with the same timing. */
+  /* A latency probe never delays the messages behind it. Runs that were
+  ** recorded before probes existed therefore replay with the same timing. */
   time = sim_net_arrival (net, subject, net->slow[from->id][to],
                           is_probe ? &unchanged : arrived);
   sim_queue_push (&sim->queue, event, time);
@@ -230,7 +230,7 @@ static void net_send (struct port_net *port, raft_id to,
   kind = sim_check_sent (sim, from, to, &net->envelope);
   subject = sim_next_subject (sim, kind, sim_scope_pair (from->id, to));
   net->sending = 0;
-  if (kind != SIM_SUBJECT_PROBE) { /* probes would only crowd the diagrams */
+  if (kind != SIM_SUBJECT_PROBE) { /* latency probes would clutter the trace */
     trace_sent (net, from->id, to);
     net->sending = net->messages;
   }
@@ -286,8 +286,8 @@ void sim_net_port (struct port_net *port) {
 /* ---- arriving ---------------------------------------------------------- */
 
 /* As a real server does, checks that the bytes are exactly one complete
-** MessagePack value within the limits. net_send has already decoded the
-** envelope, so only flipped bits or the size can make a message fail. */
+** MessagePack value within the limits. net_send has already decoded the message
+** header, so only flipped bits or the size can make a message fail. */
 static int check_format (const struct sim_event *event) {
   struct wire_scan_limits limits = { 16 * RAFT_MIB, 1024 * 1024,
                                      WIRE_DEPTH_MAX };
@@ -362,7 +362,7 @@ static void on_message (struct sim_net *net, struct sim_member *member,
     sim_trace_lost_message (sim, event, RAFT_REASON_PARTITIONED);
   } else if (!sim_member_is_up (member) || event->tag == 0
              || member->greeted[event->source] != event->tag) {
-    /* The process is down, or has started after the link was opened. */
+    /* The receiver is down, or has restarted since the link was opened. */
     sim->counters.strangers++;
     sim_trace_lost_message (sim, event, RAFT_REASON_NO_LISTENER);
     sim_net_reset (net, event->source, member->id);

@@ -19,7 +19,7 @@
 #include "wire/greeting.h"
 
 #define SIM_CONNECTIONS_MAX 4096
-/* connection number of admin requests */
+/* the connection number on which simulated admin requests arrive */
 #define SIM_OPERATOR ((uint64_t)1 << 40)
 
 enum sim_link_state { SIM_LINK_DOWN, SIM_LINK_DIALLING, SIM_LINK_UP };
@@ -29,8 +29,8 @@ struct sim_link {
   enum sim_link_state state;
   bool is_wanted;        /* the replica needs this link */
   bool has_ended;        /* ended by an end of file or a reset */
-  uint64_t epoch;        /* number of the current dial or link */
-  raft_time dialled;     /* when that dial began */
+  uint64_t epoch;        /* identifies the current connection attempt or link */
+  raft_time dialled;     /* when that attempt began */
   /* arrival time of the latest message that was not reordered */
   raft_time arrived;
   uint32_t under_way;    /* number of messages in flight */
@@ -71,7 +71,7 @@ struct sim_net {
   uint64_t messages;
   /* trace id of the message being sent; 0 if that message is not traced */
   uint64_t sending;
-  struct wire_envelope envelope; /* envelope of the current message */
+  struct wire_envelope envelope; /* decoded header of the message being sent */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -82,8 +82,8 @@ void sim_net_free (struct sim_net *net);
 /* Sets the callbacks of 'port' to those of the simulated network. */
 void sim_net_port (struct port_net *port);
 
-/* These functions add and remove one block on the messages from 'from' to 'to'.
-** The id 0 stands for all clients. */
+/* Block and unblock the messages from 'from' to 'to'. Calls nest, so two blocks
+** need two unblocks. The id 0 stands for all clients. */
 void sim_net_block (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_unblock (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_heal (struct sim_net *net); /* removes all blocks and delays */
@@ -105,8 +105,8 @@ void sim_net_on_process_end (struct sim_net *net, raft_id member);
 void sim_net_handle (struct sim_net *net, struct sim_member *member,
                      struct sim_event *event);
 
-/* To be called when an event is dropped. If the event is a dial, its sender is
-** notified. */
+/* To be called when an event is dropped. If the event is a connection attempt,
+** its sender is notified of the failure. */
 void sim_net_drop (struct sim_net *net, const struct sim_event *event);
 
 /* ---- clients (connection.c) -------------------------------------------- */

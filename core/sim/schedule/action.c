@@ -345,7 +345,7 @@ void sim_replay_step (struct simulation *sim) {
     sim->now = action.time + sim->options.start_us;
   }
   if (action.kind == SIM_ACTION_SETTLE) {
-    sim->has_begun = false;   /* no further action until this one is complete */
+    sim->has_begun = false;   /* hold back later actions until this one ends */
     (void)sim_run_settle (sim);
     sim->has_begun = true;
   } else {

@@ -4,10 +4,11 @@
 **
 ** If all random numbers came from one sequence, any code change that consumed
 ** an extra number would alter the whole rest of the run. Here each outcome (a
-** decision) is a hash of the seed, its kind and its subject. The subject says
-** what the decision is about, for example the 17th AppendEntries from member 1
-** to member 2. Removing one message loss therefore leaves all other decisions
-** unchanged, as long as the members behave the same.
+** decision) is a hash of the seed, the kind of decision (such as "drop") and
+** its subject. The subject says what the decision is about, for example the
+** 17th AppendEntries from member 1 to member 2. Removing one message loss
+** therefore leaves all other decisions unchanged, as long as the members behave
+** the same.
 **
 ** For every kind of decision, 0 means that nothing unusual happens: the message
 ** is not lost, has the shortest delay, and so on. Only nonzero outcomes are
@@ -40,7 +41,7 @@ enum sim_decision_kind {
 #define X(symbol, word, field, meaning) SIM_DECISION_##symbol,
   SIM_DECISIONS (X)
 #undef X
-  SIM_DECISION_RECORDED,         /* the following are never recorded */
+  SIM_DECISION_RECORDED,         /* kinds from here on are never recorded */
   SIM_DECISION_BITS = SIM_DECISION_RECORDED, /* random numbers for members */
   SIM_DECISION_FAULT,            /* random faults: which, where, how long */
   SIM_DECISION_WORKLOAD,         /* random operations of clients: which, when */
@@ -49,8 +50,9 @@ enum sim_decision_kind {
 
 struct simulation;
 
-/* Subjects are numbered separately within each scope. A scope is a pair of
-** members, a client and a member, or a single member. */
+/* The events that random decisions are about (subjects) are numbered separately
+** within each scope. A scope is a pair of members, a client and a member, or a
+** single member. */
 enum sim_scope_kind { SIM_SCOPE_PAIR, SIM_SCOPE_CLIENT, SIM_SCOPE_MEMBER };
 
 /* X(symbol, word in schedules, scope). The first six are the kinds of messages
@@ -102,7 +104,7 @@ struct sim_subject {
 
 struct sim_decisions {
   uint64_t salt;
-  uint32_t *counts; /* subjects so far, by scope and kind */
+  uint32_t *counts; /* the last sequence number for each scope and kind */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -111,20 +113,22 @@ RAFT_HIDDEN_BEGIN
 bool sim_decisions_init (struct sim_decisions *decisions, uint64_t seed);
 void sim_decisions_free (struct sim_decisions *decisions);
 
-/* The scope of a subject as a number below SIM_SCOPES_MAX. For sim_scope_client
-** 'member' may be 0, if the subject concerns no member. */
+/* These functions encode a pair of members, a client and a member, or one
+** member as a number below SIM_SCOPES_MAX. For sim_scope_client, 'member' is 0
+** if only the client is concerned. */
 uint32_t sim_scope_pair (raft_id from, raft_id to);
 uint32_t sim_scope_client (uint32_t client, raft_id member);
 static inline uint32_t sim_scope_member (raft_id member) {
   return (uint32_t)member;
 }
 
-/* Increments the counter for this kind and scope, and returns the new
-** subject. */
+/* Returns the identifier of the next event of this kind and scope, such as the
+** next AppendEntries from member 1 to member 2. */
 struct sim_subject sim_subject_next (struct sim_decisions *decisions,
                                      enum sim_subject_kind kind,
                                      uint32_t scope);
-/* Returns the subject with the given number, without changing any counter. */
+/* Returns the identifier of event 'number' of this kind and scope, without
+** changing any counter. */
 static inline struct sim_subject sim_subject_of (enum sim_subject_kind kind,
                                                  uint32_t scope,
                                                  uint32_t number) {
@@ -139,9 +143,9 @@ static inline uint64_t sim_decisions_bits (
   return raft_mix (raft_mix (subject.code ^ decisions->salt) + kind);
 }
 
-/* Returns a new subject of this kind and scope. Two decisions of the same kind
-** about one subject would get the same random bits, so callers make at most
-** one. */
+/* Like sim_subject_next, for a simulation. Callers make at most one decision of
+** each kind about the returned event, because a second decision would get the
+** same random bits. */
 struct sim_subject sim_next_subject (struct simulation *sim,
                                      enum sim_subject_kind kind,
                                      uint32_t scope);
@@ -173,7 +177,8 @@ uint64_t sim_bits (struct simulation *sim, enum sim_subject_kind kind,
 void sim_record_decision (struct simulation *sim, enum sim_decision_kind kind,
                           struct sim_subject subject, uint64_t value);
 /* Returns a random number in [0, bound) without recording it. It is used to
-** choose faults and operations, which are recorded as actions instead. */
+** choose faults and operations, and the schedule records the chosen fault or
+** operation instead. */
 uint64_t sim_draw (struct simulation *sim, enum sim_decision_kind kind,
                    uint32_t scope, uint64_t bound);
 

@@ -74,8 +74,8 @@ static void on_role (struct simulation *sim,
   sim->coverage.moves[from][to][why]++;
 }
 
-/* Commands that were committed but never reached the state machine are
-** duplicates: the session had applied them before. */
+/* A committed command that never reached the state machine is a retry that its
+** session recognised as already applied. */
 static void on_applied (struct simulation *sim, struct sim_member *member,
                         raft_index last) {
   struct sim_coverage *coverage = &sim->coverage;

@@ -3,10 +3,10 @@
 ** coverage.h - which rare situations and role changes runs have reached.
 **
 ** Each situation is a coverage point with a name and a counter. Members are not
-** instrumented. The points are derived from records, statuses, requests and
-** messages, so they cost nothing in production. They do not affect a run or its
-** trace hash. spec/sim/marks_spec.lua fails if its randomised runs no longer
-** reach one of the points. */
+** instrumented. The points are derived from trace records, statuses, requests
+** and messages, so they cost nothing in production. They do not affect a run or
+** its trace hash. spec/sim/marks_spec.lua fails if its randomised runs no
+** longer reach one of the points. */
 
 #ifndef RAFT_SIM_TRACE_COVERAGE_H
 #define RAFT_SIM_TRACE_COVERAGE_H

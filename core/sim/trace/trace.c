@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** trace.c - keeping the records of a run. */
+** trace.c - keeping the trace records of a run. */
 
 #include "sim/trace/trace.h"
 
@@ -114,7 +114,7 @@ void sim_trace_invoked (struct simulation *sim,
     = sim_check_grow (sim->kept, &sim->kept_capacity,
                       sim->kept_count + 1, sizeof *sim->kept);
   kept = &sim->kept[sim->kept_count];
-  memset (kept, 0, sizeof *kept);   /* drop_oldest leaves used slots behind */
+  memset (kept, 0, sizeof *kept);   /* the slot may hold stale data */
   kept->bytes = malloc (bytes.size + 1);
   raft_assert (kept->bytes != NULL);
   memcpy (kept->bytes, bytes.data, bytes.size);

@@ -41,20 +41,20 @@ void sim_trace (struct simulation *sim, const struct raft_trace *trace);
 /* Returns a zeroed slot in the ring buffer, overwriting the oldest record if
 ** the buffer is full. Returns NULL if traces are not kept. */
 struct raft_trace *sim_trace_next (struct simulation *sim);
-/* The record with that number, from 1; NULL when it was never made or is
-** overwritten. */
+/* Returns the trace record with that number, counted from 1, or NULL if it does
+** not exist yet or has been overwritten. */
 const struct raft_trace *sim_trace_at (const struct simulation *sim,
                                        size_t number);
 
-/* Adds a record about a member. Pass 0 if the event concerns no particular
-** member. */
+/* Adds a trace record about a member. Pass 0 if the event concerns no
+** particular member. */
 void sim_trace_event (struct simulation *sim, enum raft_trace_kind kind,
                       raft_id member);
 /* Like sim_trace_event, with fields, whose meaning is in the table of
 ** base/trace.h. */
 void sim_trace_fields (struct simulation *sim, enum raft_trace_kind kind,
                        raft_id member, const uint64_t fields[4]);
-/* Adds a record of a message that did not arrive. */
+/* Adds a trace record for a message that did not arrive. */
 void sim_trace_lost_message (struct simulation *sim,
                              const struct sim_event *event,
                              enum raft_reason why);

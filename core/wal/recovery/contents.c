@@ -252,8 +252,9 @@ struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
   return NULL;
 }
 
-/* Every checkpoint repeats the incarnation of each peer. The peer's stored log
-** position is kept only if the incarnation is unchanged. */
+/* The first batch of every segment repeats each peer's incarnation (the id of
+** its directory). What is known about the peer's log is kept unless the
+** incarnation has changed. */
 void wal_contents_peer (struct wal_contents *contents,
                         const struct wal_peer *peer) {
   struct wal_peer *known = wal_contents_find_peer (contents, peer->member);
@@ -294,10 +295,10 @@ bool wal_contents_start (struct wal_contents *contents,
 }
 
 /* Example: process A wrote batches 2 to 40, process B wrote 41 to 60, and
-** process C wrote the rest. This log lacks batch 45 of A, which must have been
-** lost before B started. It also lacks any batch from 2 on of an unlisted
-** process D. Batch 1 of D is accepted, because D may have run before the oldest
-** process that is still listed. */
+** process C wrote the rest. The result is false for "batch 45, written by A",
+** because that batch must have been lost before B started. For an unlisted
+** process D, the result is false from batch 2 on. It is true for batch 1,
+** because D may have run before the oldest process that is still listed. */
 bool wal_contents_has_batch (const struct wal_contents *contents,
                              const struct wal_position *position,
                              uint64_t last) {

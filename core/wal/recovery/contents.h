@@ -26,7 +26,7 @@
 
 /* The position of a batch on disk. */
 struct wal_place {
-  raft_index first; /* its first entry that is still valid */
+  raft_index first; /* index of the batch's first valid entry */
   uint64_t segment;
   uint64_t offset;
   uint64_t size;
@@ -41,7 +41,7 @@ struct wal_configuration {
 /* One start of a process that used the log. */
 struct wal_start {
   uint64_t first; /* number of its first batch */
-  uint64_t number; /* random number drawn at this start */
+  uint64_t number; /* random id of the process */
 };
 
 struct wal_contents {
@@ -68,9 +68,9 @@ struct wal_contents {
   /* The most recent process starts, oldest first. */
   struct wal_start starts[WAL_STARTS_MAX];
   size_t start_count;
-  /* The number of a batch that is missing from this log, although the member
-  ** 'retired_by' has reported that it was once durable. The directory is then
-  ** an older copy, and must not be used. */
+  /* The number of a batch that this log has lost, although the member
+  ** 'retired_by' knows that it was synced. Such a loss shows that the directory
+  ** was replaced by an older copy, which must not be used. */
   uint64_t retired_batch;
   raft_id retired_by; /* 0: the log may be used */
   bool keeps_runs;       /* 'runs' is maintained only during recovery */
@@ -142,9 +142,9 @@ struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
 ** first batch is inconsistent with the recorded starts. */
 bool wal_contents_start (struct wal_contents *contents,
                          const struct wal_start *start);
-/* Returns false if the batch at 'position' was certainly never part of this
-** log. A position that is too old to be checked is accepted. 'last' is the
-** number of the log's last batch. */
+/* Returns false if the batch that 'position' names (by number and writing
+** process) was certainly never part of this log. Returns true for a batch that
+** is too old to be checked. 'last' is the number of the log's last batch. */
 bool wal_contents_has_batch (const struct wal_contents *contents,
                              const struct wal_position *position,
                              uint64_t last);
@@ -162,7 +162,8 @@ uint64_t wal_contents_span (const struct wal_contents *contents,
                             const struct wal_place *place, raft_index end,
                             uint64_t most);
 
-/* Keeps a copy of an entry of kind VERSION, if it is the first one.
+/* Keeps a copy of the log's first VERSION entry (machine code), and ignores
+** later ones.
 ** Errors: RAFT_ENOMEM. */
 int wal_contents_note_version (struct wal_contents *contents, raft_index index,
                                struct raft_slice entry);

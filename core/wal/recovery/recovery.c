@@ -160,7 +160,7 @@ static void finish_opening (struct wal_recovery *recovery) {
   wal->current.offset = last->offset + last->size;
   wal->queued_last = wal->contents.last_index;
   wal->oldest = recovery->replay.first;
-  /* The last batch was rewritten, so a later batch must prove it durable. */
+  /* Have an empty batch written, as proof that the rewritten one is synced. */
   wal->is_marked = false;
   wal->quiet_since = wal_now (wal);
   if (wal->options.start != 0 && !wal->is_closing
@@ -336,7 +336,7 @@ static void all_replayed (struct wal_recovery *recovery) {
   if (status == RAFT_OK) {
     status = check_retired (recovery);
   }
-  raft_buffer_free (&recovery->bytes); /* 'kept' is still needed */
+  raft_buffer_free (&recovery->bytes); /* the repair uses only 'kept' */
   if (status != RAFT_OK) {
     fail_opening (recovery, status);
   } else if (recovery->has_empty) {

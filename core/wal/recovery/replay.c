@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** replay.c - verifies the batches of a segment and adds them to the
-** contents. */
+** replay.c - verifies the batches of a segment and applies them to the log's
+** state in memory. */
 
 #include "wal/recovery/replay.h"
 
@@ -77,8 +77,9 @@ int wal_replay_end (struct wal_replay *replay) {
                     (unsigned long long)replay->begins_after);
 }
 
-/* A checkpoint stores the last index of the log at the time it was written.
-** That index must match the log replayed so far. */
+/* The CHECKPOINT record at the start of a segment stores the last index of the
+** log at the time it was written. That index must match the log replayed so
+** far. */
 static int replay_checkpoint (struct replaying *now, uint32_t position) {
   if (!now->begins_segment || position != 0) {
     return corrupt (now, "unexpected checkpoint");
@@ -113,8 +114,9 @@ static int replay_peer (struct replaying *now) {
   return RAFT_OK;
 }
 
-/* Adds the configuration in this record to the contents. In the first available
-** segment it is the latest configuration of the missing segments. */
+/* Adds the configuration in this record to the recovered state. In the oldest
+** remaining segment, the record preserves the latest configuration of the
+** removed segments. */
 static int add_configuration (struct replaying *now) {
   struct wal_contents *contents = now->replay->contents;
   struct raft_slice entry;
@@ -136,9 +138,10 @@ static int add_configuration (struct replaying *now) {
 static int replay_configuration (struct replaying *now) {
   const struct wal_configuration *latest
     = wal_contents_configuration (now->replay->contents);
-  /* Normally the configuration in a checkpoint is already known, and is only
-  ** compared. It is new in the oldest remaining segment. It can also be new in
-  ** a later segment, if a truncation brought back a configuration whose own
+  /* Each segment begins with a copy of the latest configuration. Normally
+  ** replay has seen the original, and only compares the two. The original is
+  ** missing for the oldest remaining segment. It can also be missing for a
+  ** later segment, if a truncation brought back a configuration whose own
   ** segment has been removed. */
   if (begins_log (now)
       || (latest == NULL && now->record.a <= now->replay->begins_after)) {
@@ -153,8 +156,8 @@ static int replay_configuration (struct replaying *now) {
 }
 
 /* A MEMBERS record holds a copy of the snapshot's configuration. It is written
-** when a snapshot is installed, and repeated in each checkpoint until the log
-** has a configuration entry. The repetitions are ignored. */
+** when a snapshot is installed, and repeated at the start of each segment until
+** the log has a configuration entry. The repetitions are ignored. */
 static int replay_members (struct replaying *now) {
   if (now->record.a < 1
       || now->record.a > now->replay->contents->base_index) {
@@ -170,9 +173,9 @@ static int replay_start (struct replaying *now) {
            ? RAFT_OK : corrupt (now, "a start out of order");
 }
 
-/* Older releases do not write peer positions into checkpoints. A position
-** record may therefore refer to a peer that is no longer in the log, or its
-** PEER_START record may be missing. */
+/* Replays a PEER_START or PEER_BATCH record. The peer may be unknown, or a
+** PEER_BATCH may lack its PEER_START, because older releases do not repeat
+** these records at the start of a segment. */
 static int replay_position (struct replaying *now) {
   struct wal_peer *peer
     = wal_contents_find_peer (now->replay->contents, now->record.a);

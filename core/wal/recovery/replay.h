@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** replay.h - verifies the batches of a segment and adds them to the contents.
+** replay.h - verifies the batches of a segment and applies them to the log's
+** state in memory.
 **
 ** A batch is added only if all its checksums match, and never partly. The
 ** rules that distinguish crashes from damage are in record.h. A segment may be
@@ -27,15 +28,15 @@ struct wal_replay {
   /* The following fields describe the current segment. */
   char name[WAL_NAME_BYTES];
   struct wal_segment_head head;
-  uint64_t end;      /* position after the last valid batch */
+  uint64_t end;      /* offset after the last valid batch */
   const char *wrong; /* why the next batch is invalid; NULL: no error */
-  uint64_t used;     /* position after the last byte that is not 0 */
+  uint64_t used;     /* offset after the last byte that is not 0 */
   uint64_t seen;     /* number of bytes passed so far; 0: start of a segment */
   uint64_t end_before; /* 'end' and 'wrong' of the previous segment */
   const char *wrong_before;
 };
 
-/* The first bytes of a segment file. They include the whole segment head,
+/* The first bytes of a segment file. They include the whole segment header,
 ** unless the file is too short. */
 struct wal_part {
   const uint8_t *data;

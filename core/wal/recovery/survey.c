@@ -101,8 +101,8 @@ bool wal_survey_batch (const struct wal_bytes *bytes, uint64_t at,
 /* ---- checking ----------------------------------------------------------- */
 
 /* Checks a segment without a batch. As in recovery.c, only the last segment may
-** be empty. The first segment must not be empty, unless the survey was
-** restarted at that segment. */
+** be empty. The first segment must not be empty, unless the inspection resumed
+** there after a damaged segment. */
 static int check_empty (struct wal_survey *survey, uint64_t number,
                         bool is_last) {
   if (number == survey->replay.first

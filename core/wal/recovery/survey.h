@@ -22,7 +22,7 @@ struct wal_survey {
 
 /* A summary of the valid part of a segment. */
 struct wal_segment_summary {
-  uint64_t end;           /* position after the last valid batch */
+  uint64_t end;           /* offset after the last valid batch */
   uint64_t batches;
   uint64_t first_batch;   /* numbers of the first and last batch; 0: none */
   uint64_t last_batch;
@@ -37,7 +37,7 @@ struct wal_segment_summary {
   uint64_t torn;          /* bytes of an incomplete write after 'end' */
   /* The first entry whose payload does not match its checksum; 0: none. */
   raft_index broken;
-  uint64_t broken_at; /* position of the batch with that entry */
+  uint64_t broken_at; /* offset of the batch with that entry */
 };
 
 RAFT_HIDDEN_BEGIN

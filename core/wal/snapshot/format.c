@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** format.c - names and heads of snapshot files. */
+** format.c - names and headers of snapshot files. */
 
 #include "wal/snapshot/format.h"
 

@@ -11,7 +11,7 @@
 **   | head | block 0 + sum | block 1 + sum | … | last block + sum |
 **   0     512
 **
-**   head, 512 bytes
+**   header, 512 bytes
 **   offset  size  field
 **        0     8  magic           "luasnap" and a zero byte
 **        8     4  format version  1 or 2, the format of the content
@@ -34,7 +34,7 @@
 ** salted with the salt of the file and the number of the block. A missing,
 ** damaged or misplaced block is therefore detected before its data is used.
 **
-** The head is written last. Then the file is synced and renamed, and the
+** The header is written last. Then the file is synced and renamed, and the
 ** directory is synced, so a snapshot with its final name is always complete.
 ** While it is being written, it is also synced after each MiB. Otherwise the
 ** syncs of the log, which uses the same disk, would have to wait for the whole
@@ -86,7 +86,7 @@ raft_index wal_snapshot_index (const char *name);
 
 void wal_snapshot_head_encode (const struct wal_snapshot_head *head,
                                uint8_t *bytes);
-/* Decodes and verifies a head. 'name' is used in messages. Errors, with an
+/* Decodes and verifies a header. 'name' is used in messages. Errors, with an
 ** explanation in *detail: RAFT_ECORRUPT, RAFT_EUNSUPPORTED. */
 int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
                               const char *name,
@@ -119,7 +119,7 @@ struct wal_snapshot_writer {
   bool is_busy;     /* a request is pending: no content may be added */
   const char *step; /* the current operation, for messages */
   char name[WAL_SNAPSHOT_NAME];
-  uint8_t bytes[WAL_SNAPSHOT_HEAD]; /* a checksum or the head */
+  uint8_t bytes[WAL_SNAPSHOT_HEAD]; /* a checksum or the header */
   struct raft_slice slices[2];
   size_t slice_count;
   struct fs_request request;
@@ -137,7 +137,7 @@ struct wal_snapshot_writer {
 };
 
 /* Creates the file and replaces an unfinished one. The caller has set 'fs',
-** 'done', 'owner' and the head except its size. Calls 'done'. */
+** 'done', 'owner' and the header except its size. Calls 'done'. */
 void wal_snapshot_begin (struct wal_snapshot_writer *writer);
 /* Appends bytes to the snapshot. Returns true if this starts the write of a
 ** block. The caller must then wait for 'done' before adding more. Returns false
@@ -178,7 +178,7 @@ struct wal_snapshot_reader {
   void *owner;
 };
 
-/* Opens the snapshot for an index and reads its head. */
+/* Opens the snapshot for an index and reads its header. */
 void wal_snapshot_open (struct wal_snapshot_reader *reader,
                         raft_index index);
 /* Opens a copy of a snapshot that may have any file name. The string 'name'
