@@ -6,6 +6,8 @@
 **                         code: exists or io
 **   file_store (path, text, is_secret) -> the same, but also writes and syncs
 **                         'text'; a secret file gets mode 0600
+**   file_replace (from, to) -> true once 'from' is renamed to 'to' and their
+**                         directory is synced; or nil, message, "io"
 **   file_directory (path) -> true if it was made or exists; or as above
 **   file_look (path)   -> "file" | "directory" | "other", and a string that is
 **                         equal for two paths of the same file; nil: not found
@@ -65,6 +67,26 @@ static int file_store (lua_State *L) {
     if (status != RAFT_OK) {
       (void)unlink (path);
     }
+  }
+  lua_pushboolean (L, 1);
+  return status == RAFT_OK ? 1 : binding_push_failure (L, status, &detail);
+}
+
+static int file_replace (lua_State *L) {
+  struct raft_detail detail = { "" };
+  const char *from = luaL_checkstring (L, 1), *to = luaL_checkstring (L, 2);
+  const char *slash = strrchr (to, '/');
+  int fd, status = RAFT_OK;
+  lua_pushlstring (L, slash != NULL ? to : ".",
+                   slash != NULL ? (size_t)(slash - to) + 1 : 1);
+  fd = open (lua_tostring (L, -1), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  /* EINVAL means that the file system cannot sync directories. */
+  if (fd < 0 || rename (from, to) != 0
+      || (fsync (fd) != 0 && errno != EINVAL)) {
+    status = raft_fail (&detail, RAFT_EIO, "%s: %s", to, strerror (errno));
+  }
+  if (fd >= 0) {
+    (void)close (fd);
   }
   lua_pushboolean (L, 1);
   return status == RAFT_OK ? 1 : binding_push_failure (L, status, &detail);
@@ -134,6 +156,8 @@ void binding_file_open (lua_State *L) {
   lua_setfield (L, -2, "file_create");
   lua_pushcfunction (L, file_store);
   lua_setfield (L, -2, "file_store");
+  lua_pushcfunction (L, file_replace);
+  lua_setfield (L, -2, "file_replace");
   lua_pushcfunction (L, file_directory);
   lua_setfield (L, -2, "file_directory");
   lua_pushcfunction (L, file_look);

@@ -39,11 +39,14 @@ describe("replica: a backup", function ()
   it("occupies one of four slots until it has been idle for 30 s", function ()
     local made = desk.new {}
     local client = desk.client(made, 1)
+    made:run(1234) -- no other timer expires together with the backups
     for _ = 1, 4 do
       assert.truthy(client:ask("backup", {}).result)
     end
     assert.equal("overloaded", client:ask("backup", {}).code)
-    made:run(31e6)
+    made:run(30e6 - 1)
+    assert.equal("overloaded", client:ask("backup", {}).code)
+    made:run(1)
     assert.truthy(client:ask("backup", {}).result)
     made:close(1)
     made:settle()

@@ -69,10 +69,10 @@ local function replace(path, text)
   if not is_stored then
     return nil, message, code
   end
-  local is_renamed, why = os.rename(new, path)
+  local is_renamed, why = core.file_replace(new, path)
   if not is_renamed then
     os.remove(new)
-    return nil, ("%s: %s"):format(path, why), "io"
+    return nil, why, "io"
   end
   return true
 end
