@@ -185,6 +185,7 @@ set (replica_sources
   core/replica/upgrade/decide.c
   core/replica/upgrade/first.c
   core/replica/upgrade/forward.c
+  core/replica/upgrade/preflight.c
   core/replica/upgrade/reports.c
   core/replica/upgrade/request.c
   core/replica/upgrade/status.c
@@ -375,6 +376,7 @@ set (binding_sources
   bindings/machine/freeze/encoder.c
   bindings/machine/freeze/freeze.c
   bindings/machine/freeze/memory.c
+  bindings/machine/freeze/normalise.c
   bindings/machine/freeze/view.c
   bindings/machine/handle.c
   bindings/machine/heap.c

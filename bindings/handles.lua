@@ -45,6 +45,7 @@
 ---@field status fun(self): table
 ---@field code fun(self): string
 ---@field prepare fun(self, version: table): string?, string?, string?
+---@field preflight fun(self, version: table?): any, string?, string?
 ---@field switch fun(self): true?, string?, string?
 ---@field discard fun(self)
 ---@field reopen function

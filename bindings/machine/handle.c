@@ -14,6 +14,8 @@
 **     end. With as_member, both behave as in a real member. snapshot then also
 **     returns whether it forked, and pull also returns progress, hash and
 **     evidence (port/state.h)
+**     A second argument of snapshot sets must_normalise, and the fifth result
+**     of pull is restored_hash
 **   machine:restore (pieces) -> true
 **     snapshot, pull and restore return nil, message, code on failure
 **   machine:status () -> { hash, vm, held_index, bytes, peak, instructions }
@@ -22,6 +24,8 @@
 **   machine:code () -> the encoded code that it runs; core.machine_hash (code)
 **   machine:prepare { code, number, index, time, random, closes_first, trial }
 **     -> hash of the old state; then machine:switch () or machine:discard ()
+**   machine:preflight (as prepare) -> a true value, or nil, message, code.
+**     While the code is "busy", call machine:preflight () for the result
 **   core.machine_null () -> an open handle for the null machine
 **
 ** 'instructions' is the instruction count of the longest call since the
@@ -277,6 +281,8 @@ static int machine_snapshot (lua_State *L) {
   struct machine_handle *self = check (L);
   struct machine_state_request *state = &self->request.state;
   state->in_background = state->is_compared = lua_toboolean (L, 2) != 0;
+  state->must_normalise = lua_toboolean (L, 3) != 0;
+  state->restored_hash = 0;
   if (perform (self, MACHINE_SNAPSHOT) != RAFT_OK) {
     return fail (L, self);
   }
@@ -296,7 +302,8 @@ static int push_progress (lua_State *L, const struct machine_request *request) {
   lua_pushstring (L, progress[request->state.progress]);
   field_push_hex (L, request->hash);
   lua_pushstring (L, evidence[request->state.evidence]);
-  return 3;
+  field_push_hex (L, request->state.restored_hash);
+  return 4;
 }
 
 /* pull () -> the next piece of the snapshot; "" at the end */
@@ -348,7 +355,7 @@ static int machine_code (lua_State *L) {
   return 1;
 }
 
-static int machine_prepare (lua_State *L) {
+static int convert (lua_State *L, enum machine_operation operation) {
   struct machine_handle *self = check (L);
   struct machine_entry entry = { 0 };
   struct field_table table = field_open (
@@ -357,7 +364,7 @@ static int machine_prepare (lua_State *L) {
   int status;
   read_entry (L, &table, &entry);
   self->request.closes_first = field_boolean (&table, "closes_first");
-  self->request.is_trial = field_boolean (&table, "trial");
+  self->request.checks_restart = field_boolean (&table, "trial");
   self->request.is_cancelled = field_boolean (&table, "cancelled");
   lua_getfield (L, 2, "code");
   luaL_argcheck (L, lua_isstring (L, -1), 2, "expected a field 'code'");
@@ -365,7 +372,7 @@ static int machine_prepare (lua_State *L) {
   self->request.version = read_version (L, lua_gettop (L) - 1);
   self->request.entries = &entry;
   self->request.entry_count = 1;
-  status = perform (self, MACHINE_PREPARE);
+  status = perform (self, operation);
   self->request.entries = NULL;
   self->request.version = (struct machine_version){ 0 };
   if (status != RAFT_OK) {
@@ -373,6 +380,19 @@ static int machine_prepare (lua_State *L) {
   }
   field_push_hex (L, self->request.hash);
   return 1;
+}
+
+static int machine_prepare (lua_State *L) {
+  return convert (L, MACHINE_PREPARE);
+}
+
+static int machine_preflight (lua_State *L) {
+  struct machine_handle *self = check (L);
+  if (!lua_isnoneornil (L, 2)) {
+    return convert (L, MACHINE_PREFLIGHT);
+  }
+  lua_pushboolean (L, true);
+  return perform (self, MACHINE_PREFLIGHT) == RAFT_OK ? 1 : fail (L, self);
 }
 
 static int machine_switch (lua_State *L) {
@@ -430,6 +450,7 @@ static const luaL_Reg methods[] = { { "apply", machine_apply },
                                     { "restore", machine_restore },
                                     { "code", machine_code },
                                     { "prepare", machine_prepare },
+                                    { "preflight", machine_preflight },
                                     { "switch", machine_switch },
                                     { "discard", machine_discard },
                                     { "status", machine_status },

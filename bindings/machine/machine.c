@@ -296,6 +296,7 @@ static void perform_opened (struct lua_machine *self,
     case MACHINE_RESTORE:
     case MACHINE_PUSH:
     case MACHINE_RESTORED: machine_perform_snapshot (self, request); break;
+    case MACHINE_PREFLIGHT:
     case MACHINE_PREPARE:
     case MACHINE_SWITCH:
     case MACHINE_DISCARD: break; /* handled in versions.c */

@@ -84,6 +84,7 @@ static void perform (struct machine *machine,
     case MACHINE_DROP:
     case MACHINE_RESTORE:
     case MACHINE_RESTORED: break;
+    case MACHINE_PREFLIGHT:
     case MACHINE_PREPARE:
     case MACHINE_SWITCH:
     case MACHINE_DISCARD: request->status = RAFT_ENO_METHOD; break;

@@ -15,7 +15,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "bindings/machine/freeze/child.h"
+#include "bindings/machine/freeze/normalise.h"
 #include "bindings/machine/state.h"
+#include "wire/machine_version.h"
 
 /* An upgrade can afford a test save and restore of an encoded state up to this
 ** size, because that takes only milliseconds. */
@@ -29,6 +32,8 @@ struct versioned_machine {
   /* The new version's state, from MACHINE_PREPARE until MACHINE_SWITCH or
   ** MACHINE_DISCARD. NULL at other times. */
   struct lua_machine *next;
+  struct machine_child *preflight; /* performs MACHINE_PREFLIGHT, or NULL */
+  struct lua_machine *normalised;  /* see freeze/normalise.h */
   lua_State *active;        /* the Lua state that was called last, or NULL */
 };
 
@@ -85,10 +90,10 @@ static bool export_files (struct machine_upgrade *upgrade) {
 
 /* Returns whether to run check_restart. It is skipped for a large state without
 ** migrate(), because the conversion already exercises restore() and the check
-** would block commands for longer. It is also skipped for a machine with its
+** would double the time needed. It is also skipped for a machine with its
 ** own files, which a restore would overwrite. */
 static bool needs_check (const struct machine_upgrade *upgrade) {
-  return upgrade->request->is_trial && !upgrade->to->has_files
+  return upgrade->request->checks_restart && !upgrade->to->has_files
          && (upgrade->to->has_migrate
              || upgrade->image.size <= SMALL_IMAGE_BYTES);
 }
@@ -127,7 +132,7 @@ static bool check_restart (const struct machine_upgrade *upgrade) {
   }
   ok = machine_upgrade_import (&check) && restores_itself (&check);
   raft_buffer_free (&check.image);
-  return ok && reopen_next (&check);
+  return ok;
 }
 
 static bool convert (struct machine_upgrade *upgrade) {
@@ -149,8 +154,12 @@ static bool convert (struct machine_upgrade *upgrade) {
   if (from->has_files && !to->has_files && !export_files (upgrade)) {
     return false;
   }
-  return (!needs_check (upgrade) || check_restart (upgrade))
-         && machine_upgrade_import (upgrade);
+  if (!needs_check (upgrade)) {
+    return machine_upgrade_import (upgrade);
+  }
+  return check_restart (upgrade)
+         && (request->operation == MACHINE_PREFLIGHT
+             || (reopen_next (upgrade) && machine_upgrade_import (upgrade)));
 }
 
 /* Strips the prefix "machine: ", because the member embeds the text in a
@@ -203,6 +212,70 @@ static void activate (struct versioned_machine *self,
   request->hash = self->running->source_hash;
 }
 
+/* ---- trying an upgrade in a child process ------------------------------ */
+
+struct preflight {
+  struct versioned_machine *self;
+  struct machine_request *request;
+};
+
+/* Only mistakes in the new code count as failures. After other errors, the
+** conversion at the VERSION entry decides. */
+static void prepare_in_child (struct machine_child *child, void *argument,
+                              struct child_result *result) {
+  const struct preflight *preflight = argument;
+  struct machine_request *request = preflight->request;
+  (void)child;
+  request->checks_restart = true;
+  prepare (preflight->self, request);
+  result->status = request->status == RAFT_EBUSY ? RAFT_EUNSUPPORTED
+                   : request->status == RAFT_EMACHINE ? RAFT_EAPPLY_FAILED
+                                                      : request->status;
+  memcpy (result->message, request->message, sizeof result->message);
+}
+
+/* Code without the sandbox could change files from the child. The child needs
+** memory for the encoded state, the new state and copy-on-write pages. */
+static bool can_fork (const struct lua_machine *running,
+                      struct machine_version version) {
+  struct wire_view bytes = { version.code, version.code_size };
+  struct wire_code code;
+  return running->options.sandbox && wire_code_decode (bytes, &code) == RAFT_OK
+         && code.is_sandboxed && machine_spare_memory ("") / 3 > running->bytes;
+}
+
+static void end_preflight (struct versioned_machine *self) {
+  machine_child_free (self->preflight);
+  self->preflight = NULL;
+}
+
+static void perform_preflight (struct versioned_machine *self,
+                               struct machine_request *request) {
+  struct preflight preflight = { self, request };
+  struct child_result result;
+  struct raft_buffer unused; /* the child sends no bytes */
+  if (request->version.number != 0) {
+    end_preflight (self);
+    if (can_fork (self->running, request->version)) {
+      self->preflight = machine_child_start (prepare_in_child, &preflight);
+    }
+  }
+  raft_buffer_init (&unused, &raft_memory_plain);
+  request->status = request->is_cancelled ? RAFT_ECANCELLED
+                    : self->preflight == NULL ? RAFT_EUNSUPPORTED
+                    : machine_child_read (self->preflight, &unused, 1, &result);
+  raft_buffer_free (&unused);
+  if (request->status == RAFT_OK) {
+    request->status = result.status;
+    memcpy (request->message, result.message, sizeof request->message);
+  }
+  if (request->status != RAFT_EBUSY) {
+    end_preflight (self);
+  }
+}
+
+/* ---- requests ---------------------------------------------------------- */
+
 static void perform (struct machine *machine,
                      struct machine_request *request) {
   struct versioned_machine *self = (struct versioned_machine *)machine;
@@ -211,6 +284,8 @@ static void perform (struct machine *machine,
   request->message[0] = '\0';
   if (operation == MACHINE_PREPARE) {
     prepare (self, request);
+  } else if (operation == MACHINE_PREFLIGHT) {
+    perform_preflight (self, request);
   } else if (operation == MACHINE_SWITCH) {
     activate (self, request);
   } else if (operation == MACHINE_DISCARD) {
@@ -221,6 +296,7 @@ static void perform (struct machine *machine,
       close_state (self->running);
     }
     machine_state_perform (self->running, request);
+    machine_normalise (&self->normalised, self->running, request);
   }
   /* Without the sandbox, a machine may use a library that must always be called
   ** from the same thread. */
@@ -232,7 +308,9 @@ static void perform (struct machine *machine,
 static void release (struct machine *machine) {
   struct versioned_machine *self = (struct versioned_machine *)machine;
   machine_state_free (self->next);
+  machine_state_free (self->normalised);
   machine_state_free (self->running);
+  end_preflight (self);
   free ((void *)self->options.machine);
   free ((void *)self->options.package_path);
   free ((void *)self->options.package_cpath);

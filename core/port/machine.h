@@ -118,7 +118,14 @@ enum machine_operation {
   ** 'hash' in the same way as MACHINE_OPEN. */
   MACHINE_SWITCH,
   MACHINE_DISCARD, /* release the converted state, if there is one */
-  MACHINE_CLOSE
+  MACHINE_CLOSE,
+  /* Try MACHINE_PREPARE with 'checks_restart' on a copy of the state, while
+  ** other requests continue. The copy is then discarded. The status is
+  ** RAFT_EBUSY while the attempt runs: repeat the request without a 'version'
+  ** to get the result, or with 'is_cancelled' to end the attempt. Errors:
+  ** RAFT_EAPPLY_FAILED (the new code has failed). Any other error means that
+  ** the machine could not try the code in the background. */
+  MACHINE_PREFLIGHT
 };
 
 /* Maximum number of snapshot bytes that one MACHINE_PULL returns. */
@@ -143,10 +150,8 @@ struct machine_request {
   ** state, or to change its own files. To undo such a conversion, the member
   ** must submit MACHINE_OPEN and restore a snapshot. */
   bool closes_first;
-  /* PREPARE: true if the cluster has not decided on the upgrade yet. An error
-  ** then merely refuses the upgrade, so the machine may also check that the new
-  ** code restores its own snapshots. */
-  bool is_trial;
+  /* PREPARE: also check that the new code restores its own snapshots. */
+  bool checks_restart;
   /* PREPARE: the member's thread sets this flag to cancel the running request.
   ** The machine then stops soon, even if its code is in an endless loop. */
   _Atomic bool is_cancelled;
@@ -168,6 +173,7 @@ struct port_machine {
   /* Starts a request. 'request' must stay valid until its 'done' callback is
   ** called. This function cannot fail. */
   void (*submit) (struct port_machine *port, struct machine_request *request);
+  bool has_preflight; /* the member may submit MACHINE_PREFLIGHT */
 };
 
 /* A state machine. 'perform' executes one request synchronously on the calling

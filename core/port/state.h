@@ -54,6 +54,9 @@ struct machine_state_request {
   /* SNAPSHOT: this state will be compared with that of other members, so the
   ** last PULL should set 'evidence' and the request's 'hash'. */
   bool is_compared;
+  /* SNAPSHOT: members have seen different hashes, so 'restored_hash' is needed
+  ** even if commands have to wait while it is computed. */
+  bool must_normalise;
   enum machine_view view;         /* input of DIGEST */
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */

@@ -75,6 +75,9 @@ static int read_field (struct wire_cursor *cursor, struct wire_code *code) {
   status = wire_cursor_value (cursor, &value);
   if (status == RAFT_OK && is_key (key, "options")) {
     code->options_hash = raft_checksum (value.data, value.size, 0);
+  } else if (status == RAFT_OK && is_key (key, "sandbox")) {
+    struct wire_cursor flag = { value.data, value.size, 0 };
+    (void)wire_cursor_boolean (&flag, &code->is_sandboxed);
   }
   return status;
 }

@@ -65,6 +65,7 @@ struct wire_code {
   struct wire_view name;
   uint64_t semantics;
   uint64_t options_hash; /* 0: there are no options */
+  bool is_sandboxed;
 };
 
 struct wire_earlier_version {

@@ -222,6 +222,35 @@ describe("a version", function()
     assert.equal(2, apply(machine, "b"))
   end)
 
+  describe("that is tried in a child process", function()
+    local function preflight(machine, code)
+      local ok, message, why = machine:preflight { code = code, number = 2 }
+      while why == "busy" do
+        core.poll({}, {}, 1000)
+        ok, message, why = machine:preflight()
+      end
+      return ok and "ok" or why, message
+    end
+
+    it("must restore its own snapshot, and changes nothing", function()
+      local machine = running()
+      assert.equal("ok", (preflight(machine, code_of "M.migrate = type")))
+      assert.is_nil(machine:switch())
+      assert.matches("x, when the new code saves", (select(2, preflight(
+        machine, code_of "M.migrate = type function M.restore() error 'x' end"
+      ))))
+      assert.same({ "a" }, query(machine))
+    end)
+
+    it("needs the sandbox for the old and the new code", function()
+      local machine = running("", { sandbox = false })
+      assert.equal("unsupported", (preflight(machine, code_of "")))
+      assert(upgrade(machine, code_of ""))
+      assert.equal("unsupported",
+        (preflight(machine, code_of("", { sandbox = false }))))
+    end)
+  end)
+
   describe("without a sandbox", function()
     local function plain(given)
       given = given or {}

@@ -143,6 +143,9 @@ static void pull_piece (struct cluster_member *member,
   (void)raft_buffer_append (&request->bytes,
                             member->image.data + member->image_at, size);
   request->hash = member->image_hash;
+  /* Restoring this state would change its hash to the hash's tens. */
+  request->state.restored_hash
+    = request->state.must_normalise ? member->image_hash / 10 : 0;
   request->state.evidence = member->image_hash != 0 ? MACHINE_EVIDENCE_WEAK
                                                     : MACHINE_EVIDENCE_NONE;
   member->image_at += size;

@@ -71,6 +71,25 @@ describe("replica: a snapshot", function ()
     assert.is_nil(differing_after(10e6))
   end)
 
+  it("is normalised only for a while after hashes begin to differ", function ()
+    local made = desk.new({ members = 3, limits = SMALL }, 2)
+    local leader = desk.leader(made, 3)
+    local odd = leader % 3 + 1
+    -- The machine of the desk normalises the hashes 10 to 19 to the same value.
+    local function state_with(hash)
+      for id = 1, 3 do
+        made:set_image_hash(id, id == odd and hash or 10)
+      end
+      fill(made, leader, 100)
+      made:run(1e6)
+      return (made:state(odd))
+    end
+    assert.equal("up", state_with(11))
+    assert.equal("up", state_with(20)) -- the difference is not new
+    assert.equal("up", state_with(10))
+    assert.equal("stopped", state_with(20))
+  end)
+
   it("leaves two complete files and no partial file", function ()
     local made = new()
     fill(made, 1, 90)

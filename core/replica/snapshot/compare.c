@@ -29,6 +29,11 @@
 /* A process requests at most this many comparisons, because each comparison
 ** makes all members take a snapshot. */
 #define REQUESTS_MAX 5
+/* After a new difference, this many snapshots get a reliable hash even if
+** commands have to wait for it. One is too few, because members may notice the
+** difference at different snapshots. The number is limited, because a harmless
+** difference can last for good. */
+#define PROOFS_MAX 3
 
 /* ---- hashes of members ------------------------------------------------- */
 
@@ -133,6 +138,7 @@ static void compare_with (struct replica *replica,
   member->compared = own->index;
   member->differs = other->hash != own->hash;
   if (member->differs && !differed) {
+    compare->proofs_left = PROOFS_MAX;
     replica_trace (replica, RAFT_TRACE_STATE_DIFFERS, member->id, own->index,
                    is_proof (own, other));
   }
@@ -247,9 +253,17 @@ void replica_compare_own (struct replica *replica, raft_index index,
                                  .code = replica_machine_hash (replica),
                                  .evidence = state->evidence,
                                  .restored = state->restored_hash };
-  store (&replica->snapshots->compare.own, &own);
+  struct replica_compare *compare = &replica->snapshots->compare;
+  compare->proofs_left -= state->must_normalise && compare->proofs_left > 0;
+  store (&compare->own, &own);
   decide (replica, index);
   send_to_all (replica);
+}
+
+bool replica_compare_needs_proof (const struct replica *replica) {
+  const struct replica_compare *compare = &replica->snapshots->compare;
+  return compare->proofs_left > 0
+         && compare->own.hashes[0].evidence == MACHINE_EVIDENCE_WEAK;
 }
 
 void replica_compare_reset (struct replica *replica) {

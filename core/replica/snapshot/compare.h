@@ -44,6 +44,8 @@ struct replica_compare {
   raft_index outvoted;
   /* When to resend this member's newest hash, or to stop the member. */
   raft_time send_at;
+  /* How many more snapshots may pause commands to get a reliable hash. */
+  uint32_t proofs_left;
   uint32_t requests;   /* comparisons that this process has requested */
   raft_time request_at; /* no further request before this time */
 };
@@ -70,6 +72,9 @@ void replica_compare_own (struct replica *replica, raft_index index,
                           const struct machine_state_request *state);
 /* Called when another member's snapshot has replaced the local state. */
 void replica_compare_reset (struct replica *replica);
+/* Returns whether this member has recently found a different state hash on
+** another member, and needs a reliable hash of its own next snapshot. */
+bool replica_compare_needs_proof (const struct replica *replica);
 bool replica_process_compare (struct replica *replica);
 raft_time replica_compare_deadline (const struct replica *replica);
 void replica_compare_map (const struct replica *replica,

@@ -65,6 +65,9 @@ const char *replica_opening_error (const struct replica *replica);
 bool replica_is_encoding (const struct replica *replica);
 /* Returns whether a snapshot is being taken. */
 bool replica_is_taking (const struct replica *replica);
+/* Called when the machine runs other code, which may take snapshots even if the
+** earlier code did not. */
+void replica_take_on_new_code (struct replica *replica);
 /* Returns whether a snapshot was requested, and has neither succeeded nor
 ** failed yet. */
 bool replica_snapshot_is_asked (const struct replica *replica);

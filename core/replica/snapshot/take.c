@@ -198,9 +198,15 @@ static bool process_encoding (struct replica *replica) {
   take->request.state.is_compared
     = replica_mark_is_due (replica)
       && replica_machine_needs (replica, take->index + 1);
+  take->request.state.must_normalise
+    = take->request.state.is_compared && replica_compare_needs_proof (replica);
   pass_mark (replica);
   ask_machine (replica, MACHINE_SNAPSHOT, TAKE_MACHINE);
   return true;
+}
+
+void replica_take_on_new_code (struct replica *replica) {
+  replica->snapshots->take.has_no_method = false;
 }
 
 static bool begin (struct replica *replica) {

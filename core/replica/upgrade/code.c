@@ -54,6 +54,7 @@ void replica_code_switched (struct replica *replica) {
   struct replica_upgrade *upgrade = replica->upgrade;
   set_running (&upgrade->code, upgrade->versions.stored,
                &upgrade->versions.proposed);
+  replica_take_on_new_code (replica);
 }
 
 /* ---- opening ----------------------------------------------------------- */
@@ -81,6 +82,7 @@ static void keep_own (struct replica *replica, struct wire_view own) {
 
 static void on_opened (struct replica *replica, struct wire_view own) {
   struct upgrade_code *code = &replica->upgrade->code;
+  replica_take_on_new_code (replica);
   code->is_loaded = true;
   code->is_missing = !replica_machine_is_open (replica);
   if (!code->is_missing && code->running.number == 0 && own.size > 0) {

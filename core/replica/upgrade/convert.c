@@ -79,7 +79,10 @@ static void prepare (struct replica *replica, bool closes_first) {
     proposed->value.code.size
   };
   convert->request.closes_first = closes_first;
-  convert->request.is_trial = convert->outcome == OUTCOME_OPEN;
+  /* The leader checks for all members, because their states must be equal. */
+  convert->request.checks_restart
+    = replica->upgrade->decide.stage == DECIDE_POLLING
+      && !replica->upgrade->decide.has_passed_preflight;
   convert->is_closed = closes_first;
   submit (replica, MACHINE_PREPARE, CONVERT_PREPARED);
 }
@@ -89,7 +92,8 @@ void replica_convert_cancel (struct replica *replica) {
 }
 
 bool replica_is_converting (const struct replica *replica) {
-  return replica->upgrade->convert.is_busy;
+  return replica->upgrade->convert.is_busy
+         || replica->upgrade->preflight.is_busy;
 }
 
 void replica_convert_reset (struct replica *replica) {

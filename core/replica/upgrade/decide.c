@@ -37,6 +37,8 @@ void replica_decide_start (struct replica *replica,
   decide->term = replica->term;
   decide->deadline = replica->now + request->timeout_us;
   decide->is_disk_full = false;
+  decide->is_preflight_due = replica->options.machine->has_preflight;
+  decide->has_passed_preflight = false;
   decide->ready.count = 0;
   decide->failure[0] = '\0';
 }
@@ -52,12 +54,33 @@ static void finish (struct replica *replica, int status, const char *why) {
     replica_upgrade_refuse (replica, &decide->request.caller, status, why);
   }
   raft_slice_release (&decide->request.code);
+  replica_preflight_cancel (replica);
   decide->stage = DECIDE_IDLE;
+}
+
+/* Answers the operator with the reason in 'failure'. */
+static void finish_refused (struct replica *replica, raft_index index) {
+  const struct replica_upgrade *upgrade = replica->upgrade;
+  char why[sizeof upgrade->decide.failure + 64];
+  (void)snprintf (why, sizeof why, "nothing changed, version %llu stays: %s",
+                  (unsigned long long)upgrade->versions.current.number,
+                  upgrade->decide.failure);
+  replica_trace_text (replica, RAFT_TRACE_UPGRADE_REFUSED, index, 0, why);
+  finish (replica, RAFT_EMACHINE, why);
+}
+
+static void note_timeout (struct upgrade_decide *decide, raft_id member) {
+  (void)snprintf (decide->failure, sizeof decide->failure,
+                  "the state was not converted within the timeout of %llu ms "
+                  "(member %llu)",
+                  (unsigned long long)(decide->request.timeout_us
+                                       / RAFT_MILLISECOND),
+                  (unsigned long long)member);
 }
 
 void replica_decide_abandon (struct replica *replica, int refusal) {
   enum upgrade_stage stage = replica->upgrade->decide.stage;
-  if (stage == DECIDE_ACCEPTED) {
+  if (stage == DECIDE_ACCEPTED || stage == DECIDE_TRYING) {
     finish (replica, refusal, NULL);
   } else if (stage != DECIDE_IDLE) {
     finish (replica, RAFT_EUNKNOWN, "leadership was lost during the upgrade: "
@@ -68,20 +91,14 @@ void replica_decide_abandon (struct replica *replica, int refusal) {
 static bool process_appended (struct replica *replica) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
   const struct upgrade_versions *versions = &replica->upgrade->versions;
-  char why[sizeof decide->failure + 64];
   if (replica_applied (replica) <= decide->index) {
     return false;
   }
   if (versions->value.index == decide->index + 1) {
     finish (replica, RAFT_OK, NULL);
-    return true;
+  } else {
+    finish_refused (replica, decide->index);
   }
-  (void)snprintf (why, sizeof why, "nothing changed, version %llu stays: %s",
-                  (unsigned long long)versions->current.number,
-                  decide->failure);
-  replica_trace_text (replica, RAFT_TRACE_UPGRADE_REFUSED, decide->index, 0,
-                      why);
-  finish (replica, RAFT_EMACHINE, why);
   return true;
 }
 
@@ -104,12 +121,16 @@ static int check_moment (const struct replica *replica,
     return raft_fail (why, status == RAFT_OK ? RAFT_EBUSY : status,
                       "the log has no version 1 yet: %s", obstacle.text);
   }
+  if (replica->upgrade->preflight.is_busy) {
+    return raft_fail (why, RAFT_EBUSY, "another upgrade is being cancelled");
+  }
   return replica_is_taking (replica)
            ? raft_fail (why, RAFT_EBUSY, "a snapshot is being written")
            : RAFT_OK;
 }
 
-static void append_version (struct replica *replica) {
+/* Appends the VERSION entry, or first starts the preflight if it is due. */
+static void propose (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   const struct upgrade_request *request = &decide->request;
   const struct upgrade_version *current = &replica->upgrade->versions.current;
@@ -139,9 +160,15 @@ static void append_version (struct replica *replica) {
     finish (replica, status, why.text);
     return;
   }
+  decide->deadline = replica->now + request->timeout_us;
+  if (decide->is_preflight_due) {
+    decide->is_preflight_due = false;
+    decide->stage = DECIDE_TRYING;
+    replica_preflight_start (replica, request);
+    return;
+  }
   decide->stage = DECIDE_POLLING;
   decide->index = replica_last (replica) + 1;
-  decide->deadline = replica->now + request->timeout_us;
   status = replica_version_propose (replica, next);
   if (status != RAFT_OK) {
     finish (replica, status, NULL);
@@ -152,10 +179,30 @@ static bool process_accepted (struct replica *replica) {
   struct raft_detail why;
   int status = check_moment (replica, &why);
   if (status == RAFT_OK) {
-    append_version (replica);
+    propose (replica);
   } else if (status != RAFT_EBUSY
              || replica->now >= replica->upgrade->decide.deadline) {
     finish (replica, status, why.text);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+static bool process_trying (struct replica *replica) {
+  struct upgrade_decide *decide = &replica->upgrade->decide;
+  const char *message;
+  int status = replica_preflight_poll (replica, &message);
+  if (status == RAFT_EAPPLY_FAILED) {
+    (void)snprintf (decide->failure, sizeof decide->failure, "%s (member %llu)",
+                    message, (unsigned long long)replica->identity.member);
+    finish_refused (replica, replica_last (replica));
+  } else if (status != RAFT_EBUSY) {
+    decide->has_passed_preflight = status == RAFT_OK;
+    decide->stage = DECIDE_ACCEPTED;
+  } else if (replica->now >= decide->deadline) {
+    note_timeout (decide, replica->identity.member);
+    finish_refused (replica, replica_last (replica));
   } else {
     return false;
   }
@@ -248,12 +295,7 @@ static bool process_polling (struct replica *replica) {
     return false;
   }
   if (needed != RAFT_ID_NONE) {
-    (void)snprintf (decide->failure, sizeof decide->failure,
-                    "the state was not converted within the timeout of %llu "
-                    "ms (member %llu)",
-                    (unsigned long long)(decide->request.timeout_us
-                                         / RAFT_MILLISECOND),
-                    (unsigned long long)needed);
+    note_timeout (decide, needed);
   }
   decide->stage = DECIDE_DECIDED;
   return true;
@@ -283,6 +325,7 @@ bool replica_process_decide (struct replica *replica) {
   }
   switch (decide->stage) {
     case DECIDE_ACCEPTED: return process_accepted (replica);
+    case DECIDE_TRYING: return process_trying (replica);
     case DECIDE_POLLING: return process_polling (replica);
     case DECIDE_DECIDED: return process_decided (replica);
     case DECIDE_APPENDED: return process_appended (replica);
@@ -293,6 +336,10 @@ bool replica_process_decide (struct replica *replica) {
 
 raft_time replica_decide_deadline (const struct replica *replica) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
+  if (decide->stage == DECIDE_TRYING
+      && replica_preflight_deadline (replica) < decide->deadline) {
+    return replica_preflight_deadline (replica);
+  }
   return decide->stage != DECIDE_IDLE && decide->stage <= DECIDE_POLLING
            ? decide->deadline : RAFT_TIME_MAX;
 }

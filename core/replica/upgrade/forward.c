@@ -73,11 +73,11 @@ int replica_forward_start (struct replica *replica,
     (void)replica_first_obstacle (replica, why);
     return RAFT_EUNSUPPORTED;
   }
-  /* The leader may wait for the whole timeout twice: until the upgrade can
-  ** start, and then until the members have converted their states. */
+  /* The leader may wait for the whole timeout three times: until the upgrade
+  ** can start, for its preflight, and for the conversions of the members. */
   *forward = (struct upgrade_forward){
     .is_pending = true, .caller = request->caller, .term = replica->term,
-    .deadline = replica->now + 2 * request->timeout_us + APPLY_US
+    .deadline = replica->now + 3 * request->timeout_us + APPLY_US
   };
   report.hash = forward->caller.number = clock->random (clock);
   report.text = params;

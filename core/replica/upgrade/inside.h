@@ -8,6 +8,7 @@
 
 #include "replica/inside.h"
 #include "replica/members/peer.h"
+#include "replica/upgrade/preflight.h"
 #include "wire/machine_version.h"
 
 /* Time until a report to the leader is repeated. */
@@ -114,6 +115,7 @@ struct upgrade_request {
 enum upgrade_stage {
   DECIDE_IDLE,
   DECIDE_ACCEPTED, /* VERSION has to be appended */
+  DECIDE_TRYING,   /* the leader tries the code first (preflight.c) */
   DECIDE_POLLING,  /* members convert their states */
   DECIDE_DECIDED,  /* SWITCH has to be appended */
   DECIDE_APPENDED
@@ -128,6 +130,10 @@ struct upgrade_decide {
   raft_time deadline;
   /* A full disk has prevented the SWITCH entry. */
   bool is_disk_full;
+  bool is_preflight_due;
+  /* The preflight has succeeded, so the leader's conversion need not check
+  ** that the new code restores its own snapshots. */
+  bool has_passed_preflight;
   struct upgrade_reports ready;
   /* Why the upgrade is rejected; empty if it is accepted. */
   char failure[320];
@@ -157,6 +163,7 @@ struct replica_upgrade {
   struct upgrade_first first;
   struct upgrade_decide decide;
   struct upgrade_forward forward;
+  struct upgrade_preflight preflight;
 };
 
 RAFT_HIDDEN_BEGIN

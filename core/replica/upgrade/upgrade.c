@@ -20,6 +20,7 @@ void replica_upgrade_free (struct replica *replica) {
   raft_slice_release (&upgrade->code.bytes);
   raft_slice_release (&upgrade->first.entry);
   raft_slice_release (&upgrade->decide.request.code);
+  raft_slice_release (&upgrade->preflight.code);
   raft_buffer_free (&upgrade->convert.request.bytes);
   raft_release (replica->memory, upgrade, sizeof *upgrade);
 }

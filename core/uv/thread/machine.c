@@ -73,6 +73,7 @@ static void complete (void *owner, void *job) {
 
 int real_apply_start (struct real_apply *apply, uv_loop_t *loop) {
   apply->port.submit = submit;
+  apply->port.has_preflight = true;
   apply->worker.link = offsetof (struct machine_request, runtime_data);
   apply->worker.owner = apply;
   apply->worker.perform = perform;

@@ -93,6 +93,10 @@ local function report_text(report)
       report.version, answer_text(one.old), report.machine,
       answer_text(one.new))
   end
+  if not report.takes_snapshots then
+    lines[#lines + 1] = ("remark: %s lacks 'snapshot' or 'restore', so the log"
+      .. " will never be compacted\n"):format(report.machine)
+  end
   lines[#lines + 1] = ("%s: %s; converting the state at entry %.0f pauses"
     .. " writes for about %.0f ms and needs %.1f MiB\n"):format(report.machine,
     report.commands == 0 and "no commands to compare"

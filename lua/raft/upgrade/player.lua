@@ -11,6 +11,8 @@ local version = require "raft.upgrade.version"
 
 local player = {}
 
+local POLL_US = 2000
+
 ---@class raft.upgrade.Failure
 ---@field message string
 ---@field code string
@@ -116,6 +118,22 @@ function Player:convert(code, entry, is_trial)
     number = (self.stored and self.stored.number or 1) + 1, trial = is_trial,
     time = entry.time, random = entry.random, closes_first = true })
   need(self.machine:switch())
+end
+
+--- Tries an upgrade in a child process, as a leader does before it pauses
+--- writes.
+---@param code string
+---@param entry { index: integer, time: integer }
+---@return boolean has_passed false: the machine cannot be tried in a child
+function Player:preflight(code, entry)
+  local ok, message, why = self.machine:preflight { code = code,
+    number = self.stored.number + 1, index = entry.index, time = entry.time }
+  while why == "busy" do
+    core.poll({}, {}, POLL_US)
+    ok, message, why = self.machine:preflight()
+  end
+  need(why ~= "apply_failed", message, why)
+  return ok ~= nil
 end
 
 --- Returns whether a log entry activates the machine version proposed by the

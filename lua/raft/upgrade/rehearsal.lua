@@ -42,6 +42,7 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field pause_us integer? how long the new code took to convert the final
 --- state
 ---@field bytes integer? memory of the converted state
+---@field takes_snapshots boolean? whether the new code has snapshot and restore
 ---@field matches boolean? for a log that stores no machine code: whether the
 --- new code reproduces the stored results
 
@@ -128,23 +129,41 @@ local function check_unversioned(run)
     last = to, commands = count, matches = old.sessions:hash() == stored }
 end
 
+---@param machine raft.core.Machine
+---@return string[]? pieces nil: the machine takes no snapshots
+local function save(machine)
+  local ok, message, why = machine:snapshot()
+  if why == "no_method" then
+    return nil
+  end
+  need(ok, message, why)
+  local pieces = {}
+  repeat
+    pieces[#pieces + 1] = need(machine:pull())
+  until pieces[#pieces] == ""
+  return pieces
+end
+
 -- Converts the final state to the new code and measures the time. Then takes
 -- and restores a snapshot, to check that a member could restart afterwards.
 ---@param one raft.upgrade.Player
 ---@param code string
 ---@param report raft.upgrade.Report
-local function convert_last(one, code, report)
+---@param closes_first boolean? members would first save the old state
+local function convert_last(one, code, report, closes_first)
+  local entry = { index = one.index + 1, time = core.wall() }
+  local has_passed = one:preflight(code, entry)
   local began = core.now()
-  one:convert(code, { index = one.index + 1, time = core.wall() }, true)
+  if closes_first then
+    need(save(one.machine), "closing the old state first needs a snapshot of"
+      .. " it, but the machine takes no snapshots", "machine")
+  end
+  one:convert(code, entry, not has_passed)
   report.pause_us = math.floor(core.now() - began)
   report.bytes = one.machine:status().bytes
-  local ok, message, why = one.machine:snapshot()
-  if why ~= "no_method" then
-    need(ok, message, why)
-    local pieces = {}
-    repeat
-      pieces[#pieces + 1] = need(one.machine:pull())
-    until pieces[#pieces] == ""
+  local pieces = save(one.machine)
+  report.takes_snapshots = pieces ~= nil
+  if pieces then
     need(one.machine:restore(pieces))
   end
 end
@@ -186,7 +205,7 @@ local function compare_versions(run)
   local code = need(version.collect(run.given, stored))
   local report = { machine = run.given.machine, version = stored.number,
     last = old.index, commands = 0, differing = 0, differences = {} }
-  convert_last(old, code, report)
+  convert_last(old, code, report, run.given.close_first)
   old.machine:close()
   if next(answers) then
     local new = start(run, from)

@@ -141,10 +141,12 @@ end
 ---@return table? detail
 function version.propose(ask, code, replaces, given)
   local timeout = given.timeout or TIMEOUT_US
+  -- The leader applies the timeout to each of three steps: waiting until the
+  -- upgrade can start, trying the code, and converting the members' states.
   local ok, result, why, detail = ask("upgrade", { {
     code = code, replaces = replaces, close_first = given.close_first,
     forward = given.forward, timeout_us = timeout, limits = given.limits } },
-    timeout + ANSWER_US)
+    3 * timeout + ANSWER_US)
   if ok then
     return true, result
   elseif why == "too_large" then

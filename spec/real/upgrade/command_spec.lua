@@ -67,8 +67,6 @@ describe("a real member", function ()
       { machine = path, replaces = 2, dry_run = true })
     assert_refused("machine", "version 1 stays", { timeout = "100ms",
       machine = ledger.write(cluster, 2, "while true do end") })
-    assert_refused("machine", "stays: .* saves and restores its state",
-      { machine = ledger.write(cluster, 2, "FIELD = 'unknown to restore'") })
     assert_refused("machine", "ledger.lua:17: ",
       { machine = ledger.write(cluster, 2, ")") })
     for _, size in ipairs { 2 ^ 20, 2 ^ 23 } do
@@ -79,6 +77,40 @@ describe("a real member", function ()
       { machine = ledger.write(cluster, 2, (" "):rep(2 ^ 20)), dry_run = true })
     local answer = propose "b"
     assert.same({ 1, 2 }, { answer[2], answer[4] })
+  end)
+
+  it("tries new code before it pauses writes #once", function ()
+    start { machine = ledger.write(cluster, 1) }
+    propose "a"
+    local last = cluster:status(1).last
+    assert_refused("machine", "saves and restores its state",
+      { machine = ledger.write(cluster, 2, "FIELD = 'unknown to restore'") })
+    assert.equal(last, cluster:status(1).last)
+  end)
+
+  it("checks code without the sandbox while writes pause #once", function ()
+    local text = "return { new = function () return { apply = type,"
+      .. " migrate = type, snapshot = type, restore = %s } end }"
+    start { sandbox = false,
+      machine = workshop.write(text:format "type", cluster.dir .. "/m.lua") }
+    propose "a"
+    assert_refused("machine", "saves and restores its state", {
+      machine = workshop.write(text:format "error", cluster.dir .. "/n.lua") })
+  end)
+
+  it("takes snapshots once an upgrade adds the methods #once", function ()
+    local path = ledger.write(cluster, 1)
+    Cluster.sh("sed -i /M:restore/d " .. path)
+    start { machine = path }
+    propose "a"
+    assert.equal("no_method", (select(3, raft.admin(dir):snapshot())))
+    assert.matches("never be compacted",
+      (select(2, cluster:luaraft("upgrade %s --dir %s --dry-run", path, dir))))
+    assert_refused("machine", "takes no snapshots",
+      { machine = path, dry_run = true, close_first = true })
+    assert(ledger.upgrade(cluster, { machine = ledger.write(cluster, 2) }))
+    assert.is_true(cluster:status(1).takes_snapshots)
+    await_line "snapshot index="
   end)
 
   it("runs the version in force, whatever its file is", function ()

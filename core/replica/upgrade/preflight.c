@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT
+**
+** preflight.c - has the leader's machine try an upgrade in the background,
+** before the VERSION entry makes commands wait (MACHINE_PREFLIGHT).
+**
+** Rule: a preflight can only refuse an upgrade. It converts an earlier state,
+**       so members still convert and report their states at the VERSION entry.
+** Rule: a preflight that is no longer needed is cancelled at once, also when
+**       the member stops, because the new code may be in an endless loop. */
+
+#include "replica/upgrade/inside.h"
+
+/* Time between two requests for the result. */
+#define POLL_US (5 * RAFT_MILLISECOND)
+
+static void on_machine (struct machine_request *request);
+
+static void submit (struct replica *replica) {
+  struct upgrade_preflight *preflight = &replica->upgrade->preflight;
+  struct machine_request *request = &preflight->request;
+  preflight->is_busy = true;
+  request->operation = MACHINE_PREFLIGHT;
+  request->status = RAFT_OK;
+  request->message[0] = '\0';
+  request->done = on_machine;
+  request->owner = replica;
+  replica->options.machine->submit (replica->options.machine, request);
+}
+
+static void on_machine (struct machine_request *request) {
+  struct replica *replica = request->owner;
+  struct upgrade_preflight *preflight = &replica->upgrade->preflight;
+  replica_enter (replica);
+  preflight->is_busy = false;
+  preflight->poll_at = replica->now + POLL_US;
+  request->version = (struct machine_version){ 0 };
+  raft_slice_release (&preflight->code);
+  if (request->is_cancelled) {
+    replica_preflight_cancel (replica);
+  }
+  replica_leave (replica);
+}
+
+void replica_preflight_start (struct replica *replica,
+                              const struct upgrade_request *upgrade) {
+  struct upgrade_preflight *preflight = &replica->upgrade->preflight;
+  struct port_clock *clock = replica->options.clock;
+  raft_time wall = clock->wall (clock), time = replica_applied_time (replica);
+  raft_assert (!preflight->is_busy);
+  preflight->code = raft_slice_retain (upgrade->code);
+  preflight->entry.index = replica_last (replica) + 1;
+  preflight->entry.time = wall > time ? wall : time;
+  preflight->entry.random = clock->random (clock);
+  preflight->request.entries = &preflight->entry;
+  preflight->request.entry_count = 1;
+  preflight->request.version = (struct machine_version){
+    replica->upgrade->versions.current.number + 1, upgrade->hash,
+    preflight->code.data, preflight->code.size
+  };
+  preflight->request.is_cancelled = false;
+  submit (replica);
+}
+
+raft_time replica_preflight_deadline (const struct replica *replica) {
+  const struct upgrade_preflight *preflight = &replica->upgrade->preflight;
+  return !preflight->is_busy && preflight->request.status == RAFT_EBUSY
+           ? preflight->poll_at : RAFT_TIME_MAX;
+}
+
+int replica_preflight_poll (struct replica *replica, const char **message) {
+  struct upgrade_preflight *preflight = &replica->upgrade->preflight;
+  if (replica->now >= replica_preflight_deadline (replica)) {
+    submit (replica);
+  }
+  *message = preflight->request.message;
+  return preflight->is_busy ? RAFT_EBUSY : preflight->request.status;
+}
+
+void replica_preflight_cancel (struct replica *replica) {
+  struct upgrade_preflight *preflight = &replica->upgrade->preflight;
+  preflight->request.is_cancelled = true;
+  if (!preflight->is_busy && preflight->request.status == RAFT_EBUSY) {
+    submit (replica);
+  }
+}

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT
+**
+** preflight.h - the leader's trial of new code in the background. For this
+** directory only. */
+
+#ifndef RAFT_REPLICA_UPGRADE_PREFLIGHT_H
+#define RAFT_REPLICA_UPGRADE_PREFLIGHT_H
+
+#include "port/machine.h"
+
+struct replica;
+struct upgrade_request;
+
+struct upgrade_preflight {
+  bool is_busy;           /* 'request' is pending in the machine */
+  struct machine_request request;
+  struct machine_entry entry;
+  struct raft_slice code; /* keeps the code of the pending request alive */
+  raft_time poll_at;
+};
+
+RAFT_HIDDEN_BEGIN
+
+void replica_preflight_start (struct replica *replica,
+                              const struct upgrade_request *upgrade);
+/* Returns the status of MACHINE_PREFLIGHT, which is RAFT_EBUSY until the result
+** is known. *message explains any other error. */
+int replica_preflight_poll (struct replica *replica, const char **message);
+raft_time replica_preflight_deadline (const struct replica *replica);
+void replica_preflight_cancel (struct replica *replica);
+
+RAFT_HIDDEN_END
+
+#endif
