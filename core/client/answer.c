@@ -52,6 +52,12 @@ static void on_not_leader (struct client *client,
   if (client_accepts_any_member (request)) {
     client_reader_drop (client, endpoint);
     hint = CLIENT_NO_ENDPOINT; /* this read does not need the leader */
+  } else if (hint != CLIENT_NO_ENDPOINT
+             && client->endpoints[hint].silent_until > client->now) {
+    /* This member may not have noticed yet that its leader has failed. The
+    ** client keeps asking it until that leader responds or is replaced. */
+    client_probe (client, hint);
+    hint = CLIENT_NO_ENDPOINT;
   } else if (client->target == endpoint) {
     /* Members may redirect the client to each other although none of them is
     ** the leader any more. After CLIENT_HOPS hints the client tries the next

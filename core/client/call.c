@@ -57,7 +57,7 @@ void client_request_move (struct client *client, struct client_call *request,
 }
 
 /* Returns the next id whose slot is free. The id 0 is reserved for
-** close_session. */
+** close_session and for probes, whose responses are ignored. */
 static uint32_t next_id (struct client *client) {
   do {
     client->last_id++;

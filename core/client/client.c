@@ -173,7 +173,7 @@ void client_free (struct client *client) {
 
 /* ---- calls ------------------------------------------------------------ */
 
-static raft_time clamp (raft_time value, raft_time lo, raft_time hi) {
+raft_time client_clamp (raft_time value, raft_time lo, raft_time hi) {
   return value < lo ? lo : value > hi ? hi : value;
 }
 
@@ -196,7 +196,8 @@ static int accept (struct client *client, struct client_call *call,
   }
   call->deadline = length > RAFT_TIME_MAX - client->now
                       ? RAFT_TIME_MAX : client->now + length;
-  call->silence_us = clamp (length / 4, CLIENT_SILENCE_MIN, CLIENT_SILENCE_MAX);
+  call->silence_us
+    = client_clamp (length / 4, CLIENT_SILENCE_MIN, CLIENT_SILENCE_MAX);
   client->outstanding++;
   return RAFT_OK;
 }
@@ -265,14 +266,7 @@ void client_cancel (struct client *client, struct client_call *call) {
 void client_on_connected (struct client *client, unsigned endpoint) {
   client_enter (client);
   if (endpoint < client->endpoint_count) {
-    client->endpoints[endpoint].state = ENDPOINT_CONNECTED;
-    client->endpoints[endpoint].last_received = client->now;
-    client->endpoints[endpoint].connect_us
-      = client->now - client->endpoints[endpoint].dialled_at;
-    client->dial_us = clamp (2 * client->endpoints[endpoint].connect_us,
-                             CLIENT_DIAL_US, CLIENT_DIAL_MAX_US);
-    client->endpoints[endpoint].reason = NULL;
-    client->endpoints[endpoint].failed_to_connect = false;
+    client_endpoint_connected (client, endpoint);
   }
   client_leave (client);
 }
@@ -365,6 +359,7 @@ void client_on_message (struct client *client, unsigned endpoint,
              ? wire_rpc_decode (data, size, &rpc) : RAFT_EINVALID;
   if (status == RAFT_OK) {
     client->endpoints[endpoint].last_received = client->now;
+    client->endpoints[endpoint].silent_until = 0;
   }
   if (status == RAFT_OK && rpc.type == WIRE_RESPONSE) {
     client_on_answer (client, endpoint, &rpc);

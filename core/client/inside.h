@@ -77,6 +77,7 @@ struct client_endpoint {
   /* An endpoint that stopped responding is avoided until this time
   ** (target.c). */
   raft_time silent_until;
+  bool is_probing; /* client_probe began the latest connection attempt */
 };
 
 struct client {
@@ -118,6 +119,7 @@ RAFT_HIDDEN_BEGIN
 /* ---- client.c --------------------------------------------------------- */
 void client_enter (struct client *client);
 void client_leave (struct client *client);
+raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
 /* Returns the time at which a sent request times out if nothing arrives on its
 ** connection. */
 raft_time client_silence_end (const struct client *client,
@@ -186,6 +188,10 @@ void client_reader_drop (struct client *client, unsigned endpoint);
 /* Connects to an endpoint, unless the pause after its last failure is still
 ** running. Returns whether the endpoint is connected. */
 bool client_dial (struct client *client, unsigned endpoint);
+/* Connects to a silent endpoint in the background and asks for its status. Any
+** response shows that the endpoint can be used again. */
+void client_probe (struct client *client, unsigned endpoint);
+void client_endpoint_connected (struct client *client, unsigned endpoint);
 /* Records that the endpoint has failed. The client prefers other endpoints for
 ** a while. */
 void client_endpoint_failed (struct client *client, unsigned endpoint,

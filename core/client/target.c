@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "client/inside.h"
+#include "wire/value.h"
 
 /* Returns the pause before the next attempt. The pause is a random 50 to 100 %
 ** of an exponential backoff, so that clients that failed together do not retry
@@ -56,6 +57,7 @@ bool client_dial (struct client *client, unsigned endpoint) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   if (at->state == ENDPOINT_IDLE && at->pause_until <= client->now) {
     at->state = ENDPOINT_DIALLING;
+    at->is_probing = false;
     at->dialled_at = client->now;
     at->dial_until
       = client->now + (client->dial_us != 0 ? client->dial_us : CLIENT_DIAL_US);
@@ -65,9 +67,47 @@ bool client_dial (struct client *client, unsigned endpoint) {
   return at->state == ENDPOINT_CONNECTED;
 }
 
+void client_probe (struct client *client, unsigned endpoint) {
+  if (client->endpoints[endpoint].state == ENDPOINT_IDLE) {
+    (void)client_dial (client, endpoint);
+    client->endpoints[endpoint].is_probing = true;
+  }
+}
+
+/* A new connection alone proves nothing, because the kernel also accepts
+** connections for a stopped process. */
+static void send_probe (struct client *client, unsigned endpoint) {
+  struct raft_buffer *out = &client->envelope;
+  struct raft_slice bytes;
+  out->size = 0;
+  if (wire_rpc_request_head (out, 0, "status") == RAFT_OK
+      && wire_value_array (out, 0) == RAFT_OK
+      && raft_slice_copy (client->options.memory, out->data, out->size, &bytes)
+           == RAFT_OK) {
+    client->options.dial->send (client->options.dial, endpoint, bytes);
+  }
+}
+
+/* The time that a probe took to connect is no measure of the round trip,
+** because it may include the rest of an outage. */
+void client_endpoint_connected (struct client *client, unsigned endpoint) {
+  struct client_endpoint *at = &client->endpoints[endpoint];
+  at->state = ENDPOINT_CONNECTED;
+  at->last_received = client->now;
+  at->reason = NULL;
+  at->failed_to_connect = false;
+  if (at->is_probing) {
+    send_probe (client, endpoint);
+    return;
+  }
+  at->connect_us = client->now - at->dialled_at;
+  client->dial_us
+    = client_clamp (2 * at->connect_us, CLIENT_DIAL_US, CLIENT_DIAL_MAX_US);
+}
+
 /* A member that stopped responding is skipped while another member is
 ** connected. If the skipped member is in fact the leader, the connected member
-** will redirect the client to it. */
+** will say so, and the client will probe it. */
 static bool is_avoided (const struct client *client, unsigned endpoint) {
   if (client->endpoints[endpoint].silent_until <= client->now) {
     return false;
@@ -148,7 +188,6 @@ void client_endpoint_failed (struct client *client, unsigned endpoint,
 void client_endpoint_succeeded (struct client *client, unsigned endpoint) {
   client->endpoints[endpoint].failures = 0;
   client->endpoints[endpoint].pause_until = 0;
-  client->endpoints[endpoint].silent_until = 0;
   client->endpoints[endpoint].reason = NULL;
 }
 

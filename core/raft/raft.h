@@ -325,6 +325,9 @@ struct raft_timing_status {
 
 void raft_get_timing (const struct raft *raft,
                       struct raft_timing_status *status);
+/* Returns whether the last round trip to a voter took much longer than the one
+** before. The caller should then measure again at once. */
+bool raft_round_trip_has_jumped (const struct raft *raft, raft_id member);
 
 /* How far times differ from the wall clocks of a majority. A difference of up
 ** to clock_step_us is reported as 0. */

@@ -25,6 +25,8 @@
 #define VOTE_MAX_US (60 * RAFT_SECOND)
 /* A member counts as responsive if it answered one of the last four probes. */
 #define RESPONDS_US (4 * RAFT_PROBE_US)
+/* A round trip that grows by less than this has not jumped. */
+#define JITTER_US (50 * RAFT_MILLISECOND)
 
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
 static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
@@ -154,6 +156,13 @@ static void add_sample (struct raft_measured *other, raft_time sample_us,
     = other->answered != 0 ? shorter (sample_us, other->sample_us) : sample_us;
   other->sample_us = sample_us;
   other->answered = now;
+}
+
+bool raft_round_trip_has_jumped (const struct raft *raft, raft_id member) {
+  const struct raft_measured *other = raft_measured_of (raft, member);
+  return other != NULL
+         && raft_configuration_votes (&raft->membership.latest, member)
+         && other->sample_us > 2 * other->round_trip_us + JITTER_US;
 }
 
 void raft_on_measured (struct raft *raft, const struct raft_event *event) {

@@ -130,6 +130,12 @@ void replica_on_probe (struct replica *replica, raft_id from,
   if (!probe->is_answer) {
     measure_own (replica);
     send_probe (replica, from, probe->sent, true);
+  } else if (event.as.measured.has_round_trip
+             && raft_round_trip_has_jumped (replica->raft, from)) {
+    /* After a partition or a pause, all answers that were held up arrive
+    ** together, and the link appears slow. A new probe shows whether it is. */
+    measure_own (replica);
+    send_probe (replica, from, replica->now, false);
   }
 }
 

@@ -93,6 +93,24 @@ describe("timeouts", function ()
     end }
   end)
 
+  it("do not grow when delayed answers arrive together", function ()
+    for ms = 1100, 1500, 100 do -- covers each phase of the probes
+      holds { run = function (cluster)
+        write(cluster)
+        local leader = cluster:leader()
+        local others = cluster:others(leader)
+        cluster:pause(others[1])
+        cluster:sleep(ms .. "ms")
+        cluster:resume(others[1])
+        cluster:sleep "30ms"
+        write(cluster)
+        cluster:pause(leader)
+        cluster:pause(others[1])
+        cluster:await("pre_candidate", others[2], "520ms")
+      end }
+    end
+  end)
+
   for _, sync in ipairs { "400ms", "2s", "5s" } do
     it("elect and keep a leader if all syncs take " .. sync, function ()
       holds { members = 5, run = function (cluster)

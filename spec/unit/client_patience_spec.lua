@@ -79,6 +79,61 @@ describe("client: timeouts", function()
     assert.near(2050, again, 60)
   end)
 
+  describe("when a follower names the silent leader", function()
+    local ADDRESSES = { [0] = "a:1", "b:1", "c:1" }
+    local world, silent, to_silent
+
+    -- Lets the followers name 'leader' for up to 'ms'. Returns the first
+    -- request that a leader other than the silent member receives.
+    local function redirect(leader, ms)
+      for _ = 1, ms do
+        world.client:advance(1000)
+        for _, row in ipairs(world:did()) do
+          if row[2] == silent then
+            to_silent[#to_silent + 1] = row[1] == "send" and row[3].method
+              or row[1]
+          elseif row[1] == "connect" then
+            world.client:connected(row[2])
+          elseif row[2] == leader then
+            return row[3].method
+          else
+            world:refuse(row[2], row[3].id, "not_leader",
+              { leader = leader + 1, address = ADDRESSES[leader] })
+          end
+        end
+      end
+    end
+
+    before_each(function()
+      world, silent = World.ready()
+      world.client:propose(encode "x", 60e6)
+      world:did_one "send"
+      to_silent = {}
+      redirect(silent, 700)
+    end)
+
+    it("finds the successor while the old leader is cut off", function()
+      assert.equal("propose", redirect((silent + 1) % 3, 50))
+      assert.same({ "disconnect", "connect" }, to_silent)
+    end)
+
+    it("finds the successor while the old leader is stopped", function()
+      world.client:connected(silent)
+      redirect(silent, 100)
+      assert.equal("propose", redirect((silent + 1) % 3, 50))
+      assert.same({ "disconnect", "connect", "status" }, to_silent)
+    end)
+
+    it("returns to the leader as soon as it responds", function()
+      world.client:connected(silent)
+      world:answer(silent, 0, "running")
+      redirect(silent, 50)
+      assert.equal("propose", to_silent[4])
+      redirect(silent, 800) -- the slow connect does not extend the timeout
+      assert.equal("disconnect", to_silent[5])
+    end)
+  end)
+
   it("gives a silent member two round trips more", function()
     local world = World.new { addresses = { "a:1" } }
     world.client:query(encode "x", "linear", 60e6)

@@ -38,6 +38,9 @@ struct real_link {
   bool falls_back;
   raft_time used;            /* when a snapshot was last sent */
   raft_time backoff_us;
+  /* A connection was refused since the link was last lost, so the peer's
+  ** process was not running. */
+  bool was_refused;
   raft_time greeted_at;      /* when our greeting was sent */
   raft_time up_since;        /* when the state became LINK_UP */
   uv_timer_t timer; /* for the next attempt, or the timeout of this one */

@@ -23,11 +23,11 @@
 #include "uv/net/link.h"
 #include "wire/greeting.h"
 
-/* The pause before reconnecting when the peer closes a link that had been up
-** for at least LIVED_US. */
+/* The pause before reconnecting when the peer closes a working link. */
 #define BACKOFF_SOON_US (2 * RAFT_MILLISECOND)
 #define BACKOFF_MOST_US RAFT_SECOND
-/* A link must stay up this long before its reconnect backoff is reset. */
+/* A link must stay up this long before its reconnect backoff is reset, unless
+** the backoff grew because the peer's process was not running. */
 #define LIVED_US (300 * RAFT_MILLISECOND)
 #define BULK_IDLE_MS ((uint64_t)10000) /* idle time until a bulk link closes */
 #define DIAL_MS 2000 /* time limit for connecting and exchanging greetings */
@@ -121,10 +121,14 @@ void real_link_go_down (struct real_link *link, enum net_down why) {
   }
   if (link->state == LINK_UP) {
     count_up (link, (uint64_t)-1);
-    if (real_server_now (link->server) - link->up_since >= LIVED_US) {
+    if (link->was_refused
+        || real_server_now (link->server) - link->up_since >= LIVED_US) {
       link->backoff_us = why == NET_DOWN_ENDED ? BACKOFF_SOON_US
                                                : BACKOFF_FIRST_US;
     }
+    link->was_refused = false;
+  } else if (why == NET_DOWN_REFUSED) {
+    link->was_refused = true;
   }
   give_up_dial (link);
   if (!link->is_closing) {
