@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** queue.c - a binary heap whose elements store their index. */
+** queue.c - the timing wheel, the heap, and the reuse of events. */
 
 #include "sim/queue.h"
 
@@ -12,6 +12,9 @@
 /* Larger buffers are freed when an event is kept for reuse. Otherwise one
 ** large message could leave a large buffer in every event. */
 #define KEPT_BYTES_MAX ((size_t)16 * 1024)
+
+#define TICK_US 64
+#define WHEEL_SLOTS (SIM_WHEEL_WORDS * 64)
 
 void sim_queue_init (struct sim_queue *queue) {
   memset (queue, 0, sizeof *queue);
@@ -26,11 +29,12 @@ static void event_free (struct sim_event *event) {
 }
 
 void sim_queue_free (struct sim_queue *queue) {
-  for (size_t i = 0; i < queue->count; i++) {
-    event_free (queue->heap[i]);
+  struct sim_event *event;
+  while ((event = sim_queue_pop (queue, UINT64_MAX)) != NULL) {
+    event_free (event);
   }
   while (queue->spare != NULL) {
-    struct sim_event *event = queue->spare;
+    event = queue->spare;
     queue->spare = event->next;
     event_free (event);
   }
@@ -91,6 +95,8 @@ void sim_event_recycle (struct sim_queue *queue, struct sim_event *event) {
   queue->spare = event;
 }
 
+/* ---- the heap ---------------------------------------------------------- */
+
 /* Compares (time, number) without branching, because the processor would often
 ** mispredict the branch. */
 static bool comes_before (const struct sim_event *a,
@@ -138,44 +144,108 @@ static void fill_gap (struct sim_queue *queue, size_t at,
   sift_up (queue, at, event);
 }
 
-void sim_queue_push (struct sim_queue *queue, struct sim_event *event,
-                     raft_time time) {
-  raft_assert (event->position == SIM_NOT_QUEUED);
+__attribute__ ((noinline))
+static void heap_add (struct sim_queue *queue, struct sim_event *event) {
   if (queue->count == queue->capacity) {
     size_t capacity = queue->capacity == 0 ? 256 : queue->capacity * 2;
     struct sim_event **heap
       = realloc (queue->heap, capacity * sizeof *heap);
-    raft_assert (heap != NULL && capacity < SIM_NOT_QUEUED);
+    raft_assert (heap != NULL && capacity < SIM_IN_WHEEL);
     queue->heap = heap;
     queue->capacity = capacity;
   }
-  event->time = time;
-  event->number = queue->started++;
   sift_up (queue, queue->count++, event);
 }
 
-void sim_queue_remove (struct sim_queue *queue, struct sim_event *event) {
+static void heap_remove (struct sim_queue *queue, struct sim_event *event) {
   struct sim_event *last;
   size_t at = event->position;
-  if (event->position == SIM_NOT_QUEUED) {
-    return;
-  }
   raft_assert (at < queue->count && queue->heap[at] == event);
-  event->position = SIM_NOT_QUEUED;
-  queue->count--;
-  last = queue->heap[queue->count];
+  last = queue->heap[--queue->count];
   if (last != event) {
     fill_gap (queue, at, last);
   }
 }
 
-void sim_queue_move (struct sim_queue *queue, struct sim_event *event,
-                     raft_time time) {
-  if (event->position == SIM_NOT_QUEUED) {
-    sim_queue_push (queue, event, time);
-    return;
+/* ---- the wheel --------------------------------------------------------- */
+
+/* Returns false if the wheel has no free slot for the time of the event. */
+static bool wheel_add (struct sim_queue *queue, struct sim_event *event) {
+  uint64_t tick = event->time / TICK_US;
+  size_t slot = tick % WHEEL_SLOTS;
+  uint64_t bit = (uint64_t)1 << slot % 64;
+  if (tick - queue->first_tick >= WHEEL_SLOTS
+      || (queue->used_slots[slot / 64] & bit) != 0) {
+    return false;
   }
+  queue->slots[slot] = event;
+  queue->used_slots[slot / 64] |= bit;
+  queue->used_words |= (uint64_t)1 << slot / 64;
+  event->position = SIM_IN_WHEEL;
+  return true;
+}
+
+static inline void wheel_remove (struct sim_queue *queue,
+                                 const struct sim_event *event) {
+  size_t slot = event->time / TICK_US % WHEEL_SLOTS;
+  uint64_t *word = &queue->used_slots[slot / 64];
+  *word ^= (uint64_t)1 << slot % 64;
+  queue->used_words ^= (uint64_t)(*word == 0) << slot / 64;
+}
+
+static inline struct sim_event *wheel_first (const struct sim_queue *queue) {
+  unsigned word = queue->first_tick / 64 % SIM_WHEEL_WORDS;
+  uint64_t rotated = queue->used_words >> word
+                     | queue->used_words << (64 - word) % 64;
+  if (rotated == 0) {
+    return NULL;
+  }
+  word = (word + (unsigned)__builtin_ctzll (rotated)) % SIM_WHEEL_WORDS;
+  return queue->slots[word * 64
+                      + (unsigned)__builtin_ctzll (queue->used_slots[word])];
+}
+
+/* ---- the queue --------------------------------------------------------- */
+
+void sim_queue_push (struct sim_queue *queue, struct sim_event *event,
+                     raft_time time) {
+  raft_assert (event->position == SIM_NOT_QUEUED);
   event->time = time;
   event->number = queue->started++;
-  fill_gap (queue, event->position, event);
+  if (!wheel_add (queue, event)) {
+    heap_add (queue, event);
+  }
+}
+
+void sim_queue_remove (struct sim_queue *queue, struct sim_event *event) {
+  if (event->position == SIM_IN_WHEEL) {
+    wheel_remove (queue, event);
+  } else if (event->position != SIM_NOT_QUEUED) {
+    heap_remove (queue, event);
+  }
+  event->position = SIM_NOT_QUEUED;
+}
+
+void sim_queue_move (struct sim_queue *queue, struct sim_event *event,
+                     raft_time time) {
+  sim_queue_remove (queue, event);
+  sim_queue_push (queue, event, time);
+}
+
+struct sim_event *sim_queue_first (const struct sim_queue *queue) {
+  struct sim_event *event = wheel_first (queue);
+  return queue->count > 0
+             && (event == NULL || comes_before (queue->heap[0], event))
+           ? queue->heap[0] : event;
+}
+
+struct sim_event *sim_queue_pop (struct sim_queue *queue, raft_time end) {
+  struct sim_event *event = sim_queue_first (queue);
+  if (event == NULL || event->time > end) {
+    return NULL;
+  }
+  sim_queue_remove (queue, event);
+  /* No remaining event is earlier, so the wheel can turn to this time. */
+  queue->first_tick = event->time / TICK_US / 64 * 64;
+  return event;
 }

@@ -2,10 +2,15 @@
 **
 ** queue.h - the future events of a simulation, ordered by time.
 **
-** The queue is a binary heap, as in libuv's src/timer.c. Events are ordered by
-** (time, sequence number), so that events of the same time happen in the order
-** in which they were pushed. Handled events are reused: once the heap has grown
-** to what a run needs, nothing is allocated. */
+** Events are ordered by (time, sequence number), so that events of the same
+** time happen in the order in which they were pushed.
+**
+** Most events are due soon. They are stored in a timing wheel: a circular array
+** with one slot for each tick of 64 microseconds. Two levels of bitmaps find
+** the first occupied slot in constant time. An event goes into a binary heap
+** instead if its slot is occupied or its time is beyond the end of the wheel.
+**
+** Handled events are reused, so a long run allocates nothing. */
 
 #ifndef RAFT_SIM_QUEUE_H
 #define RAFT_SIM_QUEUE_H
@@ -36,11 +41,13 @@ enum sim_event_kind {
 };
 
 #define SIM_NOT_QUEUED UINT32_MAX
+#define SIM_IN_WHEEL (UINT32_MAX - 1)
+#define SIM_WHEEL_WORDS 64 /* each word of the bitmap covers 64 slots */
 
 struct sim_event {
   raft_time time;
   uint64_t number;       /* order among events of the same time */
-  uint32_t position;     /* index in the heap, or SIM_NOT_QUEUED */
+  uint32_t position; /* index in the heap, SIM_IN_WHEEL or SIM_NOT_QUEUED */
   uint8_t kind;          /* enum sim_event_kind */
   /* depending on 'kind': an enum net_down, an enum sim_fault, a client's
   ** endpoint number, or 1 for a message with flipped bits */
@@ -70,10 +77,15 @@ struct sim_event {
 
 struct sim_queue {
   struct sim_event **heap;
-  size_t count;
+  size_t count;          /* number of events in the heap */
   size_t capacity;
   uint64_t started;      /* number of events pushed so far */
   struct sim_event *spare;
+  /* the wheel begins at this tick, which is a multiple of 64 */
+  uint64_t first_tick;
+  uint64_t used_words;   /* bit i: used_slots[i] is not 0 */
+  uint64_t used_slots[SIM_WHEEL_WORDS]; /* one bit for each occupied slot */
+  struct sim_event *slots[SIM_WHEEL_WORDS * 64];
 };
 
 RAFT_HIDDEN_BEGIN
@@ -98,18 +110,10 @@ void sim_queue_move (struct sim_queue *queue, struct sim_event *event,
                      raft_time time);
 void sim_queue_remove (struct sim_queue *queue, struct sim_event *event);
 /* The next event; NULL when the queue is empty. */
-static inline struct sim_event *sim_queue_first (
-  const struct sim_queue *queue) {
-  return queue->count == 0 ? NULL : queue->heap[0];
-}
-
-static inline struct sim_event *sim_queue_pop (struct sim_queue *queue) {
-  struct sim_event *event = sim_queue_first (queue);
-  if (event != NULL) {
-    sim_queue_remove (queue, event);
-  }
-  return event;
-}
+struct sim_event *sim_queue_first (const struct sim_queue *queue);
+/* Removes and returns the next event if its time is 'end' or earlier. Otherwise
+** returns NULL. */
+struct sim_event *sim_queue_pop (struct sim_queue *queue, raft_time end);
 
 RAFT_HIDDEN_END
 

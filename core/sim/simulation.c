@@ -191,10 +191,8 @@ static void count_event (struct simulation *sim,
   }
 }
 
-/* Handles the first event of the queue. Must run inside sim_guarded. */
-static void handle_first (struct simulation *sim, void *argument) {
-  struct sim_event *event = sim_queue_pop (&sim->queue);
-  (void)argument;
+/* Handles an event that has left the queue. Must run inside sim_guarded. */
+static inline void handle (struct simulation *sim, struct sim_event *event) {
   raft_assert (event->time >= sim->now);
   sim->now = event->time;
   sim->counters.events++;
@@ -213,6 +211,11 @@ static void handle_first (struct simulation *sim, void *argument) {
     sim->current = NULL;
     sim_event_recycle (&sim->queue, event);
   }
+}
+
+static void handle_first (struct simulation *sim, void *argument) {
+  (void)argument;
+  handle (sim, sim_queue_pop (&sim->queue, UINT64_MAX));
 }
 
 bool simulation_step (struct simulation *sim) {
@@ -240,11 +243,10 @@ bool simulation_has_next (const struct simulation *sim, raft_time end) {
 ** sim_guarded. */
 static void handle_until (struct simulation *sim, void *argument) {
   raft_time end = *(const raft_time *)argument;
-  const struct sim_event *event;
+  struct sim_event *event;
   while (!simulation_has_ended (sim)
-         && (event = sim_queue_first (&sim->queue)) != NULL
-         && event->time <= end) {
-    handle_first (sim, NULL);
+         && (event = sim_queue_pop (&sim->queue, end)) != NULL) {
+    handle (sim, event);
   }
 }
 
