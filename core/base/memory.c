@@ -72,10 +72,12 @@ void raft_release (struct raft_memory *memory, void *block, size_t size) {
   }
 }
 
-void raft_zero (void *block, size_t size) {
+__attribute__ ((noinline))
+void raft_zero_bytes (void *block, size_t size) {
   memset (block, 0, size);
 }
 
+__attribute__ ((noinline))
 void raft_copy_bytes (void *to, const void *from, size_t size) {
   memcpy (to, from, size);
 }

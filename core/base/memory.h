@@ -14,6 +14,8 @@
 #ifndef RAFT_BASE_MEMORY_H
 #define RAFT_BASE_MEMORY_H
 
+#include <string.h>
+
 #include "base/error.h"
 #include "base/types.h"
 
@@ -58,8 +60,22 @@ void raft_release (struct raft_memory *memory, void *block, size_t size);
 ** knows an upper bound on the size, it inlines "rep stos" and "rep movs", which
 ** are slower for a few hundred bytes. The wrappers are only worth using in code
 ** that runs for every event. */
-void raft_zero (void *block, size_t size);
+void raft_zero_bytes (void *block, size_t size);
 void raft_copy_bytes (void *to, const void *from, size_t size);
+
+/* Clears a struct. A small one is cleared in pieces of 64 bytes, for which
+** compilers emit plain stores. */
+__attribute__ ((always_inline))
+static inline void raft_zero (void *block, size_t size) {
+  if (!__builtin_constant_p (size) || size > 320) {
+    raft_zero_bytes (block, size);
+    return;
+  }
+#pragma GCC unroll 5
+  for (size_t at = 0; at < size; at += 64) {
+    memset ((char *)block + at, 0, size - at < 64 ? size - at : 64);
+  }
+}
 
 /* The slow path of raft_reserve, which enlarges the array. */
 int raft_grow (struct raft_memory *memory, void **array, size_t *capacity,

@@ -39,10 +39,6 @@ static const struct trace_row *row_of (enum raft_trace_kind kind) {
   return &trace_rows[number < RAFT_TRACE_COUNT ? number : 0];
 }
 
-unsigned raft_trace_level_of (enum raft_trace_kind kind) {
-  return (unsigned)row_of (kind)->level;
-}
-
 const char *raft_trace_name (enum raft_trace_kind kind) {
   return row_of (kind)->name;
 }

@@ -180,7 +180,17 @@ struct raft_tracer {
 
 RAFT_HIDDEN_BEGIN
 
-unsigned raft_trace_level_of (enum raft_trace_kind kind);
+static inline unsigned raft_trace_level_of (enum raft_trace_kind kind) {
+  static const uint8_t levels[RAFT_TRACE_COUNT] = {
+    RAFT_TRACE_DEBUG,
+#define X(symbol, name, level, fields) RAFT_TRACE_##level,
+    RAFT_TRACES (X)
+    RAFT_SIM_TRACES (X)
+#undef X
+  };
+  return levels[(unsigned)kind < RAFT_TRACE_COUNT ? kind : RAFT_TRACE_NONE];
+}
+
 const char *raft_trace_name (enum raft_trace_kind kind);
 const char *raft_reason_text (enum raft_reason reason);
 

@@ -220,12 +220,27 @@ static inline int cursor_container (struct wire_cursor *cursor, unsigned fixed,
   return RAFT_OK;
 }
 
-int wire_cursor_array (struct wire_cursor *cursor, uint32_t *count) {
+int wire_cursor_wide_array (struct wire_cursor *cursor, uint32_t *count) {
   return cursor_container (cursor, 0x90, 0xdc, 1, count);
 }
 
 int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count) {
   return cursor_container (cursor, 0x80, 0xde, 2, count);
+}
+
+/* Reads a non-negative number that the sender has encoded as a signed type. */
+__attribute__ ((noinline))
+static int cursor_signed (struct wire_cursor *cursor, uint64_t max,
+                          uint64_t *number) {
+  struct wire_cursor ahead = *cursor;
+  struct wire_value value;
+  if (wire_cursor_next (&ahead, &value) != RAFT_OK || value.type != WIRE_INTEGER
+      || value.integer < 0 || (uint64_t)value.integer > max) {
+    return RAFT_EMALFORMED;
+  }
+  cursor->at = ahead.at;
+  *number = (uint64_t)value.integer;
+  return RAFT_OK;
 }
 
 /* Accepts any integer encoding, because the sender may have used a signed type
@@ -235,32 +250,19 @@ int wire_cursor_wide_unsigned (struct wire_cursor *cursor, uint64_t max,
   struct wire_cursor ahead = *cursor;
   unsigned head = cursor_head (&ahead);
   uint64_t read = 0;
-  int status;
-  if (head >= 0xd0 && head <= 0xd3 && ahead.at < ahead.size
-      && ahead.data[ahead.at] <= 0x7f) {
-    head -= 4; /* a non-negative int can be read like a uint */
+  int status = head == 0xcd   ? cursor_number (&ahead, 2, &read)
+               : head == 0xcf ? cursor_number (&ahead, 8, &read)
+               : head == 0xcc ? cursor_number (&ahead, 1, &read)
+               : head == 0xce ? cursor_number (&ahead, 4, &read)
+                              : RAFT_EMALFORMED;
+  if (status != RAFT_OK) {
+    return cursor_signed (cursor, max, number);
   }
-  status = head == 0xcf   ? cursor_number (&ahead, 8, &read)
-           : head == 0xcd ? cursor_number (&ahead, 2, &read)
-           : head == 0xcc ? cursor_number (&ahead, 1, &read)
-           : head == 0xce ? cursor_number (&ahead, 4, &read)
-                          : RAFT_EMALFORMED;
-  if (status != RAFT_OK || read > max) {
+  if (read > max) {
     return RAFT_EMALFORMED;
   }
   cursor->at = ahead.at;
   *number = read;
-  return RAFT_OK;
-}
-
-int wire_cursor_boolean (struct wire_cursor *cursor, bool *boolean) {
-  struct wire_cursor ahead = *cursor;
-  unsigned head = cursor_head (&ahead);
-  if (head != 0xc2 && head != 0xc3) {
-    return RAFT_EMALFORMED;
-  }
-  cursor->at = ahead.at;
-  *boolean = head == 0xc3;
   return RAFT_OK;
 }
 

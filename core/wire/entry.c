@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/checksum.h"
 #include "raft/message.h"
+#include "wire/put.h"
 
 #define COMPACT_MASK 0xc0 /* format bits of the first byte */
 #define COMPACT_MARK 0x40
@@ -33,37 +34,6 @@ static uint8_t fields_of (const struct wire_entry *entry) {
 
 /* ---- encoding ---------------------------------------------------------- */
 
-static void store_big_u32 (uint8_t *at, uint32_t number) {
-  raft_store_u32 (at, __builtin_bswap32 (number));
-}
-
-static inline uint8_t *put_number (uint8_t *at, uint64_t number) {
-  if (number < 0x80) {
-    at[0] = (uint8_t)number;
-    return at + 1;
-  }
-  if (number <= UINT8_MAX) {
-    at[0] = 0xcc;
-    at[1] = (uint8_t)number;
-    return at + 2;
-  }
-  if (number <= UINT16_MAX) {
-    at[0] = 0xcd;
-    at[1] = (uint8_t)(number >> 8);
-    at[2] = (uint8_t)number;
-    return at + 3;
-  }
-  if (number <= UINT32_MAX) {
-    at[0] = 0xce;
-    store_big_u32 (at + 1, (uint32_t)number);
-    return at + 5;
-  }
-  at[0] = 0xcf;
-  store_big_u32 (at + 1, (uint32_t)(number >> 32));
-  store_big_u32 (at + 5, (uint32_t)number);
-  return at + 9;
-}
-
 static uint8_t *put_text (uint8_t *at, struct wire_view text) {
   *at = (uint8_t)text.size;
   memcpy (at + 1, text.data, text.size);
@@ -76,23 +46,23 @@ static size_t put_compact (const struct wire_entry *entry, uint8_t *bytes) {
   bytes[1] = fields_of (entry) | entry->flags;
   raft_store_u64 (bytes + 2, entry->random);
   raft_store_u64 (bytes + 10, entry->payload_checksum);
-  at = put_number (at, entry->payload_size);
-  at = put_number (at, entry->term);
-  at = put_number (at, entry->index);
-  at = put_number (at, entry->time);
+  at = wire_put_number (at, entry->payload_size);
+  at = wire_put_number (at, entry->term);
+  at = wire_put_number (at, entry->index);
+  at = wire_put_number (at, entry->time);
   if (entry->session != 0) {
-    at = put_number (at, entry->session);
-    at = put_number (at, entry->sequence);
-    at = put_number (at, entry->sequence - entry->first_unacknowledged);
+    at = wire_put_number (at, entry->session);
+    at = wire_put_number (at, entry->sequence);
+    at = wire_put_number (at, entry->sequence - entry->first_unacknowledged);
   }
   if (entry->client.size > 0) {
     at = put_text (at, entry->client);
   }
   if (entry->group != 0) {
-    at = put_number (at, entry->group);
+    at = wire_put_number (at, entry->group);
   }
   if (entry->key.size > 0) {
-    at = put_number (put_text (at, entry->key), entry->keep_us);
+    at = wire_put_number (put_text (at, entry->key), entry->keep_us);
   }
   return (size_t)(at - bytes);
 }

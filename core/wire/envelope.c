@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "base/bytes.h"
 #include "wire/message.h"
 #include "wire/value.h"
 
@@ -44,21 +45,55 @@ static bool read_position (struct wire_cursor *cursor, uint32_t count,
              && envelope->start != 0);
 }
 
-static bool read_id (struct wire_cursor *cursor, raft_id *id) {
-  return wire_cursor_unsigned (cursor, RAFT_INDEX_MAX, id) == RAFT_OK
-         && *id != RAFT_ID_NONE;
+/* Reads the fields up to the end of the body, in any valid encoding. */
+__attribute__ ((noinline))
+static bool read_head (struct wire_cursor *cursor, uint32_t *count,
+                       struct wire_envelope *envelope) {
+  return wire_cursor_array (cursor, count) == RAFT_OK
+    && wire_cursor_unsigned (cursor, UINT64_MAX, &envelope->checksum) == RAFT_OK
+    && wire_cursor_unsigned (cursor, UINT64_MAX, &envelope->group) == RAFT_OK
+    && wire_cursor_unsigned (cursor, RAFT_INDEX_MAX, &envelope->from) == RAFT_OK
+    && wire_cursor_unsigned (cursor, RAFT_INDEX_MAX, &envelope->to) == RAFT_OK
+    && wire_cursor_string (cursor, &envelope->body) == RAFT_OK;
+}
+
+#define USUAL_HEAD_BYTES 18
+
+/* Like read_head, but only for what message_encode.c writes if the group and
+** the ids are below 128. The fields then have fixed offsets:
+**
+**   0         1     2         10     11    12  13    14    18
+**   fixarray  0xcf  checksum  group  from  to  0xc6  size  body */
+static bool read_usual_head (struct wire_cursor *cursor, uint32_t *count,
+                             struct wire_envelope *envelope) {
+  const uint8_t *data = cursor->data;
+  size_t size;
+  if (cursor->size < USUAL_HEAD_BYTES || (data[0] & 0xf0) != 0x90
+      || data[1] != 0xcf
+      || (raft_load_big_u32 (data + 10) & 0x808080ff) != 0xc6) {
+    return false;
+  }
+  size = raft_load_big_u32 (data + 14);
+  if (size > cursor->size - USUAL_HEAD_BYTES) {
+    return false;
+  }
+  *count = data[0] & 0x0f;
+  envelope->checksum = raft_load_big_u64 (data + 2);
+  envelope->group = data[10];
+  envelope->from = data[11];
+  envelope->to = data[12];
+  envelope->body = (struct wire_view){ data + USUAL_HEAD_BYTES, size };
+  cursor->at = USUAL_HEAD_BYTES + size;
+  return true;
 }
 
 int wire_envelope_decode (struct wire_view params,
                           struct wire_envelope *envelope) {
   struct wire_cursor cursor = { params.data, params.size, 0 };
   uint32_t count = 0;
-  bool is_valid = wire_cursor_array (&cursor, &count) == RAFT_OK
-    && wire_cursor_unsigned (&cursor, UINT64_MAX, &envelope->checksum)
-         == RAFT_OK
-    && wire_cursor_unsigned (&cursor, UINT64_MAX, &envelope->group) == RAFT_OK
-    && read_id (&cursor, &envelope->from) && read_id (&cursor, &envelope->to)
-    && wire_cursor_string (&cursor, &envelope->body) == RAFT_OK
+  bool is_valid = (read_usual_head (&cursor, &count, envelope)
+                   || read_head (&cursor, &count, envelope))
+    && envelope->from != RAFT_ID_NONE && envelope->to != RAFT_ID_NONE
     && read_position (&cursor, count, envelope) && cursor.at == params.size;
   return is_valid ? RAFT_OK : RAFT_EMALFORMED;
 }

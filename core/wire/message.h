@@ -135,16 +135,18 @@ struct wire_message {
   bool is_probe;
   bool is_upgrade;
   bool is_state_hash;
-  struct wire_state_hash state_hash;
-  struct wire_upgrade_report upgrade;
-  struct wire_probe probe;
-  struct wire_snapshot snapshot; /* its data points into the received bytes */
-  struct wire_snapshot_result snapshot_result;
-  struct wire_snapshot_request snapshot_request;
+  union { /* the is_ flag that is set selects the field */
+    struct wire_result_hash result_hash;
+    struct wire_state_hash state_hash;
+    struct wire_upgrade_report upgrade;
+    struct wire_probe probe;
+    struct wire_snapshot snapshot; /* its data points into the received bytes */
+    struct wire_snapshot_result snapshot_result;
+    struct wire_snapshot_request snapshot_request;
+  };
   /* A message for the Raft engine, valid if none of the is_ flags is set. Its
   ** entries are stored in a struct wire_message_scratch. */
   struct raft_message message;
-  struct wire_result_hash result_hash;
   raft_id from;
   raft_id to;
   /* The last log batch that the sender has synced: the random id of the process

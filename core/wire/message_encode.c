@@ -13,6 +13,7 @@
 #include "base/panic.h"
 #include "wire/envelope.h"
 #include "wire/message.h"
+#include "wire/put.h"
 #include "wire/value.h"
 
 /* Upper bound for the size of a message without its entries or other data of
@@ -22,17 +23,19 @@
 
 struct message_frame {
   struct raft_buffer *out;
-  size_t checksum_at;
-  size_t body_at;
-  uint64_t group;
-  raft_id from;
-  raft_id to;
+  uint8_t *at; /* the next byte to write; frame_end updates out->size */
+  uint8_t *checksum;
+  uint8_t *body;
+  uint64_t salt;
 };
+
+static uint64_t salt_of (uint64_t group, raft_id from, raft_id to) {
+  return raft_mix (raft_mix (raft_mix (group) + from) + to);
+}
 
 uint64_t wire_message_checksum (uint64_t group, raft_id from, raft_id to,
                                 struct wire_view body) {
-  uint64_t salt = raft_mix (raft_mix (raft_mix (group) + from) + to);
-  return raft_checksum (body.data, body.size, salt);
+  return raft_checksum (body.data, body.size, salt_of (group, from, to));
 }
 
 uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
@@ -40,19 +43,45 @@ uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
   return raft_mix (raft_mix (checksum + start) + batch);
 }
 
-static void put (int status) {
-  raft_assert (status == RAFT_OK); /* memory was reserved before */
+/* This function is not inlined, to keep the code for each field short. */
+__attribute__ ((noinline))
+static uint8_t *put_wide_number (uint8_t *at, uint64_t number) {
+  return wire_put_number (at, number);
 }
 
-/* Most numbers are below 128, and are encoded as a single byte (a positive
-** fixint). */
+/* Most numbers are below 128, and are encoded as a single byte. */
 static inline void put_number (struct message_frame *frame, uint64_t number) {
-  struct raft_buffer *out = frame->out;
-  if (number <= 0x7f && out->size < out->capacity) {
-    out->data[out->size++] = (uint8_t)number;
+  frame->at = number < 0x80 ? wire_put_number (frame->at, number)
+                            : put_wide_number (frame->at, number);
+}
+
+static void put_boolean (struct message_frame *frame, bool value) {
+  frame->at = wire_put_boolean (frame->at, value);
+}
+
+/* Updates the size of the buffer, so that value.h can append to it. */
+static struct raft_buffer *frame_flush (struct message_frame *frame) {
+  frame->out->size = (size_t)(frame->at - frame->out->data);
+  return frame->out;
+}
+
+/* Continues after a function of value.h has returned 'status'. */
+static void frame_resume (struct message_frame *frame, int status) {
+  raft_assert (status == RAFT_OK); /* memory was reserved before */
+  frame->at = frame->out->data + frame->out->size;
+}
+
+static inline void put_array (struct message_frame *frame, uint32_t count) {
+  if (count <= 0x0f) {
+    *frame->at++ = (uint8_t)(0x90 | count);
   } else {
-    put (wire_value_unsigned (out, number));
+    frame_resume (frame, wire_value_array (frame_flush (frame), count));
   }
+}
+
+static inline void put_binary (struct message_frame *frame, const uint8_t *data,
+                               size_t size) {
+  frame_resume (frame, wire_value_binary (frame_flush (frame), data, size));
 }
 
 /* A message begins with WIRE_ENVELOPE_PREFIX, the header of an array of 5, and
@@ -61,34 +90,37 @@ static inline void put_number (struct message_frame *frame, uint64_t number) {
 #define CHECKSUM_AT (PARAMS_AT + 2)
 static const char message_head[CHECKSUM_AT + 8]
   = WIRE_ENVELOPE_PREFIX "\x95\xcf";
-static const char body_head[1 + 4] = "\xc6";
 
-static int frame_begin (struct message_frame *frame, size_t body_max) {
-  struct raft_buffer *out = frame->out;
+__attribute__ ((always_inline))
+static inline int frame_begin (struct message_frame *frame,
+                               struct raft_buffer *out, uint64_t group,
+                               raft_id from, raft_id to, size_t body_max) {
   int status = raft_buffer_reserve (out, MESSAGE_FRAME_MAX + body_max);
   if (status != RAFT_OK) {
     return status;
   }
-  frame->checksum_at = out->size + CHECKSUM_AT;
-  put (raft_buffer_append (out, message_head, sizeof message_head));
-  put_number (frame, frame->group);
-  put_number (frame, frame->from);
-  put_number (frame, frame->to);
-  put (raft_buffer_append (out, body_head, sizeof body_head));
-  frame->body_at = out->size;
+  frame->out = out;
+  frame->salt = salt_of (group, from, to);
+  frame->at = out->data + out->size;
+  frame->checksum = frame->at + CHECKSUM_AT;
+  memcpy (frame->at, message_head, sizeof message_head);
+  frame->at += sizeof message_head;
+  put_number (frame, group);
+  put_number (frame, from);
+  put_number (frame, to);
+  *frame->at = 0xc6;
+  frame->at += 1 + 4;
+  frame->body = frame->at;
   return RAFT_OK;
 }
 
-static void frame_end (struct message_frame *frame) {
-  uint8_t *data = frame->out->data;
-  struct wire_view body;
-  body.data = data + frame->body_at;
-  body.size = frame->out->size - frame->body_at;
-  raft_assert (body.size <= UINT32_MAX);
-  raft_store_big_u32 (data + frame->body_at - 4, (uint32_t)body.size);
-  raft_store_big_u64 (
-    data + frame->checksum_at,
-    wire_message_checksum (frame->group, frame->from, frame->to, body));
+static inline void frame_end (struct message_frame *frame) {
+  size_t size = (size_t)(frame->at - frame->body);
+  const struct raft_buffer *out = frame_flush (frame);
+  raft_assert (size <= UINT32_MAX && out->size <= out->capacity);
+  raft_store_big_u32 (frame->body - 4, (uint32_t)size);
+  raft_store_big_u64 (frame->checksum,
+                      raft_checksum (frame->body, size, frame->salt));
 }
 
 int wire_message_add_position (struct raft_buffer *out, uint64_t start,
@@ -103,8 +135,8 @@ int wire_message_add_position (struct raft_buffer *out, uint64_t start,
   checksum = raft_load_big_u64 (at);
   out->data[PARAMS_AT] = 0x97;
   raft_store_big_u64 (at, wire_position_checksum (checksum, start, batch));
-  put (wire_value_unsigned (out, start));
-  put (wire_value_unsigned (out, batch));
+  at = wire_put_number (wire_put_number (out->data + out->size, start), batch);
+  out->size = (size_t)(at - out->data);
   return RAFT_OK;
 }
 
@@ -117,29 +149,29 @@ static void put_append (struct message_frame *frame,
   put_number (frame, append->commit);
   put_number (frame, append->round);
   put_number (frame, append->lease_us);
-  put (wire_value_array (frame->out, append->entry_count));
+  put_array (frame, append->entry_count);
   for (i = 0; i < append->entry_count; i++) {
-    put (wire_value_binary (frame->out, entries[i].data, entries[i].size));
+    put_binary (frame, entries[i].data, entries[i].size);
   }
   if (append->idle) {
-    put (wire_value_boolean (frame->out, true));
+    put_boolean (frame, true);
   }
 }
 
 static void put_append_result (struct message_frame *frame,
                                const struct raft_message_append_result *r) {
-  put (wire_value_boolean (frame->out, r->rejected));
-  put (wire_value_boolean (frame->out, r->stalled));
+  put_boolean (frame, r->rejected);
+  put_boolean (frame, r->stalled);
   put_number (frame, r->match_index);
   put_number (frame, r->rejected_index);
   put_number (frame, r->hint_index);
   put_number (frame, r->hint_term);
   put_number (frame, r->round);
   if (r->disk_full || r->idle) {
-    put (wire_value_boolean (frame->out, r->disk_full));
+    put_boolean (frame, r->disk_full);
   }
   if (r->idle) {
-    put (wire_value_boolean (frame->out, true));
+    put_boolean (frame, true);
   }
 }
 
@@ -162,7 +194,7 @@ static void put_body (struct message_frame *frame,
   uint32_t optional = count_optional (message);
   raft_assert (message->kind >= RAFT_MESSAGE_PRE_VOTE
                && message->kind <= RAFT_MESSAGE_READ_RESULT);
-  put (wire_value_array (frame->out, counts[message->kind] + optional));
+  put_array (frame, counts[message->kind] + optional);
   put_number (frame, message->kind);
   put_number (frame, message->term);
   switch (message->kind) {
@@ -171,12 +203,12 @@ static void put_body (struct message_frame *frame,
       put_number (frame, message->as.vote.last_index);
       put_number (frame, message->as.vote.last_term);
       if (optional > 0) {
-        put (wire_value_boolean (frame->out, true));
+        put_boolean (frame, true);
       }
       break;
     case RAFT_MESSAGE_PRE_VOTE_RESULT:
     case RAFT_MESSAGE_VOTE_RESULT:
-      put (wire_value_boolean (frame->out, message->as.vote_result.granted));
+      put_boolean (frame, message->as.vote_result.granted);
       break;
     case RAFT_MESSAGE_APPEND:
       put_append (frame, &message->as.append, entries);
@@ -196,8 +228,7 @@ static void put_body (struct message_frame *frame,
 int wire_message_encode (struct raft_buffer *out, uint64_t group,
                          const struct raft_message *message,
                          const struct raft_slice *entries) {
-  struct message_frame frame = { out, 0, 0, group, message->from,
-                                 message->to };
+  struct message_frame frame;
   size_t entry_bytes = 0;
   uint32_t i;
   int status;
@@ -206,7 +237,8 @@ int wire_message_encode (struct raft_buffer *out, uint64_t group,
       entry_bytes += entries[i].size + 9;
     }
   }
-  status = frame_begin (&frame, entry_bytes);
+  status = frame_begin (&frame, out, group, message->from, message->to,
+                        entry_bytes);
   if (status == RAFT_OK) {
     put_body (&frame, message, entries);
     frame_end (&frame);
@@ -217,16 +249,16 @@ int wire_message_encode (struct raft_buffer *out, uint64_t group,
 int wire_result_hash_encode (struct raft_buffer *out, uint64_t group,
                              raft_id from, raft_id to,
                              const struct wire_result_hash *hash) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
-  int status = frame_begin (&frame, hash->trail.size);
+  struct message_frame frame;
+  int status = frame_begin (&frame, out, group, from, to, hash->trail.size);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, hash->trail.size > 0 ? 5 : 4));
+    put_array (&frame, hash->trail.size > 0 ? 5 : 4);
     put_number (&frame, WIRE_MESSAGE_RESULT_HASH);
     put_number (&frame, hash->term);
     put_number (&frame, hash->index);
     put_number (&frame, hash->hash);
     if (hash->trail.size > 0) {
-      put (wire_value_binary (out, hash->trail.data, hash->trail.size));
+      put_binary (&frame, hash->trail.data, hash->trail.size);
     }
     frame_end (&frame);
   }
@@ -243,16 +275,16 @@ static void put_all (struct message_frame *frame, const uint64_t *numbers,
 int wire_snapshot_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to,
                           const struct wire_snapshot *snapshot) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
+  struct message_frame frame;
   const uint64_t numbers[]
     = { WIRE_MESSAGE_SNAPSHOT, snapshot->term, snapshot->index,
         snapshot->last_term, snapshot->time, snapshot->size, snapshot->salt,
         snapshot->block };
-  int status = frame_begin (&frame, snapshot->data.size);
+  int status = frame_begin (&frame, out, group, from, to, snapshot->data.size);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, 9));
+    put_array (&frame, 9);
     put_all (&frame, numbers, 8);
-    put (wire_value_binary (out, snapshot->data.data, snapshot->data.size));
+    put_binary (&frame, snapshot->data.data, snapshot->data.size);
     frame_end (&frame);
   }
   return status;
@@ -261,13 +293,13 @@ int wire_snapshot_encode (struct raft_buffer *out, uint64_t group,
 int wire_snapshot_result_encode (struct raft_buffer *out, uint64_t group,
                                  raft_id from, raft_id to,
                                  const struct wire_snapshot_result *result) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
+  struct message_frame frame;
   const uint64_t numbers[]
     = { WIRE_MESSAGE_SNAPSHOT_RESULT, result->term, result->index,
         result->salt, result->next, result->outcome };
-  int status = frame_begin (&frame, 0);
+  int status = frame_begin (&frame, out, group, from, to, 0);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, 6));
+    put_array (&frame, 6);
     put_all (&frame, numbers, 6);
     frame_end (&frame);
   }
@@ -277,12 +309,12 @@ int wire_snapshot_result_encode (struct raft_buffer *out, uint64_t group,
 int wire_snapshot_request_encode (struct raft_buffer *out, uint64_t group,
                                   raft_id from, raft_id to,
                                   const struct wire_snapshot_request *wanted) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
+  struct message_frame frame;
   const uint64_t numbers[]
     = { WIRE_MESSAGE_SNAPSHOT_REQUEST, wanted->term, wanted->index };
-  int status = frame_begin (&frame, 0);
+  int status = frame_begin (&frame, out, group, from, to, 0);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, 3));
+    put_array (&frame, 3);
     put_all (&frame, numbers, 3);
     frame_end (&frame);
   }
@@ -291,16 +323,16 @@ int wire_snapshot_request_encode (struct raft_buffer *out, uint64_t group,
 
 int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
                        raft_id to, const struct wire_probe *probe) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
+  struct message_frame frame;
   const uint64_t times[]
     = { probe->sent, probe->report.sync_us, probe->report.backlog_us,
         probe->report.round_trip_us, probe->report.wall };
-  int status = frame_begin (&frame, 0);
+  int status = frame_begin (&frame, out, group, from, to, 0);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, 8));
+    put_array (&frame, 8);
     put_number (&frame, WIRE_MESSAGE_PROBE);
     put_number (&frame, probe->term);
-    put (wire_value_boolean (out, probe->is_answer));
+    put_boolean (&frame, probe->is_answer);
     /* Clamp the times, so that a wrong clock does not cause the receiver to
     ** reject the message and close the connection. */
     for (size_t i = 0; i < 5; i++) {
@@ -314,16 +346,16 @@ int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
 
 int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
                          raft_id to, const struct wire_upgrade_report *report) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
+  struct message_frame frame;
   const uint64_t numbers[]
     = { WIRE_MESSAGE_UPGRADE, report->term, report->subject, report->index,
         report->hash, report->parts.name, report->parts.options,
         report->parts.limits };
-  int status = frame_begin (&frame, report->text.size);
+  int status = frame_begin (&frame, out, group, from, to, report->text.size);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, 9));
+    put_array (&frame, 9);
     put_all (&frame, numbers, 8);
-    put (wire_value_binary (out, report->text.data, report->text.size));
+    put_binary (&frame, report->text.data, report->text.size);
     frame_end (&frame);
   }
   return status;
@@ -332,15 +364,15 @@ int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
 int wire_state_hash_encode (struct raft_buffer *out, uint64_t group,
                             raft_id from, raft_id to,
                             const struct wire_state_hash *hash) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
+  struct message_frame frame;
   const uint64_t numbers[] = { WIRE_MESSAGE_STATE_HASH, hash->term, hash->index,
                                hash->hash, hash->code, hash->evidence };
-  int status = frame_begin (&frame, 0);
+  int status = frame_begin (&frame, out, group, from, to, 0);
   if (status == RAFT_OK) {
     uint32_t count = WIRE_STATE_HASH_FIELDS + (hash->restored != 0);
-    put (wire_value_array (out, count));
+    put_array (&frame, count);
     put_all (&frame, numbers, WIRE_STATE_HASH_FIELDS - 1);
-    put (wire_value_boolean (out, hash->differs));
+    put_boolean (&frame, hash->differs);
     if (hash->restored != 0) {
       put_number (&frame, hash->restored);
     }
@@ -351,10 +383,10 @@ int wire_state_hash_encode (struct raft_buffer *out, uint64_t group,
 
 int wire_position_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to, raft_term term) {
-  struct message_frame frame = { out, 0, 0, group, from, to };
-  int status = frame_begin (&frame, 0);
+  struct message_frame frame;
+  int status = frame_begin (&frame, out, group, from, to, 0);
   if (status == RAFT_OK) {
-    put (wire_value_array (out, 2));
+    put_array (&frame, 2);
     put_number (&frame, WIRE_MESSAGE_POSITION);
     put_number (&frame, term);
     frame_end (&frame);

@@ -150,9 +150,9 @@ static int rpc_error_of_number (uint64_t number) {
 }
 
 /* Decodes [number, "message"] or [number, "message", { … }]. */
-static int rpc_decode_our_error (struct wire_view view,
+static int rpc_decode_our_error (struct wire_cursor *start,
                                  struct wire_rpc *rpc) {
-  struct wire_cursor cursor = { view.data, view.size, 0 };
+  struct wire_cursor cursor = *start;
   struct wire_cursor inside;
   uint32_t count, pairs;
   uint64_t number;
@@ -171,7 +171,10 @@ static int rpc_decode_our_error (struct wire_view view,
       status = wire_cursor_value (&cursor, &rpc->detail);
     }
   }
-  rpc->error = status == RAFT_OK ? rpc_error_of_number (number) : 0;
+  if (status == RAFT_OK) {
+    rpc->error = rpc_error_of_number (number);
+    start->at = cursor.at;
+  }
   return status;
 }
 
@@ -179,25 +182,20 @@ static int rpc_decode_our_error (struct wire_view view,
 ** value that a different server may send. */
 static int rpc_decode_error (struct wire_cursor *cursor,
                              struct wire_rpc *rpc) {
-  struct wire_view view;
   struct wire_cursor inside;
   if (cursor->at < cursor->size && cursor->data[cursor->at] == rpc_nil[0]) {
     cursor->at++;
     return RAFT_OK;
   }
-  if (wire_cursor_value (cursor, &view) != RAFT_OK) {
-    return RAFT_EMALFORMED;
+  if (rpc_decode_our_error (cursor, rpc) == RAFT_OK) {
+    return RAFT_OK;
   }
-  if (rpc_decode_our_error (view, rpc) != RAFT_OK) {
-    memset (&rpc->message, 0, sizeof rpc->message);
-    memset (&rpc->detail, 0, sizeof rpc->detail);
-    rpc->error = RAFT_EUNKNOWN;
-    inside.data = view.data;
-    inside.size = view.size;
-    inside.at = 0;
-    (void)wire_cursor_string (&inside, &rpc->message);
-  }
-  return RAFT_OK;
+  memset (&rpc->message, 0, sizeof rpc->message);
+  memset (&rpc->detail, 0, sizeof rpc->detail);
+  rpc->error = RAFT_EUNKNOWN;
+  inside = *cursor;
+  (void)wire_cursor_string (&inside, &rpc->message);
+  return wire_cursor_skip (cursor);
 }
 
 static int rpc_decode_body (struct wire_cursor *cursor, uint32_t count,
@@ -230,7 +228,7 @@ int wire_rpc_decode (const uint8_t *data, size_t size, struct wire_rpc *rpc) {
   struct wire_rpc read;
   uint32_t count;
   int status = wire_cursor_array (&cursor, &count);
-  memset (&read, 0, sizeof read);
+  raft_zero (&read, sizeof read);
   if (status == RAFT_OK) {
     status = rpc_decode_body (&cursor, count, &read);
   }

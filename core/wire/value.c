@@ -62,8 +62,8 @@ int wire_value_double (struct raft_buffer *out, double value) {
 }
 
 /* Appends a header and the bytes after it. */
-static int value_bytes (struct raft_buffer *out, const void *data, size_t size,
-                        int (*pack_head) (msgpack_packer *packer, size_t n)) {
+static inline int value_bytes (struct raft_buffer *out, const void *data,
+                               size_t size, bool is_text) {
   msgpack_packer packer = packer_of (out);
   int status;
   if (size > UINT32_MAX) {
@@ -73,20 +73,19 @@ static int value_bytes (struct raft_buffer *out, const void *data, size_t size,
   if (status != RAFT_OK) {
     return status;
   }
-  (void)pack_head (&packer, size);
+  (void)(is_text ? msgpack_pack_str (&packer, size)
+                 : msgpack_pack_bin (&packer, size));
   return raft_buffer_append (out, data, size);
 }
 
 int wire_value_string (struct raft_buffer *out, const void *data,
                        size_t size) {
-  return value_bytes (out, data, size,
-                      wire_is_utf8 (data, size) ? msgpack_pack_str
-                                                : msgpack_pack_bin);
+  return value_bytes (out, data, size, wire_is_utf8 (data, size));
 }
 
 int wire_value_binary (struct raft_buffer *out, const void *data,
                        size_t size) {
-  return value_bytes (out, data, size, msgpack_pack_bin);
+  return value_bytes (out, data, size, false);
 }
 
 int wire_value_binary_head (struct raft_buffer *out, uint32_t size) {

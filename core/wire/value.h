@@ -94,9 +94,7 @@ int wire_cursor_skip (struct wire_cursor *cursor);
 
 /* Each function reads one value of the expected type.
 ** Errors: RAFT_EMALFORMED: the next value has another type. */
-int wire_cursor_array (struct wire_cursor *cursor, uint32_t *count);
 int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count);
-int wire_cursor_boolean (struct wire_cursor *cursor, bool *value);
 int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *value);
 /* Returns the encoded bytes of the next complete value. */
 int wire_cursor_value (struct wire_cursor *cursor, struct wire_view *value);
@@ -112,6 +110,33 @@ static inline int wire_cursor_unsigned (struct wire_cursor *cursor,
     return wire_cursor_wide_unsigned (cursor, max, value);
   }
   *value = cursor->data[at];
+  cursor->at = at + 1;
+  return RAFT_OK;
+}
+
+/* The part of wire_cursor_array for headers of more than one byte. */
+int wire_cursor_wide_array (struct wire_cursor *cursor, uint32_t *count);
+/* Reads the header of an array. Errors: RAFT_EMALFORMED. */
+static inline int wire_cursor_array (struct wire_cursor *cursor,
+                                     uint32_t *count) {
+  size_t at = cursor->at;
+  uint32_t read = at < cursor->size ? cursor->data[at] - 0x90u : UINT32_MAX;
+  if (read > 0x0f || read >= cursor->size - at) {
+    return wire_cursor_wide_array (cursor, count);
+  }
+  *count = read;
+  cursor->at = at + 1;
+  return RAFT_OK;
+}
+
+/* Reads false (0xc2) or true (0xc3). Errors: RAFT_EMALFORMED. */
+static inline int wire_cursor_boolean (struct wire_cursor *cursor,
+                                       bool *value) {
+  size_t at = cursor->at;
+  if (at >= cursor->size || (cursor->data[at] | 1) != 0xc3) {
+    return RAFT_EMALFORMED;
+  }
+  *value = cursor->data[at] == 0xc3;
   cursor->at = at + 1;
   return RAFT_OK;
 }
