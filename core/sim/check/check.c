@@ -369,8 +369,6 @@ static void update_highest_id (struct sim_checks *checks,
 
 static void store_status (struct simulation *sim, struct check_member *own,
                           const struct raft_status *status) {
-  own->configuration.voters = status->configuration->voters;
-  own->configuration.outgoing = status->configuration->outgoing;
   own->role = status->role;
   own->term = status->term;
   own->vote = status->vote;
@@ -385,17 +383,21 @@ static void store_status (struct simulation *sim, struct check_member *own,
   }
 }
 
-/* Checks the engine, and compares it with its state at the previous check. */
-static void check_engine (struct simulation *sim, struct sim_member *member,
-                          const struct raft *raft) {
+/* The checks of a leader's followers, lease and leadership transfer. */
+static void check_leading (struct simulation *sim, struct sim_member *member,
+                           const struct raft_status *status) {
+  sim_check_match (sim, member, status);
+  sim_check_leadership_steps (sim, member, status);
+  update_highest_id (sim->checks, &status->configuration->voters);
+  update_highest_id (sim->checks, &status->configuration->outgoing);
+  update_highest_id (sim->checks, &status->configuration->learners);
+}
+
+/* Compares the engine with its state at the previous check. A field that one of
+** these checks compares must also be listed in has_changed. */
+static void check_changes (struct simulation *sim, struct sim_member *member,
+                           const struct raft_status *status) {
   struct check_member *own = &sim->checks->members[member->id];
-  const struct raft_status *status = &own->status;
-  const char *broken = raft_violated_invariant (raft);
-  raft_get_status (raft, &own->status);
-  if (broken != NULL) {
-    sim_violate (sim, "invariant", "member %llu: %s",
-                 (unsigned long long)member->id, broken);
-  }
   check_monotone (sim, member, status);
   check_order (sim, member, status);
   if (status->role == RAFT_LEADER) {
@@ -410,16 +412,50 @@ static void check_engine (struct simulation *sim, struct sim_member *member,
   if (status->role == RAFT_LEADER) {
     sim_check_elected (sim, member, status);
     sim_check_leader (sim, member, status);
-    sim_check_match (sim, member, status);
-    sim_check_leadership_steps (sim, member, status);
-    update_highest_id (sim->checks, &status->configuration->voters);
-    update_highest_id (sim->checks, &status->configuration->outgoing);
-    update_highest_id (sim->checks, &status->configuration->learners);
+    check_leading (sim, member, status);
   }
   if (status->applied != own->applied && !status->awaits_snapshot) {
     sim_check_hash (sim, member);
   }
   store_status (sim, own, status);
+}
+
+/* Returns whether the log, the role, the term, the vote or an index differs
+** from the previous check. Heartbeats and probes change none of them. */
+static bool has_changed (const struct check_member *own,
+                         const struct raft_status *status) {
+  return ((own->dirty ^ RAFT_INDEX_MAX) | own->has_left_leadership
+          | (own->role ^ status->role) | (own->leader ^ status->leader)
+          | (own->term ^ status->term) | (own->vote ^ status->vote)
+          | (own->durable_term ^ status->durable_term)
+          | (own->durable_vote ^ status->durable_vote)
+          | (own->base ^ status->base) | (own->last ^ status->last)
+          | (own->stable ^ status->stable) | (own->commit ^ status->commit)
+          | (own->applied ^ status->applied)
+          | (own->configuration_index ^ status->configuration_index)
+          | (own->awaits != status->awaits_snapshot)) != 0;
+}
+
+static void check_engine (struct simulation *sim, struct sim_member *member,
+                          const struct raft *raft) {
+  struct check_member *own = &sim->checks->members[member->id];
+  const struct raft_status *status = &own->status;
+  const char *broken = raft_violated_invariant (raft);
+  raft_get_status (raft, &own->status);
+  if (broken != NULL) {
+    sim_violate (sim, "invariant", "member %llu: %s",
+                 (unsigned long long)member->id, broken);
+  }
+  if (has_changed (own, status)) {
+    check_changes (sim, member, status);
+  } else {
+    sim_check_claims (sim, member, status);
+    if (status->role == RAFT_LEADER) {
+      check_leading (sim, member, status);
+    }
+  }
+  own->configuration.voters = status->configuration->voters;
+  own->configuration.outgoing = status->configuration->outgoing;
 }
 
 /* About half of all events never reach the Raft engine (core/raft). After such

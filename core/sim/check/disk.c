@@ -185,15 +185,12 @@ static uint64_t fixed_value (struct port_clock *clock) {
 void sim_check_disk (struct simulation *sim, struct sim_member *member,
                      const struct raft_status *status) {
   struct inspection inspection = { sim, member, status, false, 0, 0 };
-  struct sim_disk *copy = sim_disk_copy (member->storage.disk);
-  struct sim_keep_mask nothing;
+  struct sim_disk *copy = sim_disk_copy_durable (member->storage.disk);
   struct port_clock fixed_clock = { fixed_value, fixed_value, fixed_value };
   struct wal_options options = { 0 };
   struct wal *wal = NULL;
   raft_assert (copy != NULL);
   sim->counters.inspections++;
-  sim_keep_mask_init (&nothing, 0);
-  sim_disk_crash (copy, &nothing.policy);
   sim_disk_set_capacity (copy, 0);
   options.memory = &raft_memory_plain;
   options.fs = sim_disk_port (copy);

@@ -5,7 +5,6 @@
 ** Each write uses its unique operation number as the value. So a value that is
 ** read identifies the write that it came from. */
 
-#include <stdio.h>
 #include <string.h>
 
 #include "sim/client/client.h"
@@ -24,19 +23,26 @@ static uint64_t draw (const struct sim_client *client, uint64_t bound) {
                    bound == 0 ? 1 : bound);
 }
 
+/* Writes a number in decimal, and returns the address after it. */
+static char *put_decimal (char *at, uint64_t number) {
+  if (number >= 10) {
+    at = put_decimal (at, number / 10);
+  }
+  *at = (char)('0' + number % 10);
+  return at + 1;
+}
+
 /* The operations that test the cluster at the end of a run always use key 0.
 ** They are not recorded, so a replay could not reproduce a random key. */
 static int encode_key (struct sim_client *client, struct raft_buffer *out) {
   char key[24 + KEY_PADDING_MAX];
   uint64_t padding = client->sim->options.key_padding_bytes;
-  int size = snprintf (key, sizeof key, "k%llu",
-                       client->is_probing
-                         ? 0
-                         : (unsigned long long)draw (
-                             client, client->sim->options.keys));
+  char *end = put_decimal (
+    key + 1, client->is_probing ? 0 : draw (client, client->sim->options.keys));
+  key[0] = 'k';
   padding = padding < KEY_PADDING_MAX ? padding : KEY_PADDING_MAX;
-  memset (key + size, 'x', (size_t)padding);
-  return wire_value_string (out, key, (size_t)size + (size_t)padding);
+  memset (end, 'x', (size_t)padding);
+  return wire_value_string (out, key, (size_t)(end - key) + (size_t)padding);
 }
 
 static int encode_padding (const struct sim_client *client,

@@ -501,13 +501,24 @@ bool sim_disk_is_synced (const struct sim_disk *disk) {
   return is_same;
 }
 
-struct sim_disk *sim_disk_copy (const struct sim_disk *disk) {
+static struct sim_disk *copy_without_files (const struct sim_disk *disk) {
   struct sim_disk *copy = sim_disk_new ();
   raft_assert (copy != NULL);
   copy->is_made = disk->is_made;
   copy->process = disk->process;
   copy->capacity = disk->capacity;
+  return copy;
+}
+
+struct sim_disk *sim_disk_copy (const struct sim_disk *disk) {
+  struct sim_disk *copy = copy_without_files (disk);
   sim_names_copy (&copy->names, &disk->names);
+  return copy;
+}
+
+struct sim_disk *sim_disk_copy_durable (const struct sim_disk *disk) {
+  struct sim_disk *copy = copy_without_files (disk);
+  sim_names_copy_durable (&copy->names, &disk->names);
   return copy;
 }
 

@@ -166,6 +166,9 @@ int sim_disk_contents (const struct sim_disk *disk, const char *name,
 ** process, locks and open files. It is cheap, because unchanged parts of files
 ** are shared. */
 struct sim_disk *sim_disk_copy (const struct sim_disk *disk);
+/* Returns a copy as it would be after a power loss that no unsynced change
+** survives. */
+struct sim_disk *sim_disk_copy_durable (const struct sim_disk *disk);
 
 /* Returns a hash of the visible files, the durable files and the unsynced
 ** changes. Planned faults and the capacity do not count. */

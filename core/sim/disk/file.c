@@ -79,6 +79,14 @@ struct sim_file *sim_file_copy (const struct sim_file *file) {
   return copy;
 }
 
+struct sim_file *sim_file_copy_durable (const struct sim_file *file) {
+  struct sim_file *copy = sim_file_new ();
+  sim_image_share (&copy->seen, &file->stored);
+  sim_image_share (&copy->stored, &file->stored);
+  copy->allocated = file->allocated;
+  return copy;
+}
+
 static void extend (struct sim_file *file, uint64_t size) {
   if (size > file->seen.size) {
     sim_image_resize (&file->seen, size);

@@ -40,6 +40,8 @@ struct sim_file *sim_file_new (void); /* with one reference */
 struct sim_file *sim_file_retain (struct sim_file *file);
 void sim_file_release (struct sim_file *file);
 struct sim_file *sim_file_copy (const struct sim_file *file);
+/* Returns a copy without the unsynced changes. */
+struct sim_file *sim_file_copy_durable (const struct sim_file *file);
 
 /* Begins a request. All writes of the request to the same sector count as a
 ** single unsynced change. */

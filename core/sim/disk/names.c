@@ -51,13 +51,17 @@ static void entries_remove (struct sim_entries *entries, size_t at) {
   sim_file_release (file);
 }
 
-static void entries_insert (struct sim_entries *entries, size_t at,
-                            const char *name, struct sim_file *file) {
+static void entries_reserve (struct sim_entries *entries, size_t count) {
   void *items = entries->items;
   int status = raft_reserve (&raft_memory_plain, &items, &entries->capacity,
-                             entries->count + 1, sizeof *entries->items);
+                             count, sizeof *entries->items);
   raft_assert (status == RAFT_OK);
   entries->items = items;
+}
+
+static void entries_insert (struct sim_entries *entries, size_t at,
+                            const char *name, struct sim_file *file) {
+  entries_reserve (entries, entries->count + 1);
   memmove (entries->items + at + 1, entries->items + at,
            (entries->count - at) * sizeof *entries->items);
   entries->count++;
@@ -233,6 +237,28 @@ void sim_names_copy (struct sim_names *to, const struct sim_names *from) {
       = sim_file_retain (from->operations[i].file->previous_equal);
   }
   sim_names_each (from, drop_copy, NULL);
+}
+
+void sim_names_copy_durable (struct sim_names *to,
+                             const struct sim_names *from) {
+  const struct sim_entry *items = from->stored.items;
+  size_t count = from->stored.count;
+  entries_reserve (&to->seen, count);
+  entries_reserve (&to->stored, count);
+  for (size_t i = 0; i < count; i++) {
+    /* After a failed sync, a file can have two names. It is copied once. */
+    struct sim_file *file = items[i].file;
+    file->previous_equal = file->previous_equal == NULL
+                             ? sim_file_copy_durable (file)
+                             : sim_file_retain (file->previous_equal);
+    to->stored.items[i] = to->seen.items[i] = items[i];
+    to->stored.items[i].file = file->previous_equal;
+    to->seen.items[i].file = sim_file_retain (file->previous_equal);
+  }
+  for (size_t i = 0; i < count; i++) {
+    items[i].file->previous_equal = NULL;
+  }
+  to->seen.count = to->stored.count = count;
 }
 
 static uint64_t hash_entries (const struct sim_entries *entries,

@@ -69,6 +69,9 @@ void sim_names_each (const struct sim_names *names,
 
 /* Copies names, operations and files to 'to', which must be empty. */
 void sim_names_copy (struct sim_names *to, const struct sim_names *from);
+/* Like sim_names_copy, but leaves out all unsynced changes. */
+void sim_names_copy_durable (struct sim_names *to,
+                             const struct sim_names *from);
 
 uint64_t sim_names_hash (const struct sim_names *names, uint64_t hash);
 

@@ -143,7 +143,6 @@ bool sim_storage_keeps_older (const struct simulation *sim) {
 ** copy. */
 static void maybe_copy (struct sim_storage *storage) {
   const struct sim_member *member = storage->member;
-  struct sim_keep_mask nothing;
   struct sim_older *older;
   uint64_t batch;
   if (!sim_storage_keeps_older (member->sim) || member->replica == NULL
@@ -157,11 +156,9 @@ static void maybe_copy (struct sim_storage *storage) {
   if (storage->older_count == SIM_OLDER_MAX) {
     drop_every_other (storage);
   }
-  sim_keep_mask_init (&nothing, 0);
   older = &storage->older[storage->older_count++];
-  older->disk = sim_disk_copy (storage->disk);
+  older->disk = sim_disk_copy_durable (storage->disk);
   older->batch = batch;
-  sim_disk_crash (older->disk, &nothing.policy);
   storage->older_syncs = 0;
 }
 

@@ -4,7 +4,6 @@
 
 #include "sim/net/link.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "sim/check/check.h"
@@ -46,18 +45,24 @@ static void push_link_down (struct sim_net *net, struct sim_member *member,
 ** that dialled, and otherwise 0. */
 static const struct raft_buffer *encode_greeting (struct sim_member *member,
                                                   raft_id answered) {
-  struct sim_greeting *last = &member->sim->net->greetings[member->id];
+  struct sim_net *net = member->sim->net;
+  struct sim_greeting *last = &net->greetings[member->id];
+  struct raft_buffer *bytes = &net->answer;
   struct wire_greeting greeting;
+  int status;
   replica_greeting (member->replica, answered, &greeting);
   member->incarnation = greeting.incarnation;
-  if (memcmp (&greeting, &last->fields, sizeof greeting) != 0) {
-    int status;
+  if (answered == RAFT_ID_NONE) {
+    bytes = &last->bytes;
+    if (memcmp (&greeting, &last->fields, sizeof greeting) == 0) {
+      return bytes;
+    }
     memcpy (&last->fields, &greeting, sizeof greeting);
-    last->bytes.size = 0;
-    status = wire_greeting_encode (&last->bytes, &greeting);
-    raft_assert (status == RAFT_OK);
   }
-  return &last->bytes;
+  bytes->size = 0;
+  status = wire_greeting_encode (bytes, &greeting);
+  raft_assert (status == RAFT_OK);
+  return bytes;
 }
 
 /* Sends a greeting or a refusal. */
@@ -160,12 +165,9 @@ void sim_link_dial_all (struct sim_net *net, struct sim_member *from) {
 
 /* ---- arriving ---------------------------------------------------------- */
 
-#define ADDRESS_TEXT 24
-
-static struct replica_origin origin_of (const struct sim_event *event,
-                                        char text[ADDRESS_TEXT]) {
-  struct replica_origin origin = { RAFT_ID_NONE, text };
-  (void)snprintf (text, ADDRESS_TEXT, "host %u", event->source);
+static struct replica_origin origin_of (const struct sim_net *net,
+                                        const struct sim_event *event) {
+  struct replica_origin origin = { RAFT_ID_NONE, net->hosts[event->source] };
   if (event->kind == SIM_EVENT_GREETED) {
     origin.dialled = event->source;
   }
@@ -195,8 +197,7 @@ static int check_greeting (struct sim_net *net, struct sim_member *member,
                            struct wire_refusal *refusal) {
   struct wire_view bytes = { event->bytes, event->size };
   struct simulation *sim = net->sim;
-  char address[ADDRESS_TEXT];
-  struct replica_origin origin = origin_of (event, address);
+  struct replica_origin origin = origin_of (member->sim->net, event);
   struct wire_greeting greeting;
   struct wire_rpc rpc;
   int status = wire_rpc_decode (bytes.data, bytes.size, &rpc);
@@ -243,7 +244,8 @@ void sim_link_on_dial (struct sim_net *net, struct sim_member *member,
   raft_time time
     = dial_delay (net, SIM_SUBJECT_DOWN, member->id, event->source);
   uint64_t incarnation = 0;
-  struct wire_refusal refusal = { 0 };
+  struct wire_refusal refusal;
+  refusal.code = RAFT_OK;
   if (sim_net_is_blocked (net, event->source, member->id)
       || sim_net_is_blocked (net, member->id, event->source)) {
     push_link_down (net, from, member->id, event->tag, NET_DOWN_SILENT, time);
@@ -268,8 +270,7 @@ void sim_link_on_dial (struct sim_net *net, struct sim_member *member,
 ** true. */
 static bool handle_refusal (struct sim_member *member,
                             const struct sim_event *event) {
-  char address[ADDRESS_TEXT];
-  struct replica_origin origin = origin_of (event, address);
+  struct replica_origin origin = origin_of (member->sim->net, event);
   struct wire_refusal refusal;
   struct wire_rpc rpc;
   if (wire_rpc_decode (event->bytes, event->size, &rpc) != RAFT_OK

@@ -4,6 +4,7 @@
 
 #include "sim/net/net.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,13 +33,19 @@ struct sim_net *sim_net_new (struct simulation *sim) {
     net->next_connection = 1;
     for (unsigned id = 1; id <= SIM_MEMBERS_MAX; id++) {
       raft_buffer_init (&net->greetings[id].bytes, &raft_memory_plain);
+      (void)snprintf (net->hosts[id], sizeof net->hosts[id], "host %u", id);
     }
+    raft_buffer_init (&net->answer, &raft_memory_plain);
   }
   return net;
 }
 
 void sim_net_free (struct sim_net *net) {
-  for (unsigned id = 1; net != NULL && id <= SIM_MEMBERS_MAX; id++) {
+  if (net == NULL) {
+    return;
+  }
+  raft_buffer_free (&net->answer);
+  for (unsigned id = 1; id <= SIM_MEMBERS_MAX; id++) {
     raft_buffer_free (&net->greetings[id].bytes);
   }
   free (net);

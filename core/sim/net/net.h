@@ -65,6 +65,8 @@ struct sim_net {
   /* Additional delay in microseconds, indexed like 'blocked'. */
   raft_time slow[SIM_MEMBERS_MAX + 1][SIM_MEMBERS_MAX + 1];
   struct sim_greeting greetings[SIM_MEMBERS_MAX + 1];
+  struct raft_buffer answer; /* the greeting that answers a dial */
+  char hosts[SIM_MEMBERS_MAX + 1][16]; /* like "host 1", for error texts */
   struct sim_connection connections[SIM_CONNECTIONS_MAX];
   uint64_t next_connection;
   /* number of messages sent between members; provides their ids in the trace */

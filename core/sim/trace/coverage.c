@@ -10,7 +10,7 @@
 #include "sim/check/check.h"
 #include "sim/member/member.h"
 #include "wire/entry.h"
-#include "wire/rpc.h"
+#include "wire/value.h"
 
 void sim_cover (struct simulation *sim, enum sim_coverage_point point) {
   sim->coverage.counts[point]++;
@@ -81,12 +81,13 @@ static void on_applied (struct simulation *sim, struct sim_member *member,
   struct sim_coverage *coverage = &sim->coverage;
   raft_index index = coverage->applied[member->id];
   for (index++; index <= last; index++) {
-    struct raft_slice bytes = replica_entry (member->replica, index);
-    struct wire_entry entry;
-    if (bytes.size > 0
-        && wire_entry_decode (bytes.data, bytes.size, &entry) == RAFT_OK
-        && entry.kind == RAFT_ENTRY_COMMAND && entry.session != 0
-        && !sim_check_has_applied (sim, index)) {
+    struct raft_slice bytes;
+    if (sim_check_has_applied (sim, index)) {
+      continue;
+    }
+    bytes = replica_entry (member->replica, index);
+    if (bytes.size > 0 && wire_entry_kind (bytes.data) == RAFT_ENTRY_COMMAND
+        && wire_entry_has_session (bytes.data)) {
       sim_cover (sim, SIM_COVERED_DUPLICATE);
     }
   }
@@ -157,28 +158,27 @@ static void cover_peer (struct simulation *sim,
                         const struct raft_member_status *peer,
                         struct sim_coverage_peer *before, bool is_new) {
   const struct raft_limits *limits = &sim->options.limits;
-  cover_if (sim, SIM_COVERED_PROBED, is_new && peer->probing);
-  if (!is_new) {
-    cover_if (sim, SIM_COVERED_REPLICATED,
-              before->is_probed && !peer->probing);
-    cover_if (sim, SIM_COVERED_LOST_TOUCH,
-              !before->is_probed && peer->probing);
-    cover_if (sim, SIM_COVERED_HINT_USED,
-              before->is_probed && peer->next + 1 < before->next);
-    cover_if (sim, SIM_COVERED_HINT_STEP,
-              before->is_probed && peer->next + 1 == before->next);
+  if (is_new) {
+    cover_if (sim, SIM_COVERED_PROBED, peer->probing);
+  } else if (before->is_probed) {
+    cover_if (sim, SIM_COVERED_REPLICATED, !peer->probing);
+    cover_if (sim, SIM_COVERED_HINT_USED, peer->next + 1 < before->next);
+    cover_if (sim, SIM_COVERED_HINT_STEP, peer->next + 1 == before->next);
+  } else if (peer->probing) {
+    sim_cover (sim, SIM_COVERED_LOST_TOUCH);
   }
-  cover_if (sim, SIM_COVERED_WINDOW_CLOSED,
-            !peer->probing
-            && (peer->inflight_messages >= limits->inflight_messages
-                || peer->inflight_bytes >= limits->inflight_bytes));
-  cover_if (sim, SIM_COVERED_WINDOW_BYTES,
-            !peer->probing && peer->inflight_messages > 0
-            && peer->inflight_bytes + limits->append_bytes
-                 > limits->inflight_bytes
-            && peer->inflight_messages < limits->inflight_messages);
-  cover_if (sim, SIM_COVERED_PEER_STALLED, peer->stalled);
-  cover_if (sim, SIM_COVERED_PEER_FULL, peer->disk_full);
+  if (peer->inflight_messages >= limits->inflight_messages) {
+    cover_if (sim, SIM_COVERED_WINDOW_CLOSED, !peer->probing);
+  } else if (peer->inflight_bytes + limits->append_bytes
+               > limits->inflight_bytes && !peer->probing) {
+    cover_if (sim, SIM_COVERED_WINDOW_CLOSED,
+              peer->inflight_bytes >= limits->inflight_bytes);
+    cover_if (sim, SIM_COVERED_WINDOW_BYTES, peer->inflight_messages > 0);
+  }
+  if (peer->stalled || peer->disk_full) {
+    cover_if (sim, SIM_COVERED_PEER_STALLED, peer->stalled);
+    cover_if (sim, SIM_COVERED_PEER_FULL, peer->disk_full);
+  }
   before->next = peer->next;
   before->is_probed = peer->probing;
 }
@@ -214,11 +214,10 @@ void sim_cover_status (struct simulation *sim, struct sim_member *member,
     cover_if (sim, SIM_COVERED_IDLE_ORPHAN,
               !sim_member_is_up (sim->members[status->leader]));
   }
-  if (sim->options.disk_full > 0 || *is_full) {
-    bool was_full = *is_full;
-    *is_full = replica_is_full (member->replica);
-    cover_if (sim, SIM_COVERED_DISK_FULL, !was_full && *is_full);
-    cover_if (sim, SIM_COVERED_DISK_FREE, was_full && !*is_full);
+  if ((sim->options.disk_full > 0 || *is_full)
+      && *is_full != replica_is_full (member->replica)) {
+    *is_full = !*is_full;
+    sim_cover (sim, *is_full ? SIM_COVERED_DISK_FULL : SIM_COVERED_DISK_FREE);
   }
 }
 
@@ -247,17 +246,27 @@ void sim_cover_request (struct simulation *sim,
   }
 }
 
+/* Returns the error code of a response [1, id, [number, …], nil], or RAFT_OK
+** for any other message. The rest of the message is not read. */
+static int error_of (const uint8_t *data, size_t size) {
+  struct wire_cursor cursor = { data, size, 0 };
+  uint32_t count;
+  uint64_t type, id, number;
+  bool is_error = wire_cursor_array (&cursor, &count) == RAFT_OK
+    && wire_cursor_unsigned (&cursor, WIRE_RESPONSE, &type) == RAFT_OK
+    && wire_cursor_unsigned (&cursor, UINT32_MAX, &id) == RAFT_OK
+    && wire_cursor_array (&cursor, &count) == RAFT_OK
+    && wire_cursor_unsigned (&cursor, INT32_MAX, &number) == RAFT_OK;
+  return is_error ? -(int)number : RAFT_OK;
+}
+
 void sim_cover_reply (struct simulation *sim, const uint8_t *data,
                       size_t size) {
-  struct wire_rpc rpc;
-  if (wire_rpc_decode (data, size, &rpc) != RAFT_OK
-      || rpc.type != WIRE_RESPONSE) {
-    return;
-  }
-  cover_if (sim, SIM_COVERED_OVERLOADED, rpc.error == RAFT_EOVERLOADED);
-  cover_if (sim, SIM_COVERED_NOT_LEADER, rpc.error == RAFT_ENOT_LEADER);
-  cover_if (sim, SIM_COVERED_REFUSED_FULL, rpc.error == RAFT_EDISK_FULL);
-  cover_if (sim, SIM_COVERED_RESULT_LOST, rpc.error == RAFT_ERESULT_LOST);
+  int error = error_of (data, size);
+  cover_if (sim, SIM_COVERED_OVERLOADED, error == RAFT_EOVERLOADED);
+  cover_if (sim, SIM_COVERED_NOT_LEADER, error == RAFT_ENOT_LEADER);
+  cover_if (sim, SIM_COVERED_REFUSED_FULL, error == RAFT_EDISK_FULL);
+  cover_if (sim, SIM_COVERED_RESULT_LOST, error == RAFT_ERESULT_LOST);
   cover_if (sim, SIM_COVERED_SESSION_EXPIRED,
-            rpc.error == RAFT_ESESSION_EXPIRED);
+            error == RAFT_ESESSION_EXPIRED);
 }
