@@ -26,8 +26,8 @@ struct real_link {
   struct real_server *server;
   raft_id member;
   char address[WIRE_ADDRESS_MAX]; /* the member's configured address */
-  /* The address in the other member's greeting if it differs from 'address',
-  ** otherwise empty. */
+  /* The address that the other member announced when it connected to us, if it
+  ** differs from 'address', otherwise empty. */
   char greeted[WIRE_ADDRESS_MAX];
   bool uses_greeted;              /* the current attempt uses 'greeted' */
   enum link_state state;

@@ -6,9 +6,9 @@
 ** BACKOFF_MOST_US. If the other member connects to us, it is running, and we
 ** connect to it immediately.
 **
-** A refused connection is reported separately from other failures. If it
-** follows a closed connection, it proves that the remote process has ended, and
-** an election can start early (vote.c).
+** A refused connection is reported separately from other failures. If a
+** connection closes and reconnecting is refused, the remote process has ended,
+** and an election can start early (vote.c).
 **
 ** A member that was offline, or has just joined, may have a configuration with
 ** old addresses. So after an attempt at the configured address failed, the next
@@ -29,7 +29,8 @@
 /* A link must stay up this long before its reconnect backoff is reset, unless
 ** the backoff grew because the peer's process was not running. */
 #define LIVED_US (300 * RAFT_MILLISECOND)
-#define BULK_IDLE_MS ((uint64_t)10000) /* idle time until a bulk link closes */
+/* An unused connection for snapshots is closed after this time. */
+#define BULK_IDLE_MS ((uint64_t)10000)
 #define DIAL_MS 2000 /* time limit for connecting and exchanging greetings */
 
 static void dial (struct real_link *link);

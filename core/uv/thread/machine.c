@@ -51,8 +51,9 @@ static void perform (void *owner, void *job) {
   }
 }
 
-/* Returns whether a request may run on the event loop's thread. No job is
-** running during this call, so 'runs_on_any_thread' is safe to read. */
+/* Returns whether a request may run on the event loop's thread. The machine is
+** idle whenever this is called, so reading 'runs_on_any_thread' is not a data
+** race. */
 static bool is_short (void *owner, const void *job, const void *previous) {
   const struct real_apply *apply = owner;
   const struct machine_request *request = job;
