@@ -12,7 +12,8 @@ local peers = require("lib.peers")
 local shell = require("raft.support.shell")
 
 local SECONDS = 2 -- duration of one measurement
-local SYSTEMS = { "luaraft", "etcd", "redis", "redis_pipelined", "libraft" }
+local SYSTEMS = { "luaraft", "etcd", "redis", "redis_pipelined", "libraft",
+  "relay" }
 local CASES = {
   { title = "puts", method = "propose", outstanding = 1 },
   { title = "puts", method = "propose", outstanding = 64 },

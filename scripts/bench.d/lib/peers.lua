@@ -142,4 +142,19 @@ function peers.libraft(place)
   end
 end
 
+--- Four processes that make only the system calls of replicated puts.
+---@param place bench.Place
+---@return bench.Load
+function peers.relay(place)
+  local program = place.dir .. "/relay"
+  assert(shell.run("gcc -O2 -Wall -Wextra -o %s %s", program,
+    SOURCES .. "relay.c"))
+  return function(method, outstanding, seconds)
+    if method == "propose" then
+      return figures_of(shell.finish("%s %s %d %d", program, place.dir,
+        outstanding, seconds))
+    end
+  end
+end
+
 return peers
