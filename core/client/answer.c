@@ -47,7 +47,8 @@ static void on_not_leader (struct client *client,
   raft_time pause = 0;
   request->leader = leader;
   if (hint == endpoint) {
-    hint = CLIENT_NO_ENDPOINT; /* leadership has just changed */
+    /* The member names itself as the leader, so leadership has just changed. */
+    hint = CLIENT_NO_ENDPOINT;
   }
   if (client_accepts_any_member (request)) {
     client_reader_drop (client, endpoint);
@@ -60,8 +61,8 @@ static void on_not_leader (struct client *client,
     hint = CLIENT_NO_ENDPOINT;
   } else if (client->target == endpoint) {
     /* Members may redirect the client to each other although none of them is
-    ** the leader any more. After CLIENT_HOPS hints the client tries the next
-    ** endpoint instead. */
+    ** the leader any more. After CLIENT_HOPS redirects the client tries the
+    ** next endpoint instead. */
     if (client->hops == CLIENT_HOPS) {
       hint = CLIENT_NO_ENDPOINT;
     }
@@ -116,7 +117,9 @@ static bool is_worth_another_try (const struct client *client,
     case RAFT_ETOO_STALE:
       return request->kind == CLIENT_QUERY
              && request->tries < client->endpoint_count;
-    case RAFT_EMACHINE: /* only this member's machine has failed */
+    case RAFT_EMACHINE:
+      /* Only this member's state machine has failed, so another member may be
+      ** able to answer a query. */
       return request->kind == CLIENT_QUERY;
     default:
       return false;

@@ -8,7 +8,8 @@
 #include "base/error.h"
 #include "wire/rpc.h"
 
-#define CLIENT_METHOD_MAX 32 /* length of a method name and a zero byte */
+/* Buffer size for a method name, including the terminating zero. */
+#define CLIENT_METHOD_MAX 32
 
 enum client_kind {
   CLIENT_PROPOSE,
@@ -49,7 +50,8 @@ struct client_call {
   enum client_kind kind;
   enum client_place place;
   uint32_t id;              /* the request id in MessagePack-RPC */
-  struct raft_block *block; /* holds the body; see message.c */
+  /* Holds the encoded command, query or params (message.c). */
+  struct raft_block *block;
   size_t body_size;
   char method[CLIENT_METHOD_MAX]; /* used only by CLIENT_INVOKE */
   /* the read options of a CLIENT_QUERY; the query itself is in 'block' */

@@ -221,7 +221,8 @@ int client_query (struct client *client, struct client_call *call,
   status = accept (client, call, CLIENT_QUERY, query->question);
   if (status == RAFT_OK) {
     call->query = *query;
-    /* The question is stored as the body of the request instead. */
+    /* 'accept' has copied the question into call->block, so the pointer to the
+    ** caller's memory is not kept. */
     call->query.question = (struct wire_view){ NULL, 0 };
   }
   client_leave (client);
@@ -319,7 +320,8 @@ static const char *words_of (enum net_down why) {
   return "no response";
 }
 
-/* Every value of 'why' is handled alike: the endpoint has failed. */
+/* The endpoint counts as failed regardless of 'why', which only selects the
+** error text. */
 void client_on_disconnected (struct client *client, unsigned endpoint,
                              enum net_down why, const char *reason) {
   client_enter (client);

@@ -50,7 +50,8 @@ struct client_options {
   /* If true, no session is opened, so members cannot recognise duplicates. A
   ** proposal that may have been applied is then not retried. */
   bool no_session;
-  bool starts_at_first; /* start at addresses[0], not at a random one */
+  /* Connect to addresses[0] first instead of a random address. */
+  bool starts_at_first;
 };
 
 RAFT_HIDDEN_BEGIN

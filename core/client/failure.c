@@ -77,8 +77,9 @@ static bool is_anyone_reached (const struct client *client) {
   return false;
 }
 
-/* Returns whether a member is busy opening the session that a proposal waits
-** for. Keep-alives after the request show that the member is busy. */
+/* Returns whether a member is still working on the open_session request. Any
+** data received since that request was sent, such as a keep-alive, shows that
+** the member is alive. */
 static bool is_opening_slow (const struct client *client) {
   const struct client_call *open = &client->open;
   return open->place == CLIENT_SENT

@@ -50,8 +50,8 @@
 #define CLIENT_DIAL_MAX_US (2 * RAFT_SECOND)
 /* maximum number of times that the pause between retries is doubled */
 #define CLIENT_DOUBLINGS 5
-/* The same maximum for retries after "not leader". It is lower because
-** elections are short. */
+/* Replaces CLIENT_DOUBLINGS for retries after "not leader". It is lower because
+** a new leader is usually elected soon. */
 #define CLIENT_ELECTION_DOUBLINGS 1
 #define CLIENT_HOPS 3 /* maximum number of consecutive redirects */
 #define CLIENT_NO_ENDPOINT CLIENT_ENDPOINTS_MAX
@@ -73,7 +73,8 @@ struct client_endpoint {
   ** failed. NULL if that request succeeded, or if no request was sent yet. */
   const char *reason;
   const char *denial;     /* equals 'reason' if a certificate was refused */
-  bool failed_to_connect; /* 'reason' is why connecting failed */
+  /* True if 'reason' describes a failed connection attempt. */
+  bool failed_to_connect;
   /* An endpoint that stopped responding is avoided until this time
   ** (target.c). */
   raft_time silent_until;
@@ -96,8 +97,9 @@ struct client {
   struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
   unsigned endpoint_count;
   unsigned target;        /* the probable leader, or CLIENT_NO_ENDPOINT */
-  unsigned next_endpoint; /* next one to try if the leader is unknown */
-  unsigned hops;          /* leader hints followed to reach the target */
+  /* The endpoint to try next while the leader is unknown. */
+  unsigned next_endpoint;
+  unsigned hops;          /* redirects followed to reach 'target' */
   /* the endpoint for reads that any member can answer */
   unsigned reader;
   unsigned next_reader;   /* the endpoint to try next as 'reader' */
@@ -111,7 +113,8 @@ struct client {
   struct raft_buffer envelope;
   struct raft_buffer result;
   unsigned spare_count;
-  struct raft_block *spare[CLIENT_SLOTS]; /* blocks of finished requests */
+  /* Message buffers of finished requests, kept for reuse. */
+  struct raft_block *spare[CLIENT_SLOTS];
 };
 
 RAFT_HIDDEN_BEGIN
@@ -135,8 +138,9 @@ bool client_list_is_empty (const struct client_link *list);
 ** Errors: RAFT_ENOMEM. */
 int client_request_start (struct client *client, struct client_call *request,
                           enum client_kind kind, struct wire_view body);
-/* Moves a request to the end of the list for 'place'. With CLIENT_FREE, the
-** request is only removed from its current list. */
+/* Moves a request to the end of the waiting, sent or finished list, as selected
+** by 'place'. With CLIENT_FREE, the request is only removed from its current
+** list. */
 void client_request_move (struct client *client, struct client_call *request,
                           enum client_place place);
 struct client_call *client_first (const struct client *client,
@@ -167,7 +171,7 @@ int client_message_store (struct client *client, struct client_call *request,
 int client_message_encode (struct client *client,
                            struct client_call *request,
                            struct raft_slice *message);
-/* Releases the message block of a finished request, or keeps it for reuse. */
+/* Releases the message buffer of a finished request, or keeps it for reuse. */
 void client_message_release (struct client *client,
                              struct client_call *request);
 

@@ -19,7 +19,7 @@
 
 #define HEAD_MAX (16 + CLIENT_METHOD_MAX) /* bytes before the body */
 #define TAIL_MAX 48                       /* bytes after the body */
-/* The client keeps blocks of up to this size for later requests. */
+/* Message buffers of up to this size are reused for later requests. */
 #define KEPT_BYTES (64 * RAFT_KIB)
 
 static bool is_shared (const struct raft_block *block) {
@@ -80,8 +80,8 @@ static int encode_propose (struct client *client,
   uint64_t first = client_first_unacknowledged (client);
   propose.session = request->session;
   propose.sequence = request->sequence;
-  /* If the client has since opened a new session, this request is treated as
-  ** the only unanswered request of the old session. */
+  /* If this request belongs to a session that the client has since replaced, it
+  ** is treated as the only unanswered request of that old session. */
   propose.first_unacknowledged
     = request->session == 0 ? 0
       : request->session == client->session && first < request->sequence

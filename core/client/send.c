@@ -103,11 +103,11 @@ static raft_time longest_wait (const struct client *client) {
   return last - client->now;
 }
 
-/* Opens a session if any proposal is waiting for a session, and cancels the
-** attempt once no proposal is waiting. The open_session request uses the
-** shortest timeout among the waiting proposals. A timeout that be_patient has
-** doubled is kept, unless it would outlast all of them: open_session has no
-** deadline that would end its wait on a dead connection. */
+/* Opens a session if any proposal is waiting for one, and cancels the attempt
+** once no proposal is waiting. The open_session request uses the shortest
+** silence timeout among the waiting proposals. If its timeout has grown after
+** unanswered attempts, the longer value is kept, unless all waiting proposals
+** would expire before it ends. */
 static void pump_session (struct client *client) {
   const struct client_call *waits;
   struct client_call *open = &client->open;

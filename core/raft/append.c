@@ -48,9 +48,9 @@ static void append_answer (struct raft *raft, uint64_t round) {
   raft_outbox_send (raft, &m, RAFT_NEED_TERM);
 }
 
-/* The hint saves the leader from probing one index at a time. It names the last
-** local entry with a term of at most previous_term, because later entries
-** cannot match (end of Paper 5.3). */
+/* Rejects an AppendEntries, with a hint that saves the leader from going back
+** one index at a time. The hint is the last local entry with a term of at most
+** previous_term, because later entries cannot match (end of Paper 5.3). */
 static void append_reject (struct raft *raft,
                            const struct raft_message_append *append) {
   struct raft_message m
@@ -121,9 +121,9 @@ static uint32_t append_count_known (const struct raft *raft,
 }
 
 /* Returns how many of the message's entries this member accepts. With a full
-** disk, the only new entries it accepts are no-ops. A no-op is about as small
-** as a vote, and a new leader cannot serve reads until its no-op is
-** committed. */
+** disk, the only new entries it accepts are no-ops. They are exempt because
+** they need almost no space, and a new leader cannot serve reads until its
+** no-op is committed. */
 static uint32_t append_acceptable (const struct raft *raft,
                                    const struct raft_message_append *append,
                                    uint32_t known) {
@@ -231,7 +231,8 @@ void raft_on_append (struct raft *raft, const struct raft_message *m) {
   raft_lease_acknowledge (raft, append->lease_us);
   raft_maybe_resend_read (raft);
   if (raft->is_installing && !raft_install_keeps_log (raft)) {
-    return; /* no entries are written until installing has finished */
+    /* The snapshot being installed will replace the log, so append nothing. */
+    return;
   }
   starts_round = append->round > raft->round_seen;
   if (starts_round) {

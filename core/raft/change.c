@@ -88,7 +88,9 @@ int raft_on_configure (struct raft *raft, const struct raft_event *event) {
   change_trace (raft);
   raft_update_followers (raft);
   raft_replicate (raft);
-  raft_maybe_confirm_reads (raft); /* the majority may have changed */
+  /* Under the new configuration, the responses received so far may already form
+  ** a majority for waiting reads. */
+  raft_maybe_confirm_reads (raft);
   return RAFT_OK;
 }
 

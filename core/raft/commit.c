@@ -76,7 +76,8 @@ void raft_maybe_commit (struct raft *raft) {
   }
   before = raft->commit;
   raft_commit_to (raft, index);
-  raft_maybe_start_round (raft); /* reads may have waited for the no-op */
+  /* Reads may have been waiting for this term's no-op to be committed. */
+  raft_maybe_start_round (raft);
   raft_on_change_committed (raft, before);
 }
 
@@ -109,8 +110,8 @@ static void apply_load (struct raft *raft, raft_index first,
   effect->as.load.max_bytes = limits->apply_bytes;
 }
 
-/* Passes one batch at a time to the state machine. The next one follows when
-** the last one has been applied. */
+/* Passes the next batch of committed entries to the state machine, unless the
+** previous batch is still being applied. */
 void raft_maybe_apply (struct raft *raft) {
   const struct raft_limits *limits = &raft->options.limits;
   raft_index first = raft->applied + 1;
@@ -139,7 +140,9 @@ void raft_set_applied (struct raft *raft, raft_index index) {
   }
   raft->applied = index;
   if (raft->log.first_cached <= index + 1) {
-    raft->evicted_bytes = 0; /* it may still include truncated entries */
+    /* All evicted entries are applied now. Reset their byte count, which may
+    ** still include entries that were truncated instead of applied. */
+    raft->evicted_bytes = 0;
   }
 }
 
@@ -189,7 +192,7 @@ int raft_on_loaded (struct raft *raft, const struct raft_event *event) {
       if (raft->progress[i].load_ticket == event->as.loaded.ticket) {
         first = raft->progress[i].next;
         known = true;
-        if (first <= raft->log.base /* compacted in the meantime */
+        if (first <= raft->log.base /* compacted while being loaded */
             || (raft->progress[i].load_is_outdated
                 && !event->as.loaded.damaged)) {
           raft->progress[i].load_ticket = 0;

@@ -36,7 +36,8 @@ enum raft_event_kind {
   RAFT_EVENT_SENT,      /* the result of a SNAPSHOT effect */
   /* A new timing measurement is available. The event produces no effects. */
   RAFT_EVENT_MEASURED,
-  RAFT_EVENT_WAKE       /* an idle follower must check on its leader */
+  /* An idle follower must check whether its leader is still alive. */
+  RAFT_EVENT_WAKE
 };
 
 enum raft_read_kind {
@@ -46,7 +47,8 @@ enum raft_read_kind {
   /* Linearizable on any member. A follower gets the read index from the
   ** leader. */
   RAFT_READ_FOLLOWER,
-  RAFT_READ_STALE     /* on any member, not older than max_age_us */
+  /* On any member, from a state that is at most max_age_us old. */
+  RAFT_READ_STALE
 };
 
 /* The metadata of a snapshot. */
@@ -61,9 +63,11 @@ struct raft_snapshot {
 /* The engine expects the round trip to each voter to be measured at this
 ** interval. */
 #define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
-#define RAFT_IDLE_PROBE_US (5 * RAFT_SECOND) /* while raft_is_idle */
+/* The interval between round-trip measurements while the member is idle. */
+#define RAFT_IDLE_PROBE_US (5 * RAFT_SECOND)
 
-/* The measurements that a member sends to the voters in its probes. */
+/* A member's measurements of itself, which it periodically sends to all voters
+** (replica/probe.c). */
 struct raft_report {
   raft_time sync_us;       /* duration of its latest syncs */
   raft_time backlog_us;    /* estimated time to apply its log */
@@ -91,7 +95,7 @@ struct raft_event {
     } persisted;
     struct {
       uint64_t ticket;    /* ticket of the LOAD effect */
-      uint32_t count; /* number of loaded entries, starting at its 'first' */
+      uint32_t count; /* number of entries that were loaded */
       const struct raft_entry *entries; /* valid during raft_step */
       bool damaged;       /* the log is unreadable: the member stops */
     } loaded;
@@ -131,7 +135,8 @@ struct raft_event {
       int status;         /* 0: the member has durably installed the snapshot */
     } sent;
     struct {
-      /* If this is the engine's own id, only 'report' is used. */
+      /* The member that was measured. If it is this member itself, only
+      ** 'report' is used. */
       raft_id member;
       bool has_round_trip;
       bool has_report;

@@ -117,7 +117,8 @@ void raft_idle_send_heartbeat (struct raft *raft) {
   if (ends_pause) {
     raft->heartbeat_deadline = raft_time_after (raft, repeat_us (raft));
   }
-  maybe_pause (raft); /* there may be no follower to wait for */
+  /* A leader with no follower to wait for can pause at once. */
+  maybe_pause (raft);
 }
 
 /* A response to a heartbeat round from before the pause was announced neither
@@ -153,8 +154,9 @@ static bool loses_follower (struct raft *raft, const struct raft_event *event) {
   return progress != NULL && progress->paused_until > raft->now;
 }
 
-/* A read counts as work even if it was served under the lease, because only
-** heartbeats keep the lease valid. */
+/* Ends idleness if the event gives the leader work. Even a read served under
+** the lease counts as work, because further reads need heartbeats to keep the
+** lease valid. */
 static void after_leader_event (struct raft *raft,
                                 const struct raft_event *event) {
   if (has_work (raft) || event->kind == RAFT_EVENT_READ
@@ -198,8 +200,9 @@ static void wake_voters (struct raft *raft) {
   }
 }
 
-/* The leader's silence was expected until now, so the usual timeout starts
-** now. An election that was due earlier is not delayed. */
+/* Ends a follower's idleness. The leader was allowed to be silent until now, so
+** the normal election timeout is counted from now. If the election deadline was
+** already earlier than that, it is kept. */
 static void wake_follower (struct raft *raft) {
   raft_time deadline = raft->election_deadline;
   raft->last_leader_contact += raft_idle_grace_us (raft);

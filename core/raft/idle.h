@@ -27,7 +27,8 @@ struct raft_idle {
 
 RAFT_HIDDEN_BEGIN
 
-/* Called after each event. Wakes the member if the event requires that. */
+/* Called after each event. Ends idleness if the event brings work or suggests
+** that a member has failed. */
 void raft_idle_after_event (struct raft *raft, const struct raft_event *event);
 /* Ends idleness without a message, and without moving a deadline. */
 void raft_idle_reset (struct raft *raft);

@@ -93,7 +93,8 @@ static bool holds_only_leader_leads (const struct raft *raft) {
          || (raft->progress_count == 0 && raft->term_start == 0);
 }
 
-/* Reads on a follower wait for a result from the leader. */
+/* A follower has a pending READ message exactly while reads are waiting, and it
+** then knows the leader. A leader never has a pending READ message. */
 static bool holds_reads_wait (const struct raft *raft) {
   return raft->role == RAFT_LEADER
          ? raft->read_context == 0

@@ -127,7 +127,8 @@ int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs) {
 
 /* ---- queries ------------------------------------------------------------ */
 
-/* Returns the run that contains 'index'. */
+/* Returns the run (the range of entries with one term) that contains
+** 'index'. */
 static const struct raft_term_run *log_run (const struct raft_log *log,
                                             raft_index index) {
   size_t lo = 0;
@@ -327,7 +328,7 @@ void raft_log_compact (struct raft_log *log, raft_index index) {
     gone++;
   }
   log->run_count -= gone;
-  if (gone > 0) { /* otherwise the array may be NULL */
+  if (gone > 0) { /* an empty 'runs' array may be NULL */
     memmove (log->runs, log->runs + gone,
              log->run_count * sizeof *log->runs);
   }
@@ -356,6 +357,8 @@ void raft_log_reset (struct raft_log *log, raft_index index,
   log->stable = index;
   log->cached_bytes = 0;
   for (size_t i = 0; i < log->write_count; i++) {
-    log->writes[i].last = index; /* their entries no longer exist */
+    /* The entries of this pending write were removed, so its completion must
+    ** not mark any later index as durable. */
+    log->writes[i].last = index;
   }
 }

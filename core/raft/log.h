@@ -52,8 +52,10 @@ struct raft_log {
   struct raft_log_write *writes; /* pending writes, oldest first */
   size_t write_count;
   size_t write_capacity;
-  uint64_t ticket;               /* ticket of the newest write; 0: none */
-  uint64_t ticket_done;          /* this write and all before it are durable */
+  /* Ticket (sequence number) of the newest write; 0: none. */
+  uint64_t ticket;
+  /* All writes up to this ticket are durable. */
+  uint64_t ticket_done;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -65,9 +67,8 @@ void raft_log_free (struct raft_log *log);
 int raft_log_copy (const struct raft_log *log, struct raft_memory *memory,
                    struct raft_log *copy);
 
-/* Reserves memory for 'entries' more entries, 'runs' more runs of terms and
-** one more write.
-** Errors: RAFT_ENOMEM. The log is then unchanged. */
+/* Reserves memory for 'entries' more entries, 'runs' more changes of term and
+** one more write. Errors: RAFT_ENOMEM. The log is then unchanged. */
 int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs);
 
 /* Gets the term of an entry. Index 0 has term 0.
@@ -103,16 +104,16 @@ uint32_t raft_log_page (const struct raft_log *log, raft_index first,
 void raft_log_append (struct raft_log *log, const struct raft_entry *entry);
 /* Removes all entries from 'first' on. */
 void raft_log_truncate (struct raft_log *log, raft_index first);
-/* Records that a write of term, vote and the current log starts. Returns its
-** ticket. */
+/* Records the start of a disk write that covers the term, the vote and all
+** current entries. Returns the write's sequence number, called its ticket. */
 uint64_t raft_log_write_begin (struct raft_log *log, raft_term term,
                                raft_id vote);
 /* Gets the newest pending write with a ticket up to 'ticket'. Returns false if
 ** there is none. */
 bool raft_log_write_covers (const struct raft_log *log, uint64_t ticket,
                             struct raft_log_write *newest);
-/* Records that this write and all before it are durable, and copies the newest
-** of them to *done. Returns false if that was already known. */
+/* Records that all writes up to 'ticket' are durable, and copies the newest of
+** them to *done. Returns false if that was already known. */
 bool raft_log_write_end (struct raft_log *log, uint64_t ticket,
                          struct raft_log_write *done);
 /* Evicts the oldest cached entries until at most 'bytes' bytes remain. Entries

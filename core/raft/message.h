@@ -17,7 +17,8 @@ enum raft_entry_kind {
   RAFT_ENTRY_NOOP = 1,         /* the first entry of a new leader (Diss. 6.4) */
   RAFT_ENTRY_CONFIGURATION = 2, /* the members of the cluster */
   RAFT_ENTRY_COMMAND = 3,      /* for the state machine */
-  RAFT_ENTRY_SESSION_OPEN = 4, /* opens a client session, its id is the index */
+  /* Opens a client session. The entry's index becomes the session's id. */
+  RAFT_ENTRY_SESSION_OPEN = 4,
   RAFT_ENTRY_SESSION_CLOSE = 5,
   RAFT_ENTRY_AGREED = 6,       /* enables protocol features */
   RAFT_ENTRY_VERSION = 7,      /* proposes code for the state machine */
@@ -103,8 +104,9 @@ struct raft_message_append {
   raft_index previous_index;
   raft_term previous_term;
   raft_index commit; /* the leader's commit index */
-  /* Number of the heartbeat round in this term, returned in the result. It
-  ** confirms reads (ReadIndex, Diss. 6.4). */
+  /* Counts the leader's heartbeat broadcasts in this term. The follower echoes
+  ** the number, which tells the leader which reads the response confirms
+  ** (ReadIndex, Diss. 6.4). */
   uint64_t round;
   uint64_t lease_us;    /* duration of the granted lease; 0: none */
   uint32_t entry_count; /* number of entries, from previous_index + 1 on */

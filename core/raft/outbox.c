@@ -13,9 +13,10 @@ static size_t sets_count (const struct raft_configuration *value) {
 }
 
 /* Reserves space for the largest number of effects that one step can produce.
-** Each member may need a full window of messages, a heartbeat, a load and its
-** withheld messages, each with a trace record. A few slots are added for other
-** effects. */
+** For each member, a step may send the maximum number of in-flight
+** AppendEntries, a heartbeat and the messages that waited for the disk, and may
+** start one log read. Each of these may add a trace record. A few slots are
+** added for other effects. */
 int raft_outbox_reserve (struct raft *raft, size_t reads) {
   struct raft_outbox *outbox = &raft->outbox;
   size_t members = sets_count (&raft->membership.latest)
@@ -112,8 +113,9 @@ static void outbox_withhold (struct raft *raft, const struct raft_message *m,
   outbox->withheld[at].is_vote = is_vote;
 }
 
-/* Returns the ticket of the write that satisfies 'need'. Changes of the
-** current step will be part of the next write. */
+/* Returns the ticket (sequence number) of the disk write that must finish
+** before a message with this 'need' is sent. Changes made by the current step
+** belong to the next write. */
 static uint64_t outbox_ticket (const struct raft *raft, enum raft_need need) {
   switch (need) {
     case RAFT_NEED_TERM:

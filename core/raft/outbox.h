@@ -37,7 +37,7 @@ struct raft_outbox {
 enum raft_need {
   RAFT_NEED_NOTHING,
   RAFT_NEED_TERM, /* the current term and vote */
-  RAFT_NEED_ALL   /* also all entries of the log */
+  RAFT_NEED_ALL   /* the term, the vote and all log entries */
 };
 
 RAFT_HIDDEN_BEGIN

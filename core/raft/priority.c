@@ -20,8 +20,8 @@ static uint32_t priority_of (const struct raft *raft, raft_id id) {
 
 /* Members with a lower priority wait longer, to let the preferred ones start
 ** first. A member with priority 0 or without a usable state machine waits even
-** longer. It must start an election eventually, since it may have the only copy
-** of a committed entry. */
+** longer. Such a member must still start an election eventually, since it may
+** have the only copy of a committed entry. */
 raft_time raft_priority_pause (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint32_t own = priority_of (raft, raft->options.id);

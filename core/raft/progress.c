@@ -34,7 +34,8 @@ static void window_add (struct raft_progress *progress, raft_index last,
   progress->window_bytes += bytes;
 }
 
-/* Removes the messages with entries up to 'match' from the window. */
+/* Removes the messages whose entries are acknowledged up to 'match' from the
+** list of in-flight messages. */
 static void window_free (struct raft_progress *progress, raft_index match) {
   while (progress->window_count > 0) {
     const struct raft_sent *sent = &progress->window[progress->window_start];
@@ -102,7 +103,8 @@ bool raft_progress_on_ack (struct raft_progress *progress,
     return news;
   }
   if (progress->mode == RAFT_SNAPSHOT && match + 1 < progress->next) {
-    return news; /* the answer to a heartbeat */
+    /* This only answers a heartbeat. The snapshot is not installed yet. */
+    return news;
   }
   /* The follower has responded, so the next probe may be sent. If it has
   ** confirmed the guessed nextIndex, normal replication starts. */

@@ -24,7 +24,9 @@
 
 #include "raft/raft.h"
 
-#define RAFT_WINDOW_MAX 64 /* in messages; upper limit for inflight_messages */
+/* Upper bound for inflight_messages, the number of unacknowledged AppendEntries
+** per follower. */
+#define RAFT_WINDOW_MAX 64
 
 enum raft_progress_mode { RAFT_PROBE, RAFT_REPLICATE, RAFT_SNAPSHOT };
 
@@ -38,11 +40,13 @@ struct raft_progress {
   raft_index match;
   raft_index next;
   enum raft_progress_mode mode;
-  bool waits;         /* PROBE: no result received yet */
+  bool waits;         /* PROBE: the last AppendEntries is unanswered */
   bool stalled;       /* as reported by the follower */
   bool disk_full;     /* as reported by the follower */
   raft_time heard;    /* when the last result arrived, or start of the term */
-  raft_time paused_until; /* end of its last confirmed heartbeat pause */
+  /* End of the last heartbeat pause that the follower has confirmed
+  ** (idle.c). */
+  raft_time paused_until;
   /* The time since which the follower has been fit to take over leadership
   ** (priority.c), or 0 if it is unfit. */
   raft_time healthy_since;
@@ -50,16 +54,17 @@ struct raft_progress {
   raft_time rejects_since;
   uint64_t round;     /* last heartbeat round that the follower has answered */
   raft_time lease_us; /* lease granted in the current round; 0: none */
-  uint64_t lease_round; /* first round that granted this lease */
+  uint64_t lease_round; /* first heartbeat round that carried 'lease_us' */
   /* Start time of the latest heartbeat round whose lease the follower has
   ** acknowledged, or 0. */
   raft_time leased;
-  /* Ticket of the LOAD effect for this follower; 0: none. There is at most one
-  ** at a time, regardless of how many results arrive in the meantime. */
+  /* Identifies the pending log read (LOAD effect) for this follower; 0: none. A
+  ** follower has at most one such read at a time. */
   uint64_t load_ticket;
   bool load_is_outdated; /* 'next' has changed since the load started */
   uint64_t window_bytes;
-  uint32_t window_start; /* the window is a ring buffer */
+  /* Oldest slot of 'window', the ring buffer of unacknowledged messages. */
+  uint32_t window_start;
   uint32_t window_count;
   struct raft_sent window[RAFT_WINDOW_MAX];
 };

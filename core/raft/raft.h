@@ -84,7 +84,7 @@ struct raft_effect {
     ** first > 0, also remove all entries from 'first' on, and append the cached
     ** entries [first, first + count). */
     struct {
-      uint64_t ticket; /* increases by 1 each time */
+      uint64_t ticket; /* sequence number of this write */
       raft_term term;
       raft_id vote;
       raft_index first;
@@ -106,7 +106,8 @@ struct raft_effect {
       uint64_t ticket;
     } send;
     /* Pass entries [first, first + count) to the state machine and send
-    ** APPLIED. 'ticket' is as in 'send'. There is one APPLY at a time. */
+    ** APPLIED. 'ticket' identifies the LOAD that read the entries, or is 0 if
+    ** they are cached. There is one APPLY at a time. */
     struct {
       uint64_t ticket;
       raft_index first;
@@ -126,7 +127,7 @@ struct raft_effect {
       raft_term term;
       raft_id leader; /* RAFT_ID_NONE: unknown */
       enum raft_reason reason;
-    } role; /* also sent if only leader or term changed */
+    } role; /* also emitted if only the leader or term changed */
     struct {
       raft_index index; /* index of the configuration entry */
       const struct raft_configuration *value; /* valid until the next step */
@@ -187,7 +188,8 @@ struct raft_options {
   unsigned trace_levels; /* a bit set of enum raft_trace_level */
 };
 
-/* Consecutive entries of one term: from 'first' to the next run. */
+/* A run of consecutive entries with the same term. It extends from index
+** 'first' to the start of the next run. */
 struct raft_term_run {
   raft_index first;
   raft_term term;
@@ -197,7 +199,8 @@ struct raft_term_run {
 struct raft_recovered {
   raft_term term;
   raft_id vote;
-  /* Sorted in ascending order. An empty log has no runs. */
+  /* The first index of each term in the log, in ascending order. The array is
+  ** empty for an empty log. */
   const struct raft_term_run *runs;
   /* The log starts after this entry. The state machine has applied this entry
   ** and all entries before it. 0: the log starts at 1. */
@@ -214,8 +217,8 @@ struct raft_recovered {
   raft_time last_time; /* time of the last entry, or any later time */
   struct raft_configuration configuration; /* the latest in the log */
   raft_index configuration_index;
-  /* The configuration before it, used if the latest one is truncated. Index 0:
-  ** none. */
+  /* The second-latest configuration, which applies again if the latest is
+  ** truncated. 'previous_index' is 0 if there is none. */
   struct raft_configuration previous;
   raft_index previous_index;
 };
@@ -274,7 +277,8 @@ struct raft_member_status {
   raft_time rejecting_us; /* for how long it has rejected every message */
   uint64_t inflight_bytes;
   uint32_t inflight_messages;
-  bool probing;      /* sending one message at a time */
+  /* The leader is still searching for the index at which the logs match. */
+  bool probing;
   bool snapshotting; /* a snapshot is being sent */
   bool stalled;
   bool disk_full;    /* the member cannot write entries */
@@ -329,8 +333,8 @@ void raft_get_timing (const struct raft *raft,
 ** before. The caller should then measure again at once. */
 bool raft_round_trip_has_jumped (const struct raft *raft, raft_id member);
 
-/* How far times differ from the wall clocks of a majority. A difference of up
-** to clock_step_us is reported as 0. */
+/* How far this member's clock and the log's timestamps are from the voters'
+** median wall clock. A difference of up to clock_step_us is reported as 0. */
 struct raft_clock_status {
   raft_time ahead_us;     /* how far this member's wall clock is ahead */
   raft_time behind_us;

@@ -92,7 +92,7 @@ void raft_maybe_confirm_reads (struct raft *raft) {
 
 void raft_maybe_start_round (struct raft *raft) {
   if (raft->read_count == 0 || raft->reads[0].round != 0) {
-    return; /* no reads wait, or a round is in progress */
+    return; /* no reads wait, or a heartbeat round is in progress */
   }
   if (raft->commit < raft->term_start) {
     return;
@@ -209,7 +209,8 @@ int raft_on_read (struct raft *raft, const struct raft_event *event) {
     return RAFT_ENOT_LEADER;
   }
   if (raft->awaits_snapshot) {
-    return RAFT_EBUSY; /* this leader is about to transfer leadership */
+    /* This leader has no state to read from, and will transfer leadership. */
+    return RAFT_EBUSY;
   }
   if (known != RAFT_INDEX_MAX) {
     read_at_once (raft, event, known);

@@ -79,7 +79,9 @@ static bool any_is_full (const struct raft *raft) {
 static bool majority_can_write (const struct raft *raft) {
   uint64_t since;
   if (!any_is_full (raft)) {
-    return true; /* raft_check_quorum handles members without contact */
+    /* No disk is full. If a majority is unreachable, raft_check_quorum makes
+    ** the leader step down. */
+    return true;
   }
   since = raft_majority_value (raft, progress_can_write, raft->now + 1);
   return since > 0
@@ -108,8 +110,8 @@ static int propose_is_allowed (const struct raft *raft,
     }
     bytes += size;
   }
-  /* The limit is ignored when nothing is waiting, so that even a very large
-  ** command can be accepted. */
+  /* The limit is ignored while all entries are applied, so that even a very
+  ** large command can be accepted. */
   if (waiting > 0 && waiting + bytes > limits->unapplied_bytes) {
     return RAFT_EOVERLOADED;
   }
@@ -143,8 +145,8 @@ static void replicate_send (struct raft *raft,
   if (previous < raft->log.base || progress->mode == RAFT_SNAPSHOT) {
     /* This is a heartbeat to a follower that needs compacted entries. It
     ** normally uses previous index 0, which matches any log. In REPLICATE mode
-    ** it uses the log's base index, so that the follower can report lost
-    ** messages. */
+    ** it uses the log's base index, so that a follower that has missed entries
+    ** rejects the heartbeat and the leader notices. */
     previous = progress->mode == RAFT_REPLICATE ? raft->log.base : 0;
   }
   m.as.append.previous_index = previous;
@@ -160,7 +162,7 @@ static void replicate_send (struct raft *raft,
     struct raft_outbox *outbox = &raft->outbox;
     size_t at = outbox->effect_count - 1;
     while (outbox->effects[at].kind != RAFT_EFFECT_SEND) {
-      at--; /* skip its trace record */
+      at--; /* skip the trace record that follows the SEND effect */
     }
     outbox->effects[at].as.send.ticket = load_ticket;
   }
@@ -210,7 +212,7 @@ void raft_replicate_to (struct raft *raft, struct raft_progress *progress) {
     count = raft_log_page (&raft->log, next, raft->log.last,
                            limits->append_entries, &bytes);
     if (bytes > free_bytes) {
-      return; /* wait until the next entry fits into the window */
+      return; /* the next entry would exceed the limit on bytes in flight */
     }
     replicate_send (raft, progress, count, 0);
     raft_progress_sent (progress, next + count - 1, bytes);
@@ -239,7 +241,8 @@ int raft_on_loaded_for (struct raft *raft, const struct raft_event *event) {
     }
     if (raft_progress_may_send (progress, &raft->options.limits)) {
       if (bytes > raft_progress_free_bytes (progress, &raft->options.limits)) {
-        return RAFT_OK; /* the first entry does not fit into the window yet */
+        /* The first entry would exceed the limit on bytes in flight. */
+        return RAFT_OK;
       }
       replicate_send (raft, progress, event->as.loaded.count,
                       event->as.loaded.ticket);
@@ -251,9 +254,8 @@ int raft_on_loaded_for (struct raft *raft, const struct raft_event *event) {
   return RAFT_OK;
 }
 
-/* Sends an AppendEntries without entries to all followers. It contains the
-** index before nextIndex, so that a follower that lacks entries can report
-** it. */
+/* Sends an AppendEntries without entries to all followers. Its previous index
+** is nextIndex - 1, so a follower that has missed entries rejects it. */
 void raft_broadcast_heartbeat (struct raft *raft) {
   raft->round++;
   raft->round_began[raft->round % RAFT_ROUNDS] = raft->now;
@@ -300,7 +302,8 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
     raft_maybe_commit (raft);
   }
   raft_maybe_confirm_reads (raft);
-  /* A commit may have removed the member. */
+  /* Look the follower up again, because committing a configuration may have
+  ** removed it. */
   progress = raft_find_progress (raft, m->from);
   if (progress != NULL) {
     raft_replicate_to (raft, progress);

@@ -119,7 +119,7 @@ void raft_become_pre_candidate (struct raft *raft) {
   raft->role = RAFT_PRE_CANDIDATE;
   raft->leader = RAFT_ID_NONE;
   role_await_pre_votes (raft);
-  if (from != RAFT_PRE_CANDIDATE) { /* repeating a pre-vote is not a change */
+  if (from != RAFT_PRE_CANDIDATE) { /* a repeated pre-vote keeps the role */
     role_announce (raft, from, RAFT_REASON_ELECTION_TIMEOUT);
   }
 }

@@ -61,8 +61,9 @@ void raft_send_snapshot (struct raft *raft, struct raft_progress *progress) {
   raft_trace_event (raft, SNAPSHOT, raft->snapshot_index, progress->id);
 }
 
-/* After a success the follower continues with the next entry. After a failure
-** the leader tries again with the current log. */
+/* Called when a snapshot transfer has ended. After a success, replication
+** continues with the entry after the snapshot. After a failure it restarts
+** after the follower's match index, which may start another transfer. */
 void raft_on_sent (struct raft *raft, const struct raft_event *event) {
   struct raft_progress *progress
     = raft_find_progress (raft, event->as.sent.member);
@@ -79,9 +80,9 @@ void raft_on_sent (struct raft *raft, const struct raft_event *event) {
 
 /* ---- installing a snapshot ---------------------------------------------- */
 
-/* Returns whether the log contains the last entry of the snapshot. The term of
-** the entry at the log's base index may be unknown, but that entry is
-** committed. */
+/* Returns whether the log contains the last entry of the snapshot. At the log's
+** base index the terms are not compared. The local term may be unknown there,
+** but that entry is committed and so must match. */
 static bool install_is_in_log (const struct raft *raft,
                                const struct raft_snapshot *value) {
   raft_term term;

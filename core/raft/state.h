@@ -20,7 +20,7 @@
 #include "raft/raft.h"
 #include "raft/timing.h"
 
-#define RAFT_ROUNDS 16 /* number of rounds whose start time is stored */
+#define RAFT_ROUNDS 16 /* heartbeat rounds whose start times are kept */
 
 /* A waiting read. On a leader it waits for its heartbeat round, on a follower
 ** for the leader's read index. */
@@ -32,8 +32,8 @@ struct raft_read {
   /* The heartbeat round that must be confirmed; 0: not assigned yet. On a
   ** follower, 1 means that the request was sent to the leader. */
   uint64_t round;
-  raft_index index; /* the commit index when its round started */
-  raft_time since;  /* when its round started */
+  raft_index index; /* commit index at the start of that heartbeat round */
+  raft_time since;  /* start time of that heartbeat round */
 };
 
 struct raft {
@@ -51,9 +51,9 @@ struct raft {
   raft_id vote;
   raft_term durable_term;
   raft_id durable_vote;
-  uint64_t hard_ticket; /* ticket of the write with the current term and vote */
-  /* Term and vote of this write and all before it are durable. Its entries may
-  ** still be pending. */
+  uint64_t hard_ticket; /* identifies the write of the current term and vote */
+  /* For all writes up to this ticket, the term and vote are durable. Their
+  ** entries may still be pending. */
   uint64_t hard_ticket_done;
   struct raft_log log;
   struct raft_membership membership;
@@ -63,7 +63,7 @@ struct raft {
   /* Volatile state: */
   enum raft_role role;
   raft_id leader;
-  /* Time of the leader's last AppendEntries, or of the end of its pause. */
+  /* When the leader was last heard from, or its heartbeat pause ended. */
   raft_time last_leader_contact;
   raft_time no_vote_until;     /* a lease prevents votes until then */
   /* The leader's process has ended: a connection to it was refused. */
@@ -75,7 +75,7 @@ struct raft {
   /* True if this member has already delayed its election for a better candidate
   ** since it last had a leader. */
   bool has_stood_back;
-  /* The last term in which this member gave up its pre-vote for a rival. */
+  /* The last term in which this member withdrew for another pre-candidate. */
   raft_term gave_way_in;
   /* When this member last campaigned at a leader's request; 0: never. */
   raft_time took_over;
@@ -84,7 +84,7 @@ struct raft {
   raft_index commit;
   raft_index applied;
   raft_index applying;         /* last entry passed to the state machine */
-  /* Ticket of the LOAD for the state machine; 0: none. */
+  /* Identifies the pending LOAD that reads entries for applying; 0: none. */
   uint64_t apply_ticket;
   uint64_t unapplied_bytes;    /* size of cached, unapplied entries */
   uint64_t evicted_bytes;      /* size of evicted, unapplied entries */
@@ -116,7 +116,7 @@ struct raft {
   /* On a candidate or pre-candidate: */
   struct raft_id_set granted;
   struct raft_id_set refused;
-  /* Ticket of the write with term and vote; 0: no election. */
+  /* Identifies the write of this candidate's term and vote; 0: no election. */
   uint64_t campaign_ticket;
 
   /* On a leader: */
@@ -137,7 +137,7 @@ struct raft {
   raft_time transfer_deadline;
   /* Start of a problem with this member's disk or state machine; 0: none. */
   raft_time problem_since;
-  bool has_reported_staying; /* trace record RAFT_TRACE_STAYS sent */
+  bool has_reported_staying; /* "no healthy successor" was already traced */
   struct raft_read *reads;   /* oldest first */
   size_t read_count;
   size_t read_capacity;
@@ -198,8 +198,7 @@ struct raft_progress *raft_find_progress (struct raft *raft, raft_id id);
 
 /* ---- change.c --------------------------------------------------------- */
 int raft_on_configure (struct raft *raft, const struct raft_event *event);
-/* Called on a leader when the commit index has changed. 'before' is the old
-** one. */
+/* Called on a leader when the commit index has advanced from 'before'. */
 void raft_on_change_committed (struct raft *raft, raft_index before);
 bool raft_is_changing (const struct raft *raft);
 
@@ -221,12 +220,12 @@ void raft_on_installed (struct raft *raft, int status);
 int raft_on_transfer (struct raft *raft, const struct raft_event *event);
 void raft_maybe_transfer (struct raft *raft);
 void raft_end_transfer (struct raft *raft, int status);
-/* Returns the best healthy voter (successor.c), or RAFT_ID_NONE. */
+/* Returns the healthy voter best suited to lead next, or RAFT_ID_NONE. */
 raft_id raft_best_successor (const struct raft *raft);
 void raft_send_timeout_now (struct raft *raft, raft_id member);
 
-/* Returns whether this follower could become leader: a voter that has
-** responded recently, replicates normally and has no problems. */
+/* Returns whether this follower could become leader: a voter that has responded
+** recently, replicates normally and reports neither a stall nor a full disk. */
 bool raft_can_take_over (const struct raft *raft,
                          const struct raft_progress *progress);
 
@@ -244,10 +243,11 @@ bool raft_is_preferred (const struct raft *raft,
                         const struct raft_progress *one,
                         const struct raft_progress *other);
 bool raft_is_replaying (const struct raft *raft, raft_id member);
-/* Returns whether a member is slow too, and not clearly faster than we are. */
+/* Returns whether the disk or state machine of 'member' is slow, and not
+** clearly faster than this member's. */
 bool raft_is_as_slow (const struct raft *raft, raft_id member);
 bool raft_knows_better_candidate (const struct raft *raft);
-/* Returns whether this pre-candidate should yield to the sender of 'm'. */
+/* Returns whether this pre-candidate should withdraw for the sender of 'm'. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m);
 
 /* ---- entry_time.c ----------------------------------------------------- */

@@ -14,9 +14,12 @@
 
 #include "raft/state.h"
 
-/* A member with at least this backlog counts as replaying its log. */
+/* A member counts as replaying its log if it needs at least this long to apply
+** its remaining entries. */
 #define REPLAYING_US (500 * RAFT_MILLISECOND)
-#define NOISE_US (100 * RAFT_MILLISECOND) /* smaller differences are ignored */
+/* Members whose measured delays differ by less than this count as equally
+** fast. */
+#define NOISE_US (100 * RAFT_MILLISECOND)
 
 bool raft_is_replaying (const struct raft *raft, raft_id member) {
   const struct raft_report *report = raft_report_of (raft, member);
@@ -64,8 +67,9 @@ bool raft_is_preferred (const struct raft *raft,
              && one->match > other->match);
 }
 
-/* If all disks are slow, every member appears stalled during part of each sync.
-** Without this comparison, members would pass leadership around endlessly. */
+/* A stalled leader uses this check to avoid a successor that is just as slow.
+** If all disks are slow, every member appears stalled during part of each sync,
+** and leadership would otherwise be passed around endlessly. */
 bool raft_is_as_slow (const struct raft *raft, raft_id member) {
   const struct raft_report *own = &raft->timing.own;
   const struct raft_report *report = raft_report_of (raft, member);

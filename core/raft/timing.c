@@ -31,7 +31,7 @@
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
 static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
 
-/* ---- the table ---------------------------------------------------------- */
+/* ---- measurements per voter --------------------------------------------- */
 
 /* Returns RAFT_MEASURED_MAX if the member has no slot. */
 static uint32_t slot_of (const struct raft *raft, raft_id member) {

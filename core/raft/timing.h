@@ -11,7 +11,7 @@
 
 #include "raft/raft.h"
 
-/* Enough for all voters of a joint configuration. */
+/* A joint configuration has two sets of voters, and both are measured. */
 #define RAFT_MEASURED_MAX (2 * RAFT_MEMBERS_MAX)
 
 /* What is known about another voter. */
@@ -24,7 +24,8 @@ struct raft_measured {
   struct raft_report report;
 };
 
-/* Has 64-bit fields only, so that it can be hashed as a whole. */
+/* All fields have 64 bits, so the struct has no padding and can be hashed as a
+** whole. */
 struct raft_timing {
   struct raft_report own;
   /* The election timeout if slow links have lengthened it, and otherwise 0. */
@@ -43,8 +44,9 @@ void raft_timing_forget (struct raft *raft, raft_id member);
 ** NULL. */
 const struct raft_measured *raft_measured_of (const struct raft *raft,
                                               raft_id member);
-/* Returns the latest report of 'member', which may be this member itself.
-** Returns NULL if that member does not respond or has sent no report. */
+/* Returns the latest measurements reported by 'member', which may be this
+** member itself. Returns NULL if that member does not respond or has sent no
+** report. */
 const struct raft_report *raft_report_of (const struct raft *raft,
                                           raft_id member);
 

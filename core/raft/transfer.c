@@ -20,8 +20,8 @@
 
 #include "raft/state.h"
 
-/* The result of the last AppendEntries shows whether the follower has
-** problems. */
+/* The follower reports 'stalled' and 'disk_full' in each AppendEntries
+** result. */
 bool raft_can_take_over (const struct raft *raft,
                          const struct raft_progress *progress) {
   return raft_configuration_votes (&raft->membership.latest, progress->id)

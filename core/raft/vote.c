@@ -172,7 +172,7 @@ void raft_on_link_down (struct raft *raft, const struct raft_event *event) {
 }
 
 /* The leader transfers its leadership to this member (Diss. 3.10), which has
-** all entries. The vote requests are sent when these are durable. */
+** all entries. The vote requests are sent when those entries are durable. */
 void raft_on_timeout_now (struct raft *raft, const struct raft_message *m) {
   if (raft->role != RAFT_FOLLOWER || raft->leader != m->from
       || m->term != raft->term || !raft_has_state (raft)

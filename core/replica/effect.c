@@ -16,7 +16,7 @@ struct raft_entry *replica_entries (struct replica *replica, size_t count) {
   return status == RAFT_OK ? replica->entries : NULL;
 }
 
-/* ---- APPEND: entries made here ---------------------------------------- */
+/* ---- APPEND: entries created by this leader --------------------------- */
 
 void replica_fill_entry (const struct replica *replica,
                         const struct raft_effect *effect, uint32_t i,
@@ -42,11 +42,12 @@ static void perform_send (struct replica *replica,
                      && message->as.append.entry_count > 0;
   int status;
   if (!replica_peer_can_read (replica, message->to, message->kind)) {
-    return; /* the member has restarted with an older build */
+    return; /* the receiver runs an older build that cannot decode this */
   }
   if (message->kind == RAFT_MESSAGE_APPEND && message->as.append.idle
       && !replica_peer_has_feature (replica, message->to, WIRE_FEATURE_IDLE)) {
-    plain = *message; /* an older build gets an ordinary heartbeat */
+    /* An older build does not support heartbeat pauses, so announce none. */
+    plain = *message;
     plain.as.append.idle = false;
     message = &plain;
   }
@@ -61,7 +62,7 @@ static void perform_send (struct replica *replica,
   replica_message_send (replica, message->to, NET_NORMAL, status);
 }
 
-/* ---- the rest --------------------------------------------------------- */
+/* ---- other effects ---------------------------------------------------- */
 
 static void perform_role (struct replica *replica,
                           const struct raft_effect *effect) {
@@ -85,9 +86,10 @@ static void perform_role (struct replica *replica,
   }
 }
 
-/* If the configuration changed because entries were received or truncated, the
-** PERSIST effect has already handled it. A configuration that this leader
-** appended is taken from the cache. */
+/* Updates the member list after the engine's configuration has changed. If the
+** cause was a received or truncated entry, the PERSIST effect has already done
+** that. Only a configuration that this leader appended still has to be decoded
+** from the entry cache. */
 static void perform_configuration (struct replica *replica,
                                    const struct raft_effect *effect) {
   raft_index index = effect->as.configuration.index;

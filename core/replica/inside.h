@@ -40,8 +40,8 @@
 #define REPLICA_LEAVE_US (500 * RAFT_MILLISECOND)
 /* Maximum number of bytes of a reason that is quoted in another message. */
 #define REPLICA_REASON_SHOWN 120
-#define REPLICA_RETRY_HINT_MS 50 /* sent to clients with the error
-                                    'overloaded' */
+/* Retry delay that is suggested to clients with the error 'overloaded'. */
+#define REPLICA_RETRY_HINT_MS 50
 
 enum replica_state {
   REPLICA_NEW,
@@ -57,7 +57,7 @@ struct replica {
   struct raft_memory *memory;
   enum replica_state state;
   unsigned depth;        /* nesting depth of replica_enter */
-  raft_time now;         /* time of the current call */
+  raft_time now;         /* when the current call from the runtime began */
   /* When to retry after running out of memory; RAFT_TIME_MAX: never. */
   raft_time retry_at;
   /* No part has pending work before this time (pending.c); 0: unknown. */
@@ -67,8 +67,9 @@ struct replica {
   bool report_opened;
   bool report_stopped;
   bool report_closed;
-  bool *gone;            /* replica_free sets *gone during a callback */
-  int status;            /* for 'opened' or 'stopped' */
+  /* If a callback frees the member, replica_free sets *gone to true. */
+  bool *gone;
+  int status;            /* passed to the callback 'opened' or 'stopped' */
   struct raft_detail detail;
   void (*closed) (void *owner);
 
@@ -102,7 +103,7 @@ struct replica {
 
 RAFT_HIDDEN_BEGIN
 
-/* ---- replica.c: life -------------------------------------------------- */
+/* ---- replica.c: life cycle -------------------------------------------- */
 static inline bool replica_is_running (const struct replica *replica) {
   return replica->state == REPLICA_OPEN;
 }
@@ -171,14 +172,14 @@ int replica_copy (struct replica *replica, const void *data, size_t size,
                   struct raft_slice *copy);
 int replica_message_copy (struct replica *replica, struct raft_slice *copy);
 
-/* ---- effect.c: what a step wants done --------------------------------- */
+/* ---- effect.c: performing the engine's effects ------------------------ */
 void replica_perform (struct replica *replica);
 /* Returns an array of 'count' entries, valid until the next call. Returns NULL
 ** if memory runs out. */
 struct raft_entry *replica_entries (struct replica *replica, size_t count);
-/* Initialises an entry with its group, and with the term, index, time and
-** random number that an APPEND effect assigns to it. 'i' is the entry's
-** position within the effect, starting at 0. */
+/* Initialises an entry with the id of its Raft group, and with the term, index,
+** time and random number that an APPEND effect assigns to it. 'i' is the
+** entry's position within the effect, starting at 0. */
 void replica_fill_entry (const struct replica *replica,
                          const struct raft_effect *effect, uint32_t i,
                          struct wire_entry *entry);

@@ -16,7 +16,9 @@ struct replica_probes {
   uint64_t syncs;        /* the log's sync count at the last measurement */
   raft_time synced_us;
   raft_time sync_us;     /* mean duration of the most recent syncs */
-  unsigned wrong_clocks; /* consecutive probes at which a clock was wrong */
+  /* Number of consecutive checks that found this member's clock or the log's
+  ** time far from the majority's clocks. */
+  unsigned wrong_clocks;
   bool has_to_wake;      /* see replica_wake_soon */
 };
 

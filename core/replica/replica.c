@@ -154,7 +154,7 @@ void replica_warn (struct replica *replica, const char *why) {
   replica_leave (replica);
 }
 
-/* ---- the end ---------------------------------------------------------- */
+/* ---- stopping and closing --------------------------------------------- */
 
 /* Answers all waiting requests. */
 static void fail_waiting (struct replica *replica) {
@@ -195,7 +195,7 @@ void replica_close (struct replica *replica, void (*done) (void *owner)) {
   replica_leave (replica);
 }
 
-/* ---- made and freed --------------------------------------------------- */
+/* ---- creation and release --------------------------------------------- */
 
 static int make_parts (struct replica *replica) {
   replica->log = replica_log_new (replica);

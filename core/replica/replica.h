@@ -40,8 +40,8 @@ struct replica;
 /* Maximum number of other members, including removed ones. */
 #define REPLICA_PEERS_MAX (RAFT_MEMBERS_MAX * 3)
 
-/* A number that the runtime adds to the status page. It is read when the page
-** is made. */
+/* A number that the runtime adds to the status page. The member reads 'numbers'
+** anew for each status request. */
 struct replica_extra {
   const char *key;
   const uint64_t *numbers;
@@ -50,13 +50,13 @@ struct replica_extra {
 };
 
 struct replica_options {
-  struct raft_memory *memory;   /* an arena for this member */
+  struct raft_memory *memory;   /* allocator for this member only */
   struct port_fs *fs;
   struct port_net *net;
   struct port_machine *machine;
   struct port_clock *clock;
   struct raft_tracer *tracer;   /* NULL: no traces */
-  const char *place;            /* the directory's path (wal/wal.h) */
+  const char *place;            /* the data directory's path, for messages */
   raft_time heartbeat_us;       /* 0: the default of the engine */
   raft_time election_us;
   raft_time election_spread_us;
@@ -94,12 +94,14 @@ struct replica_status {
   const char *name;              /* name of the cluster */
   uint64_t result_hash;          /* hash of all results up to 'applied' */
   raft_index applied;
-  raft_index hash_index;         /* last index where a majority had our hash */
+  /* Last index at which our result hash matched the majority's. */
+  raft_index hash_index;
   raft_index snapshot;           /* index of the newest snapshot; 0: none */
   raft_time snapshot_time;       /* wall time of that snapshot's last entry */
   uint64_t snapshots_taken;      /* since the process started */
   uint64_t features_agreed;      /* features in use (members/features.c) */
-  uint64_t machine_version;      /* version in force; 0: the log has none yet */
+  /* Active version of the machine's code; 0: the log has none yet. */
+  uint64_t machine_version;
   uint64_t machine_version_hash;
   uint64_t sessions;
   uint64_t session_bytes;
@@ -121,10 +123,11 @@ int replica_new (struct replica **replica,
 /* Starts opening the member, and calls 'opened' when done. */
 void replica_open (struct replica *replica);
 
-/* ---- what happens in the world ---------------------------------------- */
+/* ---- events from the runtime ------------------------------------------ */
 
-/* Fills in the greeting that this member sends, after 'opened'. 'answered' is
-** the member whose greeting it answers; 0: none. */
+/* Fills in the greeting, the first message that this member sends on a
+** connection. 'answered' is the peer whose greeting is being answered, or 0.
+** Call this only after the 'opened' callback. */
 void replica_greeting (const struct replica *replica, raft_id answered,
                        struct wire_greeting *greeting);
 
@@ -221,23 +224,25 @@ void replica_flush (struct replica *replica);
 ** RAFT_ECLOSED. */
 int replica_snapshot (struct replica *replica);
 
-/* ---- ending ----------------------------------------------------------- */
+/* ---- closing ---------------------------------------------------------- */
 
 /* Answers all waiting requests ('closed' if nothing was proposed, else
 ** 'unknown'), closes log and machine, then calls 'done'. Also to be called
 ** after 'stopped', because requests to disk and machine may still be pending.
 */
 void replica_close (struct replica *replica, void (*done) (void *owner));
-/* Call this after 'done', or when no pending request will complete any more. */
+/* Frees the member. Call this after replica_close has called 'done', or when no
+** pending disk or machine request can complete any more. */
 void replica_free (struct replica *replica);
 
-/* ---- looking in ------------------------------------------------------- */
+/* ---- inspection ------------------------------------------------------- */
 
 void replica_get_status (const struct replica *replica,
                          struct replica_status *status);
 /* Returns the engine, for checks in the simulator. NULL before 'opened'. */
 const struct raft *replica_raft (const struct replica *replica);
-/* Returns the position of the log (wal/wal.h), for checks in the simulator. */
+/* Returns the log's last durable write (wal/wal.h), for checks in the
+** simulator. */
 struct wal_position replica_position (const struct replica *replica);
 /* Returns whether the disk is full, as far as the log knows. */
 bool replica_is_full (const struct replica *replica);
@@ -251,8 +256,8 @@ const char *replica_address_of (const struct replica *replica, raft_id id);
 struct raft_slice replica_entry (const struct replica *replica,
                                  raft_index index);
 
-/* Creates the directory of one of the first members. 'value' is the whole
-** configuration, 'id' one of its members. Calls 'done' once. Errors (also
+/* Creates the directory of one of the cluster's initial members. 'value' is the
+** whole configuration, 'id' one of its members. Calls 'done' once. Errors (also
 ** passed to 'done'): those of wal_init, RAFT_EINVALID, explained in *detail. */
 struct wire_configuration;
 int replica_init (const struct wal_options *options, raft_id id,
@@ -260,9 +265,9 @@ int replica_init (const struct wal_options *options, raft_id id,
                   void (*done) (void *owner, int status,
                                 const struct raft_detail *detail));
 
-/* Creates the directory of a member that joins later. 'first' is entry 1 of
-** the cluster (copied), 'id' a new id. Errors (also passed to 'done'): those
-** of wal_init, RAFT_EMALFORMED, RAFT_EINVALID, explained in *detail. */
+/* Creates the directory of a member that joins later. 'first' is the cluster's
+** first log entry (copied), 'id' a new id. Errors (also passed to 'done'):
+** those of wal_init, RAFT_EMALFORMED, RAFT_EINVALID, explained in *detail. */
 int replica_join (const struct wal_options *options, raft_id id,
                   struct raft_slice first,
                   void (*done) (void *owner, int status,

@@ -117,7 +117,9 @@ static int on_message (struct replica *replica, raft_id from,
     return RAFT_EREMOVED; /* closes the link; the next greeting is refused */
   }
   if (!replica_peer_is_accepted (replica, from)) {
-    return RAFT_OK; /* ignored until the sender's incarnation is durable here */
+    /* Ignored until the id of the sender's data directory is durable in our
+    ** log. */
+    return RAFT_OK;
   }
   status = message_decode (replica, from, data, size, &message);
   if (status == RAFT_ENOMEM) {

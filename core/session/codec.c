@@ -75,7 +75,8 @@ int replica_session_encode (const struct session_table *table,
   return wire_value_array (&writer->bytes, (uint32_t)table->session_count);
 }
 
-/* Encodes one record, or the head of a session. */
+/* Encodes the next item: either a session's own fields or one of its stored
+** results. */
 static int put_next (struct replica_meta_writer *writer) {
   struct session_writer *at = &writer->sessions;
   int status;
@@ -247,7 +248,9 @@ static void end_session (struct session_table *table,
 
 static int get_key (struct session_table *table, struct session_reader *reader,
                     struct wire_cursor *cursor) {
-  struct wire_entry entry = { 0 }; /* time 0, so keep_us is the expiry time */
+  /* The key expires at entry.time + entry.keep_us. With time 0, keep_us can
+  ** hold the stored expiry time. */
+  struct wire_entry entry = { 0 };
   struct session_record *record;
   struct record_image image;
   uint32_t count;

@@ -56,8 +56,8 @@ bool replica_meta_free_some (struct replica_meta *meta) {
 
 /* ---- encoding ---------------------------------------------------------- */
 
-/* Number of parts freed per iteration of the event loop. Freeing a part may
-** free a large result. */
+/* Number of buffers of encoded metadata that are freed per iteration of the
+** event loop. A buffer may hold the last reference to a large result. */
 #define SHED_PARTS 64
 
 static int put_configuration (struct raft_buffer *out,
@@ -118,7 +118,7 @@ static int add_part (struct replica_meta_writer *writer,
   return status;
 }
 
-/* Turns the bytes encoded so far into a finished part. */
+/* Moves the bytes encoded so far into a new element of writer->parts. */
 static int end_part (struct replica_meta_writer *writer) {
   struct raft_slice part;
   int status = RAFT_OK;
@@ -307,8 +307,8 @@ static int get_meta (struct wire_cursor *cursor, uint64_t cluster,
   return version == 1 ? RAFT_OK : get_machine (cursor, meta);
 }
 
-/* A table is decoded without limits. It was filled under the limits that
-** applied at the snapshot's index, and the reader's may be lower. */
+/* The session table is decoded without limits, because this member's limits may
+** be lower than those under which the snapshot was taken. */
 static const struct session_bounds unlimited
   = { UINT64_MAX, UINT64_MAX, UINT32_MAX, RAFT_TIME_MAX };
 

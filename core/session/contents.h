@@ -38,7 +38,7 @@
 /* Size of the field that holds the length of the metadata, in bytes. */
 #define SNAPSHOT_PREFIX 8
 /* Limits on how much is encoded in one iteration of the event loop. The first
-** limit counts bytes, the second counts sessions and records. */
+** limit counts bytes, the second counts sessions and stored results. */
 #define SNAPSHOT_PART ((size_t)256 * 1024)
 #define SNAPSHOT_PART_ITEMS 4096
 /* Results of at least this size are not copied: session table and snapshot
@@ -46,7 +46,7 @@
 #define SNAPSHOT_SHARED 4096
 
 struct replica_meta {
-  struct raft_slice first;    /* entry 1 */
+  struct raft_slice first;    /* the first entry of the cluster's log */
   raft_index configuration_index;
   struct wire_configuration configuration;
   /* Hash of all results (replica/machine/result_hash.h). */
@@ -54,7 +54,7 @@ struct replica_meta {
   bool is_hash_partial;
   uint64_t agreed;            /* features in use
                                  (replica/members/features.c) */
-  /* The active machine version, encoded; may be empty. */
+  /* The encoded versions of the machine's code; empty if there are none. */
   struct raft_slice machine;
   struct session_table sessions;
 };
@@ -64,7 +64,8 @@ struct replica_meta {
 struct session_writer {
   const struct session *session;
   const struct session_record *record;
-  bool is_open;           /* the head of the session is encoded */
+  /* The session's own fields are encoded, and its records come next. */
+  bool is_open;
   bool is_format_2;
   const struct session_keys *keys; /* NULL once the key count is encoded */
   const struct session_key *key;   /* the next key to encode */
@@ -93,8 +94,8 @@ struct replica_meta_writer {
   struct raft_slice *parts;
   size_t count;
   size_t capacity;
-  size_t next;                /* part to read next */
-  size_t taken;               /* bytes read of that part */
+  size_t next;                /* the element of 'parts' to return next */
+  size_t taken;               /* bytes of parts[next] already returned */
   uint64_t size;              /* size of all parts */
 };
 
@@ -131,8 +132,8 @@ bool replica_meta_writer_free_some (struct replica_meta_writer *writer);
 int replica_meta_encode (struct replica_meta_writer *writer,
                          const struct replica_meta *meta,
                          const struct session_table *sessions);
-/* Encodes another part. Sets *is_whole after the last part. Errors:
-** RAFT_ENOMEM. */
+/* Encodes the next portion of the session table. Sets *is_whole once the
+** metadata is complete. Errors: RAFT_ENOMEM. */
 int replica_meta_encode_more (struct replica_meta_writer *writer,
                               bool *is_whole);
 /* Appends a large result without copying it. Errors: RAFT_ENOMEM. */
@@ -165,7 +166,8 @@ int replica_meta_read (struct replica_meta_reader *reader,
 ** sessions themselves. Errors: RAFT_ENOMEM. */
 int replica_session_encode (const struct session_table *table,
                             struct replica_meta_writer *writer);
-/* Encodes another part. Errors: RAFT_ENOMEM. */
+/* Encodes the next sessions and keys, up to SNAPSHOT_PART_ITEMS items or about
+** SNAPSHOT_PART bytes. Errors: RAFT_ENOMEM. */
 int replica_session_encode_more (struct replica_meta_writer *writer);
 bool replica_session_is_encoded (const struct replica_meta_writer *writer);
 /* Decodes the next part of a session table. Before the first call, 'table' must

@@ -33,7 +33,7 @@ struct session_slots {
   size_t part_capacity;
   size_t half;   /* a power of two: half <= used < 2 * half */
   size_t used;   /* number of slots in use */
-  size_t count;  /* number of links */
+  size_t count;  /* number of stored objects */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -42,10 +42,10 @@ void replica_slots_init (struct session_slots *slots,
                          struct raft_memory *memory);
 /* Frees the memory of the table. The table can be used again afterwards. */
 void replica_slots_free (struct session_slots *slots);
-/* Reserves memory for 'more' additional links. Errors: RAFT_ENOMEM. */
+/* Reserves memory for 'more' additional objects. Errors: RAFT_ENOMEM. */
 int replica_slots_reserve (struct session_slots *slots, size_t more);
-/* Adds a link. The caller must have set its hash and called
-** replica_slots_reserve. */
+/* Adds the object that embeds 'link'. The caller must have set link->hash and
+** called replica_slots_reserve. */
 void replica_slots_add (struct session_slots *slots,
                         struct session_link *link);
 void replica_slots_remove (struct session_slots *slots,

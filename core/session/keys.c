@@ -9,8 +9,9 @@
 #include "base/checksum.h"
 #include "base/panic.h"
 
-/* Maximum number of expired keys freed after a batch. It exceeds the number of
-** keys that a batch can add. */
+/* Maximum number of expired keys freed after each batch of applied entries. It
+** exceeds the number of keys that a batch can add, so expired keys cannot pile
+** up. */
 #define KEYS_SWEPT (4 * SESSION_TRIM_ENTRIES)
 
 static size_t text_size (const struct session_key *key) {

@@ -23,7 +23,9 @@
 #define SESSION_KEY_BYTES 160
 
 struct session_key {
-  struct session_record record; /* must be first; its session_id is 0 */
+  /* Must be the first field, because a pointer to it is cast to the key. Its
+  ** session_id is 0. */
+  struct session_record record;
   struct session_key *next;
   uint64_t checksum;  /* checksum of the command */
   /* The key is expired for entries with this time or later. */
@@ -46,8 +48,8 @@ int replica_keys_reserve (struct session_table *table,
 enum session_verdict replica_keys_command (struct session_table *table,
                                            const struct wire_entry *entry,
                                            struct session_record **record);
-/* Adds the next reserved key without checking for a duplicate, and returns its
-** record. */
+/* Adds the next key prepared by replica_keys_reserve without checking for a
+** duplicate, and returns its record. */
 struct session_record *replica_keys_add (struct session_table *table);
 /* Stores the result of a command in the record of its idempotency key, so that
 ** retries get the same result. The result is lost if memory runs out. */
@@ -62,8 +64,9 @@ bool replica_keys_have_space (const struct session_table *table,
                               const struct wire_entry *entry,
                               uint64_t bytes_max);
 
-/* Cancels reservations, and frees some of the keys that have expired at 'time'.
-** Must not be called while a batch is being applied. */
+/* Releases unused memory from replica_keys_reserve, and frees some of the keys
+** that have expired at 'time'. Must not be called while a batch is being
+** applied. */
 void replica_keys_sweep (struct session_table *table, raft_time time);
 
 RAFT_HIDDEN_END

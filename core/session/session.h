@@ -40,7 +40,8 @@
 #define SESSION_TRIM_ENTRIES 256
 /* The overhead in bytes that is counted for each stored result. */
 #define SESSION_RECORD_BYTES 64
-/* Results up to this size are stored in the record. */
+/* Results up to this size are stored inside struct session_record, without a
+** separate allocation. */
 #define SESSION_INLINE_BYTES 40
 /* Maximum number of acknowledged results that are dropped while one command is
 ** applied. If the client has acknowledged more, the rest are dropped with its
@@ -51,8 +52,8 @@ struct session;
 
 /* An applied command of a session. */
 struct session_record {
-  struct session_link link;    /* must be first: the link's address is that
-                                  of the record */
+  /* Must be the first field, because a pointer to it is cast to the record. */
+  struct session_link link;
   /* The next record in the same list: the session's records (in the order
   ** applied), the free list, or the table's 'limbo' list. */
   struct session_record *next;
@@ -69,7 +70,8 @@ struct session_record {
 };
 
 struct session {
-  struct session_link link; /* must be first */
+  /* Must be the first field, because a pointer to it is cast to the session. */
+  struct session_link link;
   /* The next session in the table (least recently used first), or in the list
   ** of dropped or free sessions. */
   struct session *newer;
@@ -124,9 +126,10 @@ struct session_table {
   size_t free_session_count;
   struct session_record *free_records;
   size_t free_record_count;
-  struct session_record *limbo; /* dropped during the current batch */
+  /* Records dropped during the current batch, which may still point to them. */
+  struct session_record *limbo;
   struct session_record *limbo_last;
-  struct session_record *garbage; /* dropped, to be freed */
+  struct session_record *garbage; /* dropped records that may be freed */
   struct session *dropped; /* expired sessions with records to be freed */
   struct session_pool *pools;
   struct session_keys keys;

@@ -41,7 +41,7 @@ void replica_log_evict (struct replica *replica, raft_index below) {
   replica_cache_evict (&replica->log->cache, below);
 }
 
-/* ---- made here --------------------------------------------------------- */
+/* ---- entries created by this leader ------------------------------------ */
 
 int replica_log_reserve_noop (struct replica *replica) {
   struct replica_log *log = replica->log;
@@ -90,9 +90,10 @@ void replica_log_append (struct replica *replica,
   replica->log->last = effect->as.append.first + effect->as.append.count - 1;
 }
 
-/* ---- received ---------------------------------------------------------- */
+/* ---- entries from the leader ------------------------------------------- */
 
-/* Copies all entries into one block. The cache will refer to it. */
+/* Copies the message's entries into one memory block, which the entry cache
+** then references without another copy. */
 int replica_log_receive (struct replica *replica,
                          const struct wire_message *message) {
   uint32_t count = message->message.as.append.entry_count;
@@ -132,10 +133,10 @@ void replica_log_received (struct replica *replica) {
   replica->log->incoming_count = 0;
 }
 
-/* ---- written ----------------------------------------------------------- */
+/* ---- writing entries --------------------------------------------------- */
 
-/* A message may contain several configurations, which take effect in log
-** order. */
+/* Called for each entry in log order, because one AppendEntries may contain
+** several configurations. */
 void replica_log_take_configuration (struct replica *replica,
                                      raft_index index) {
   struct raft_slice entry = replica_cache_get (&replica->log->cache, index);
@@ -214,7 +215,7 @@ void replica_log_persist (struct replica *replica,
   }
 }
 
-/* ---- sent -------------------------------------------------------------- */
+/* ---- sending entries --------------------------------------------------- */
 
 int replica_log_entries (struct replica *replica,
                          const struct raft_message_append *append,

@@ -21,7 +21,7 @@
 
 /* export.c: entries that are read for an operator. */
 struct replica_export {
-  bool is_busy; /* 'load' is pending in the log */
+  bool is_busy; /* the disk read 'load' is pending */
   struct wal_load load;
   struct replica_caller caller;
 };
@@ -33,14 +33,15 @@ struct replica_log {
   bool is_usable;
   bool is_closing;
   bool is_closed;
-  struct wal_recovered recovered; /* copied from the callback */
-  struct raft_term_run *runs;     /* the term runs of 'recovered' */
+  struct wal_recovered recovered; /* the log's state when opened */
+  struct raft_term_run *runs;     /* owns the array recovered.runs */
   size_t runs_size;        /* size of 'runs' in bytes */
   raft_index last;         /* index of the last entry */
 
-  uint64_t ticket;         /* ticket of the newest write */
+  uint64_t ticket;         /* ticket (sequence number) of the newest write */
   uint64_t durable;        /* writes up to this ticket are durable */
-  uint64_t stepped;        /* the last durable ticket given to the engine */
+  /* The engine has been told that writes up to this ticket are durable. */
+  uint64_t stepped;
   /* Ticket of a write whose term and vote are durable while its entries are
   ** still pending; 0 if there is nothing to report. */
   uint64_t voted;
@@ -59,7 +60,7 @@ struct replica_log {
   struct raft_slice *slices;      /* scratch array for writes and messages */
   size_t slice_capacity;
   struct replica_load loads[REPLICA_LOADS];
-  uint32_t load_count;     /* number of loads in use */
+  uint32_t load_count;     /* number of slots of 'loads' in use */
   /* Load slots at or above this index were never used. */
   uint32_t load_end;
   struct replica_export export;

@@ -89,7 +89,8 @@ int replica_log_open (struct replica *replica) {
   options.place = replica->options.place;
   if ((replica_version (replica)->features & WIRE_FEATURE_POSITION) != 0) {
     struct port_clock *clock = replica->options.clock;
-    options.start = clock->random (clock) | 1; /* never 0 */
+    /* This random id identifies the process in the log. It must not be 0. */
+    options.start = clock->random (clock) | 1;
   }
   options.limits = replica->options.limits;
   options.covered = replica_opening_newest (replica);
@@ -131,7 +132,8 @@ bool replica_log_goes_on (const struct replica *replica, raft_index index,
          || (index <= log->last_index && term_at (log, index) == term);
 }
 
-/* Drops the term runs of entries that the snapshot covers. */
+/* Removes the entries up to the snapshot's 'index' from the recovered list of
+** terms. */
 static void cut_runs (struct replica *replica, raft_index index) {
   struct wal_recovered *log = &replica->log->recovered;
   struct raft_term_run *runs = replica->log->runs;

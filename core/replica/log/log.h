@@ -47,8 +47,8 @@ const struct wal_recovered *replica_recovered (const struct replica *replica);
 ** If not, the log is left over from an interrupted snapshot installation. */
 bool replica_log_goes_on (const struct replica *replica, raft_index index,
                           raft_term term);
-/* Ignores the recovered entries that the starting snapshot covers. If 'is_kept'
-** is false, ignores all recovered entries. */
+/* Ignores the recovered entries that are covered by the snapshot that the
+** member starts from. If 'is_kept' is false, ignores all recovered entries. */
 void replica_log_begin_after (struct replica *replica,
                               const struct wal_snapshot_head *head,
                               bool is_kept);
@@ -56,7 +56,8 @@ void replica_log_begin_after (struct replica *replica,
 void replica_log_restart (struct replica *replica, raft_index last);
 
 /* ---- write.c: writes -------------------------------------------------- */
-/* Starts a log write and sets write->ticket. Errors: RAFT_ENOMEM. */
+/* Starts a log write and sets write->ticket to its sequence number. Errors:
+** RAFT_ENOMEM. */
 int replica_log_write (struct replica *replica, struct wal_write *write);
 /* Logs a peer's incarnation, the random number that identifies its data
 ** directory. Errors: RAFT_ENOMEM. */
@@ -71,7 +72,8 @@ bool replica_log_has_stepped (const struct replica *replica,
                               uint64_t ticket);
 /* Returns whether the disk is full, and the engine knows it. */
 bool replica_log_is_full (const struct replica *replica);
-/* wal/wal.h explains log positions. */
+/* A log position identifies a durable write batch (wal/wal.h). Members exchange
+** positions to detect that a directory was replaced by an older copy. */
 struct wal_position replica_log_position (const struct replica *replica);
 struct wal_position replica_log_noted (const struct replica *replica,
                                        raft_id member);
@@ -99,7 +101,8 @@ void replica_log_append (struct replica *replica,
 ** Errors: RAFT_ENOMEM. */
 int replica_log_receive (struct replica *replica,
                          const struct wire_message *message);
-/* Called after the engine has handled that AppendEntries. */
+/* Drops the reference to the copy made by replica_log_receive, once the engine
+** has handled the message. */
 void replica_log_received (struct replica *replica);
 /* Performs the PERSIST effect. */
 void replica_log_persist (struct replica *replica,

@@ -12,7 +12,8 @@
 
 struct replica;
 
-/* One LOAD effect. */
+/* The state of one log read that the engine has requested with a LOAD
+** effect. */
 enum replica_load_state { LOAD_FREE, LOAD_WANTED, LOAD_READING, LOAD_READ,
                           LOAD_USED };
 struct replica_load {
@@ -28,7 +29,8 @@ void replica_load_start (struct replica *replica,
                          const struct raft_effect *effect);
 struct replica_load *replica_load_find (struct replica *replica,
                                         uint64_t ticket);
-/* Finds a load by its ticket, and keeps it until replica_load_release. */
+/* Returns the log read with this ticket, and keeps its entries in memory until
+** replica_load_release. */
 struct replica_load *replica_load_use (struct replica *replica,
                                        uint64_t ticket);
 void replica_load_release (struct replica_load *load);

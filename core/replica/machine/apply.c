@@ -60,7 +60,7 @@ static raft_index batch_end (const struct replica *replica,
   return i;
 }
 
-/* ---- first pass: the plan --------------------------------------------- */
+/* ---- first pass: deciding which entries the machine gets -------------- */
 
 static bool apply_read (struct replica *replica, raft_index index,
                         struct wire_entry *entry) {
@@ -79,7 +79,8 @@ static int plan_reserve (struct replica *replica, raft_index end) {
   struct session_table *table = &replica->machine->sessions;
   size_t sessions = 0, commands = 0;
   raft_index i;
-  /* Cancel the reservations that a failed attempt has left. */
+  /* Release idempotency keys that an earlier call reserved before it ran out of
+  ** memory. */
   replica_keys_sweep (table, table->time);
   for (i = replica->machine->apply.next; i < end; i++) {
     struct raft_slice bytes = replica_committed (replica, i);
@@ -147,7 +148,8 @@ static bool plan_one (struct replica *replica, raft_index index,
   return true;
 }
 
-/* Entry 1 is stored for members that join after the log was compacted. */
+/* Keeps a copy of log entry 1, which identifies the cluster. Joining members
+** need it even after the log was compacted. */
 static int keep_first (struct replica *replica) {
   return replica->machine->apply.next == 1
            ? replica_store_first_entry (replica, replica_committed (replica, 1))
@@ -231,9 +233,9 @@ static void keep_result (struct replica *replica,
                          struct apply_outcome *outcome) {
   struct session_table *sessions = &replica->machine->sessions;
   if (plan->session == 0) {
-    /* The command has an idempotency key. Commands that the leader accepted
-    ** while below the key_bytes limit may exceed that limit once they are
-    ** applied, so twice the limit is allowed here. */
+    /* The command has an idempotency key. The leader checks the key_bytes limit
+    ** before it knows the sizes of the results, so the total can overshoot.
+    ** Results are stored up to twice that limit. */
     if (sessions->keys.bytes / 2 < replica->options.limits.key_bytes) {
       replica_keys_keep (sessions, plan->record, outcome->status,
                          (struct wire_view){ outcome->data, outcome->size });
@@ -288,7 +290,8 @@ void replica_apply_free (struct replica *replica) {
 
 /* Determines the result of one entry. State machine results and refusals are
 ** the same on all members, so they are added to the result hash. The stored
-** result of a duplicate is not, because only some members may still have it. */
+** result of a duplicate is not hashed, because only some members may still have
+** it. */
 static void result_of (struct replica *replica, raft_index index,
                        const struct replica_plan *plan,
                        struct apply_outcome *outcome) {
@@ -409,8 +412,8 @@ static bool is_in_part (const struct replica_apply *apply, size_t bytes) {
   return bytes == 0 || bytes + size <= APPLY_PART_BYTES;
 }
 
-/* Handles the results that fit one iteration. Returns true if the batch is
-** complete. */
+/* Handles about APPLY_PART_BYTES of results, so that the event loop is not
+** blocked for long. Returns true if the batch is complete. */
 static bool apply_results (struct replica *replica) {
   struct replica_apply *apply = &replica->machine->apply;
   size_t bytes = 0;
@@ -448,7 +451,7 @@ static void apply_finish (struct replica *replica) {
   replica_stall_applied (replica);
 }
 
-/* ---- stepping --------------------------------------------------------- */
+/* ---- driving both passes ---------------------------------------------- */
 
 static bool report_applied (struct replica *replica) {
   struct raft_event event;
@@ -487,14 +490,14 @@ bool replica_process_apply (struct replica *replica) {
     return true;
   }
   if (apply->must_report) {
-    return report_applied (replica); /* the engine may react before the next
-                                        batch */
+    /* The engine learns the applied index before the next batch starts. */
+    return report_applied (replica);
   }
   return apply->next < apply->end && !replica_is_encoding (replica)
          && replica_committed_have_code (replica) && apply_start (replica);
 }
 
-/* ---- turns ------------------------------------------------------------- */
+/* ---- work spread over loop iterations ---------------------------------- */
 
 static bool is_sweep_due (const struct replica *replica) {
   return replica->machine->apply.batch_end == 0
@@ -521,7 +524,7 @@ raft_time replica_apply_deadline (const struct replica *replica) {
                                                : RAFT_TIME_MAX;
 }
 
-/* ---- what other directories ask ---------------------------------------- */
+/* ---- queries for other modules ----------------------------------------- */
 
 bool replica_is_applying (const struct replica *replica) {
   return replica->machine->apply.batch_end != 0;

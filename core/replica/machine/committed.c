@@ -49,7 +49,8 @@ raft_index replica_apply_next (const struct replica *replica) {
   return apply->next < apply->end && apply->pinned == NULL ? apply->next : 0;
 }
 
-/* If memory runs out, nothing is pinned and the cache keeps the entries. */
+/* Takes references to the unapplied committed entries, so that the cache may
+** evict them. If memory runs out, the cache keeps the entries instead. */
 static void pin (struct replica *replica) {
   struct replica_apply *apply = &replica->machine->apply;
   size_t count = (size_t)(apply->end - apply->next);

@@ -43,7 +43,8 @@ void replica_stop_diverged (struct replica *replica, raft_index first,
   if (replica->role == RAFT_LEADER) {
     memset (&event, 0, sizeof event);
     event.kind = RAFT_EVENT_STEP_DOWN;
-    (void)replica_step (replica, &event); /* the member stops in any case */
+    /* An error is ignored, because the member stops anyway. */
+    (void)replica_step (replica, &event);
   }
   replica_stop (replica, RAFT_EDIVERGED, why);
 }
@@ -68,7 +69,8 @@ static void stop_diverged (struct replica *replica,
   replica_stop_diverged (replica, difference->lo, difference->hi, why.text);
 }
 
-/* Called when the hash of a majority is known. */
+/* Compares this member's result hash with the majority's ('verdict'), and stops
+** the member if they differ. */
 static void accept_verdict (struct replica *replica,
                             const struct digest_point *verdict,
                             const struct digest_trail *trail) {
@@ -112,7 +114,8 @@ static void note_undecidable (struct replica *replica,
                               const struct digest_trail *newest) {
   struct digest_difference difference = replica_digest_difference (
     &replica->machine->digest, newest);
-  if (difference.own == difference.other) { /* the newest report matches ours */
+  if (difference.own == difference.other) {
+    /* The hashes that just arrived match ours, so use another member's. */
     difference = replica_digest_difference (&replica->machine->digest,
                                             &poll->trail);
   }
@@ -165,8 +168,8 @@ void replica_report_hash (struct replica *replica) {
                                                   replica->machine->applied));
 }
 
-/* Sends this member's latest hashes again, because a new leader has none of the
-** earlier reports. */
+/* Resends this member's latest result hashes, because a new leader has not seen
+** the hashes sent to its predecessor. */
 void replica_report_hashes (struct replica *replica) {
   size_t i;
   replica_digest_polls_clear (&replica->machine->digest);
@@ -183,7 +186,8 @@ void replica_on_result_hash (struct replica *replica, raft_id from,
   struct digest_point point = { hash->index, hash->hash };
   struct digest_trail trail;
   if (hash->term != replica->term) {
-    return; /* the sender repeats its report in the current term */
+    /* The sender will resend its hashes when it learns of a new leader. */
+    return;
   }
   raft_assert (hash->trail.size <= sizeof trail.bytes);
   trail.last = hash->index;

@@ -10,7 +10,8 @@
 #include "replica/machine/result_hash.h"
 
 /* Maximum number of entries in one request to the state machine. A request
-** never extends past an index at which sessions are trimmed. */
+** never extends past an index at which the session table's size limit is
+** enforced. */
 #define REPLICA_APPLY_ENTRIES SESSION_TRIM_ENTRIES
 
 /* What happens with one entry of the batch. */
@@ -50,8 +51,10 @@ struct replica_apply {
   /* The applied index has yet to be reported to the engine. */
   bool must_report;
   raft_index done;      /* results up to here (exclusive) are handled */
-  bool has_part;        /* this loop iteration may handle results */
-  bool may_continue;    /* this loop iteration may free sessions */
+  /* This loop iteration has not yet handled its share of results. */
+  bool has_part;
+  /* This loop iteration has not yet freed its share of expired sessions. */
+  bool may_continue;
   uint32_t count;       /* number of entries passed to the machine */
   struct machine_request request;
   struct replica_plan plans[REPLICA_APPLY_ENTRIES];
@@ -73,7 +76,7 @@ struct replica_machine {
   /* The last index that the machine's own persistent state includes; 0 if the
   ** machine keeps no state on disk. */
   raft_index held_index;
-  uint64_t held_version;     /* code version of that state */
+  uint64_t held_version;     /* code version that wrote the persistent state */
   uint64_t version;          /* version of the code that runs, from 1 */
   raft_index last_command;   /* no command after this index was applied */
   raft_index applied;        /* all results up to here are handled */
@@ -103,7 +106,8 @@ void replica_plan_close (struct replica *replica,
 /* Returns a committed entry with an index in [apply.next, apply.end). */
 struct raft_slice replica_committed (const struct replica *replica,
                                      raft_index index);
-/* Returns whether the machine runs the code for the next committed entry. */
+/* Returns whether the machine runs the code version that must apply the next
+** committed entry. */
 bool replica_committed_have_code (struct replica *replica);
 /* Releases the committed entries once all of them are applied. */
 void replica_committed_release (struct replica *replica);

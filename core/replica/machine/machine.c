@@ -63,7 +63,8 @@ static int take_machine (struct replica *replica,
   memcpy (replica->machine->vm, request->vm, sizeof replica->machine->vm);
   replica->machine->vm[sizeof replica->machine->vm - 1] = '\0';
   if (request->status == RAFT_ENOT_FOUND && request->version.number == 0) {
-    return RAFT_OK; /* the member has no machine file */
+    /* The member was started without a source file for its state machine. */
+    return RAFT_OK;
   }
   if (request->status != RAFT_OK) {
     return raft_fail (detail, request->status, "%.*s",
@@ -250,7 +251,8 @@ void replica_machine_adopt (struct replica *replica,
   machine->digest.is_partial = meta->is_hash_partial;
   replica_versions_adopt (replica, meta->machine);
   if (meta->machine.size == 0) {
-    /* Without a version, the member's own limit applies. It may be new. */
+    /* The snapshot has no code version that fixes the session limit, so this
+    ** member's option applies. It may have been lowered since the snapshot. */
     replica_machine_expire_excess (replica);
   }
 }

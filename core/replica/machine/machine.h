@@ -24,10 +24,10 @@ RAFT_HIDDEN_BEGIN
 /* Returns NULL if memory runs out. */
 struct replica_machine *replica_machine_new (const struct replica *replica);
 void replica_machine_free (struct replica *replica);
-/* Opens or reopens the state machine. 'done' receives the code from this
-** member's machine file (port/machine.h). If opening fails, the member stops
-** before 'done' is called. A member without a machine file keeps running, with
-** the machine unopened. */
+/* Opens or reopens the state machine. 'done' receives the code from the source
+** file that this member was started with (port/machine.h). If opening fails,
+** the member stops before 'done' is called. A member that has no code yet keeps
+** running, with the machine unopened. */
 void replica_machine_open (struct replica *replica,
                            const struct machine_version *version,
                            void (*done) (struct replica *replica,
@@ -77,16 +77,17 @@ void replica_machine_was_reset (struct replica *replica);
 ** with the next entry. */
 void replica_machine_continue (struct replica *replica, raft_index index,
                                raft_time time);
-/* Takes over sessions, result hash and versions of a snapshot. *old receives
-** the previous session table. */
+/* Takes over the sessions, result hash and code versions of a snapshot. *old
+** receives the previous session table. */
 void replica_machine_adopt (struct replica *replica,
                             const struct replica_meta *meta,
                             struct session_table *old);
 /* Called when the result hash continues from a snapshot at 'index'. A machine
-** whose own stored state is newer does not apply the entries in between again.
-** The hash then lacks their results, and is excluded from comparisons. */
+** whose own stored state is newer skips the entries that this state already
+** includes. The hash then lacks their results, and is excluded from
+** comparisons. */
 void replica_machine_hash_from (struct replica *replica, raft_index index);
-/* Fills in the result hash and the versions for a snapshot. */
+/* Fills in the result hash and the code versions for a snapshot. */
 void replica_machine_describe (const struct replica *replica,
                                struct replica_meta *meta);
 
@@ -114,9 +115,8 @@ bool replica_has_applied (const struct replica *replica);
 bool replica_has_unreported (const struct replica *replica);
 /* Returns the first index that the cache must keep for applying; 0: none. */
 raft_index replica_apply_next (const struct replica *replica);
-/* Answers a request whose command was applied before, in the same session.
-** Returns false if the command was not applied, or its result is no longer
-** stored. */
+/* Answers a request that repeats an applied command of its session. Returns
+** false if the command was not applied, or its result is no longer stored. */
 bool replica_answer_applied (struct replica *replica,
                              const struct replica_caller *caller,
                              uint64_t session, uint64_t sequence);

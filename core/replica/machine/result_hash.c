@@ -136,7 +136,7 @@ static bool digest_votes (const struct raft_id_set *voters, raft_id member) {
   return false;
 }
 
-/* Only a member's latest report is kept, because the member may report a
+/* Only a member's latest hash is kept, because the member may report a
 ** different hash after a restart. */
 static void digest_poll_note (struct digest_poll *poll, raft_id member,
                               uint64_t hash) {

@@ -17,7 +17,8 @@
 #include "base/types.h"
 #include "raft/raft.h"
 
-/* Number of comparison points kept. Older points are no longer compared. */
+/* Members compare result hashes at regular indexes. Only this many of the
+** latest such indexes are tracked. */
 #define DIGEST_POINTS 8
 
 /* Number of per-index hashes kept: enough for 8 intervals of 256 entries. */
@@ -59,26 +60,30 @@ struct digest_poll {
   raft_index index; /* 0: none */
   enum digest_state state;
   uint64_t hash;    /* the majority's hash, if decided */
-  bool is_reported;     /* the decision was sent to all that reported */
-  /* The majority's trail if the point is decided; otherwise the first trail
-  ** that a member sent. */
+  /* The majority's hash was sent to all members that had sent theirs. */
+  bool is_reported;
+  /* The per-entry hashes leading up to 'index'. They are the majority's once a
+  ** majority agrees, and until then those of the first member that sent any. */
   struct digest_trail trail;
   uint32_t count;
   struct replica_digest_report reports[RAFT_MEMBERS_MAX];
 };
 
 struct replica_digest {
-  uint64_t interval;   /* entries between two points */
+  uint64_t interval;   /* number of entries between two comparisons */
   uint64_t hash;       /* running hash of all results so far */
   /* Set if the hash lacks some results, because the machine's own stored state
   ** already included their commands. Such a hash is not compared. */
   bool is_partial;
   /* The last index at which this member's hash matched the majority's. */
   raft_index compared;
-  /* No hash has had a majority since this index, or possibly earlier. */
+  /* The index from which members' results differ without any majority. The
+  ** actual difference may have begun earlier. */
   raft_index diverged;
-  struct digest_point points[DIGEST_POINTS]; /* this member's latest points */
-  struct digest_poll polls[DIGEST_POINTS];   /* reports received as leader */
+  /* This member's hashes at the latest comparison indexes. */
+  struct digest_point points[DIGEST_POINTS];
+  /* On a leader, the hashes that members have sent for those indexes. */
+  struct digest_poll polls[DIGEST_POINTS];
   raft_index kept_from;  /* hashes of [kept_from, kept_end) are kept */
   raft_index kept_end;
   uint64_t kept[DIGEST_KEPT];                /* at index % DIGEST_KEPT */
@@ -103,17 +108,18 @@ const struct digest_point *replica_digest_point_at (
 ** trail is empty if the hash at 'last' is no longer kept. */
 void replica_digest_trail (const struct replica_digest *digest,
                            raft_index last, struct digest_trail *trail);
-/* Finds where this member's results differ from those of another trail, if the
-** last hashes differ. */
+/* Finds the first index at which this member's result hashes differ from
+** another member's, given in 'trail'. */
 struct digest_difference
 replica_digest_difference (const struct replica_digest *digest,
                            const struct digest_trail *trail);
-/* Keeps the trail that came with a report if the poll has none yet, or if it is
-** the first trail that ends with the majority's hash. */
+/* Stores a member's per-entry hashes ('trail') in 'poll' if none are stored
+** yet, or if they are the first to end with the majority's hash. */
 void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
                                  const struct digest_trail *trail);
 
-/* Removes the reports of all members, whenever a new leader is known. */
+/* Discards the hashes collected from all members. Called when the leader
+** changes. */
 void replica_digest_polls_clear (struct replica_digest *digest);
 /* Records the hash that a member has reported. Returns NULL if the index is too
 ** old or the member is not a voter. */

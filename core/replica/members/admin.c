@@ -203,7 +203,7 @@ static bool key_is (struct wire_view key, const char *name) {
 }
 
 /* Reads the lease duration. It is limited, because the cluster may have no
-** leader for that long after a failure. */
+** leader for that long after the leader fails. */
 static int read_lease (struct set_reader *reader) {
   reader->has_lease = true;
   if (wire_cursor_unsigned (&reader->cursor, ADMIN_LEASE_MAX,
@@ -277,7 +277,7 @@ static int check_pair (const struct wire_member *a,
                     (unsigned long long)b->id, a->address);
 }
 
-/* Members that are removed count towards the limit until the change is
+/* Members that are removed count towards RAFT_MEMBERS_MAX until the change is
 ** complete. */
 static int check_count (const struct wire_configuration *now,
                         const struct wire_configuration *wanted,

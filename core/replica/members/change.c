@@ -81,7 +81,7 @@ static int change_step (struct replica *replica,
   return status;
 }
 
-/* ---- which step --------------------------------------------------------- */
+/* ---- choosing the next configuration ------------------------------------ */
 
 bool replica_is_joint (const struct wire_configuration *value) {
   for (uint32_t i = 0; i < value->member_count; i++) {
@@ -133,7 +133,8 @@ static struct wire_member *put_member (struct wire_configuration *value,
 }
 
 /* Step 1: adds all new members as learners. They are added together, because a
-** member added later would need a higher id than all ids used so far. */
+** new id must exceed all ids used so far. Adding member 7 alone would make it
+** impossible to add member 6. */
 static bool add_learners (const struct wire_configuration *wanted,
                           struct wire_configuration *next) {
   bool is_new = false;
@@ -238,8 +239,8 @@ static struct admin_round *round_of (struct replica *replica, raft_id id,
 }
 
 /* Checks a learner's progress. Returns true if the leader should give up,
-** because the learner has made no progress for catch_up_us or has used all its
-** rounds. */
+** because the learner has made no progress for catch_up_us or is still behind
+** after ADMIN_ROUNDS_MAX catch-up rounds (Diss. 4.2.1). */
 static bool round_step (struct replica *replica, struct admin_round *round,
                         const struct raft_status *raft) {
   raft_index match = match_of (raft, round->member);
@@ -262,7 +263,7 @@ static bool round_step (struct replica *replica, struct admin_round *round,
   return false;
 }
 
-/* ---- the end ------------------------------------------------------------- */
+/* ---- finishing a change -------------------------------------------------- */
 
 static void change_end (struct replica *replica, int status,
                         const char *text) {

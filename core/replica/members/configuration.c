@@ -78,7 +78,9 @@ void replica_configuration_replace (struct replica *replica,
   replica->members->previous_index = 0;
 }
 
-/* Configurations in the log are not older than that of the snapshot. */
+/* The snapshot's configuration becomes the latest if the log has none as
+** recent. If the log has exactly one newer configuration, the snapshot's
+** becomes the previous one. */
 void replica_configuration_prepend (struct replica *replica,
                                     const struct wire_configuration *value,
                                     raft_index index) {
@@ -217,8 +219,9 @@ void replica_connect_members (struct replica *replica) {
   }
 }
 
-/* After a long absence this member is greeted by members that its log does not
-** name yet. It must answer them to receive the entries that add them. */
+/* After a long absence, this member may get connections from members that its
+** log does not name yet. It must connect back to them, because one may be the
+** leader that has to send it the missing entries. */
 void replica_connect_newer (struct replica *replica,
                             const struct wire_greeting *greeting) {
   if (greeting->address[0] != '\0'

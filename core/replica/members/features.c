@@ -28,8 +28,8 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* Delay before an AGREED entry is proposed again, in case the leader refused it
-** because of overload or a leadership transfer. */
+/* Delay before the entry that enables features (AGREED) is proposed again, in
+** case the leader refused it because of overload or a leadership transfer. */
 #define AGREE_AGAIN_US RAFT_SECOND
 
 bool replica_has_applied_own_term (const struct replica *replica) {
@@ -39,7 +39,7 @@ bool replica_has_applied_own_term (const struct replica *replica) {
          && term == replica->term;
 }
 
-/* Returns the features assumed for a member that has not sent a greeting. With
+/* Returns the features assumed for a member that has not connected yet. With
 ** the option 'assumes_format_2' (replica.h), a new cluster assumes support for
 ** stored format 2, so that it can store client names from the start. If the log
 ** has commands, nothing is assumed, because the absent member may run with
@@ -63,8 +63,8 @@ static uint64_t announced_by (struct replica *replica, raft_id member) {
            : assumed_features (replica);
 }
 
-/* Returns the features that all members have announced, or 0 if they are all
-** among the 'known' ones. */
+/* Returns the features that all members have announced, or 0 if 'known' already
+** contains all of them. */
 static uint64_t announced (struct replica *replica, uint64_t known) {
   const struct wire_configuration *value = &replica->members->configuration;
   uint64_t all = replica->version.features;

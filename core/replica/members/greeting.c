@@ -156,10 +156,10 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
                                           incarnation, PEER_MET);
 }
 
-/* Traces that a peer runs different state machine code. The peer is not
-** refused, because members may be restarted with new code one by one, and the
-** result hashes reveal any divergence. Nothing is traced once the log contains
-** a code version, which all members then follow. */
+/* Warns that a peer runs different state machine code. The peer is not refused,
+** because members may be restarted with new code one by one, and the result
+** hashes reveal any divergence. Nothing is traced once the log contains a code
+** version, which all members then follow. */
 static void compare_machine (struct replica *replica,
                              struct replica_peer *peer, uint64_t theirs) {
   if (peer != NULL && theirs != 0 && replica_machine_hash (replica) != 0
@@ -204,7 +204,8 @@ int replica_check_greeting (struct replica *replica,
   replica_enter (replica);
   if (replica->state != REPLICA_OPEN) {
     replica_leave (replica);
-    return RAFT_ECLOSED; /* the other member is not at fault */
+    /* No refusal is sent, since the peer is not at fault. */
+    return RAFT_ECLOSED;
   }
   status = check_cluster (replica, greeting, &refusal->why);
   if (status == RAFT_OK) {
@@ -227,7 +228,9 @@ int replica_check_greeting (struct replica *replica,
       peer->version = version_of (greeting);
       peer->semantics = greeting->semantics;
       if (origin->dialled == RAFT_ID_NONE) {
-        peer->start = greeting->start; /* the peer sends on this connection */
+        /* The peer sends its messages on the connection that it opened, so
+        ** record the random id of the process at the other end. */
+        peer->start = greeting->start;
       }
     }
     replica_connect_newer (replica, greeting);
@@ -253,7 +256,7 @@ static bool has_accepted (struct replica *replica, raft_id member) {
 /* Returns whether so many voters refuse this member that the rest cannot form a
 ** majority. One refusal is not enough, since the refusing voter may be
 ** misconfigured. Also, a member that has just joined knows only the addresses
-** in entry 1, which may belong to another cluster by now. */
+** of the initial configuration, which may belong to another cluster by now. */
 static bool is_shut_out (struct replica *replica) {
   const struct raft_id_set *voters = &replica->members->voters;
   bool has_joined = !replica_is_member (replica, replica->identity.member);
@@ -270,8 +273,8 @@ static bool is_shut_out (struct replica *replica) {
 
 /* Stops this member if the refusals show that it can never take part. Only
 ** refusals on connections that this member opened are considered. The caller
-** also ignores a peer that accepted this process earlier, since then it is the
-** peer that has changed. */
+** ignores a refusal from a peer that accepted this process earlier, because the
+** cause must then be a change on that peer. */
 static void maybe_give_up (struct replica *replica,
                            const struct replica_origin *origin,
                            const struct wire_refusal *refusal) {
@@ -295,8 +298,9 @@ static void maybe_give_up (struct replica *replica,
   replica_stop (replica, refusal->code, why.text);
 }
 
-/* One member's report is enough, because a member reports a removal only after
-** it is committed. */
+/* Returns whether the refusal says that this member was removed from the
+** cluster. One such refusal is proof, because peers send it only after the
+** removal is committed. */
 static bool reports_removal (const struct replica *replica,
                              const struct replica_origin *origin,
                              const struct wire_refusal *refusal) {
@@ -411,7 +415,8 @@ void replica_on_link_down (struct replica *replica, raft_id member,
   replica_leave (replica);
 }
 
-/* A refused greeting has been traced already, with its details. */
+/* Returns whether connecting failed because a greeting was refused. Such
+** failures are traced in detail when they occur, and need no second record. */
 static bool is_refusal (enum raft_reason reason) {
   return reason == RAFT_REASON_REFUSED || reason == RAFT_REASON_WRONG_CLUSTER;
 }
@@ -486,7 +491,7 @@ bool replica_process_peers (struct replica *replica) {
   return moved;
 }
 
-/* ---- what other directories ask ---------------------------------------- */
+/* ---- queries for other modules ----------------------------------------- */
 
 const struct replica_peer *replica_peer_of (const struct replica *replica,
                                             raft_id member) {

@@ -20,8 +20,8 @@
 #define ADMIN_LEASE_MAX (60 * RAFT_SECOND)
 #define ADMIN_ROUNDS_MAX 10 /* catch-up rounds per new voter (Diss. 4.2.1) */
 
-/* A learner that is to become a voter. Each round replicates the entries that
-** existed when it began. */
+/* Tracks how a learner catches up before it becomes a voter (Diss. 4.2.1). Each
+** catch-up round replicates the entries that existed when the round began. */
 struct admin_round {
   raft_id member;
   raft_index target;   /* the leader's last entry when the round began */
@@ -61,8 +61,9 @@ struct replica_dialled {
   raft_time removed_at;  /* when this member was removed; 0: it was not */
 };
 
-/* Tracks which members have yet to report, after a start, the last log position
-** that they saw from this member (position.c). */
+/* After a start, each peer reports the last log write that it knows this member
+** to have made, which reveals an outdated directory (position.c). This struct
+** tracks the wait for those reports. */
 struct replica_positions {
   bool is_awaiting;
   raft_time await_until;
@@ -79,7 +80,9 @@ struct replica_members {
   raft_index previous_index;          /* 0: there is none */
   struct raft_id_set voters;          /* voters of the latest configuration */
   bool is_joint;                      /* the latest configuration is joint */
-  struct raft_slice first;            /* entry 1, once applied */
+  /* The first log entry, which identifies the cluster. Set once it is
+  ** applied. */
+  struct raft_slice first;
   struct replica_dialled dialled;
   struct replica_positions positions;
   struct replica_peers peers;
@@ -94,22 +97,21 @@ RAFT_HIDDEN_BEGIN
 /* ---- configuration.c -------------------------------------------------- */
 /* Returns whether the network layer was told to connect to a member. */
 bool replica_is_connecting (const struct replica *replica, raft_id id);
-/* Connects to a member that the latest configuration here does not name yet,
-** so that it can be answered. */
+/* Connects to the sender of 'greeting' if the local configuration does not name
+** it yet, so that its messages can be answered. */
 void replica_connect_newer (struct replica *replica,
                             const struct wire_greeting *greeting);
 
 /* ---- position.c ------------------------------------------------------- */
-/* Called when a member has answered the greeting of this one, or refused the
-** connection. */
+/* Called when 'member' has answered our greeting or refused the connection. */
 void replica_positions_heard (struct replica *replica, raft_id member);
-/* Adds this process's start number to a greeting, and the last log position
-** that this member has received from member 'answered'. */
+/* Adds two values to a greeting: the random id of this process, and the last
+** durable log write that member 'answered' has reported to us. */
 void replica_positions_greet (const struct replica *replica, raft_id answered,
                               struct wire_greeting *greeting);
-/* Sends the log's position to a member once after its link comes up. Other
-** messages also carry the position, but two followers may exchange no Raft
-** messages for a long time. */
+/* Tells a peer our log position (the last durable write) once after its link
+** comes up. Raft messages carry the position too, but two followers may
+** exchange none for a long time. */
 void replica_positions_tell (struct replica *replica,
                              struct replica_peer *peer);
 /* Checks the answer to our greeting. If the peer has seen a write that the

@@ -37,8 +37,8 @@ static int keep_configurations (struct replica *replica,
   return status;
 }
 
-/* Members of the configuration are added first, so that only removed members
-** are left out if the table is full. Their records stay in the log. */
+/* Loads the peers recorded in the log into the peer table. Current members come
+** first, so that a full table leaves out only removed members. */
 static int keep_peers (struct replica *replica,
                        const struct wal_recovered *recovered,
                        struct raft_detail *detail) {

@@ -32,8 +32,8 @@ int replica_members_recover (struct replica *replica,
 /* Fills in the configurations for the engine. */
 void replica_members_describe (const struct replica *replica,
                                struct raft_recovered *recovered);
-/* Restores entry 1 and the agreed features from a snapshot. Takes ownership of
-** the reference to 'first'. */
+/* Restores the first log entry and the agreed features from a snapshot. Takes
+** ownership of the reference to 'first'. */
 void replica_members_restore (struct replica *replica,
                               struct raft_slice first, uint64_t features);
 void replica_members_get_status (const struct replica *replica,
@@ -97,8 +97,8 @@ bool replica_process_members (struct replica *replica);
 ** greeting. */
 const struct replica_peer *replica_peer_of (const struct replica *replica,
                                             raft_id member);
-/* Returns whether a member's messages are accepted, which requires its
-** incarnation to be durable in the local log. */
+/* Returns whether a member's messages are accepted, which requires the id of
+** its data directory (its incarnation) to be durable in the local log. */
 bool replica_peer_is_accepted (const struct replica *replica, raft_id member);
 /* Returns whether a member can decode this kind of message, according to its
 ** greeting. */
@@ -106,11 +106,12 @@ bool replica_peer_can_read (const struct replica *replica, raft_id member,
                             uint64_t kind);
 bool replica_peer_has_feature (const struct replica *replica, raft_id member,
                                enum wire_feature feature);
-/* Logs the incarnations of new peers, and reports links that went up or down to
-** the engine. */
+/* Logs the data directory ids (incarnations) of new peers, and reports links
+** that went up or down to the engine. */
 bool replica_process_peers (struct replica *replica);
 
-/* Writes of the log have consecutive tickets. The engine counts only its own:
+/* Each log write has a sequence number, its ticket. The engine numbers only the
+** writes that it has requested, so its tickets differ from the log's:
 **
 **   log      1  2  3  4  5  6
 **   engine   1  2     3     4
@@ -121,8 +122,8 @@ uint64_t replica_engine_ticket (const struct replica *replica,
                                 uint64_t wal_ticket);
 /* Called when all log writes up to the given ticket are durable. */
 void replica_peers_on_durable (struct replica *replica, uint64_t wal_ticket);
-/* Records the ticket of a write that restarts the log. The engine did not
-** request this write and does not count it. */
+/* Records the ticket of a write that empties the log after a snapshot. The
+** engine did not request this write and does not count it. */
 void replica_peers_on_reset (struct replica *replica, uint64_t wal_ticket);
 bool replica_peers_await_reset (const struct replica *replica);
 
@@ -133,24 +134,24 @@ bool replica_peers_await_reset (const struct replica *replica);
 void replica_positions_start (struct replica *replica);
 /* Returns whether this member may handle messages from other members. */
 bool replica_takes_part (struct replica *replica);
-/* Adds the position of the log to a message, if the receiver supports log
-** positions.
-** Errors: RAFT_ENOMEM. */
+/* Adds this member's log position (its last durable write) to a message, if the
+** receiver's build supports that. Errors: RAFT_ENOMEM. */
 int replica_positions_send (struct replica *replica, raft_id to,
                             struct raft_buffer *message);
-/* Records the log position that a message carries. Returns RAFT_ECLOSED if the
-** sender has restarted since it sent the message. */
+/* Records the sender's last durable log write, as stated in the message.
+** Returns RAFT_ECLOSED if the sender has restarted since it sent the
+** message. */
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message);
 
 /* ---- features.c ------------------------------------------------------- */
 /* Returns the features that all members have agreed to use. */
 uint64_t replica_features (const struct replica *replica);
-/* Returns the stored format that is in use: 1 or 2. */
+/* Returns the version of the on-disk format that the cluster uses: 1 or 2. */
 uint32_t replica_format (const struct replica *replica);
-/* Returns whether an entry of the current term is applied. Until then,
-** unapplied entries of earlier leaders may contain an AGREED entry or a
-** command. */
+/* Returns whether an entry of the current term is applied. Only then has this
+** member applied every command and feature change that earlier leaders
+** committed. */
 bool replica_has_applied_own_term (const struct replica *replica);
 /* Returns a member that has not announced support for format 2, or 0. */
 raft_id replica_format_lacking (struct replica *replica);
@@ -166,8 +167,8 @@ bool replica_apply_features (struct replica *replica,
                              const struct wire_entry *entry);
 
 /* ---- bootstrap.c ------------------------------------------------------ */
-/* Returns entry 1, which joining members need. The slice's data is NULL until
-** that entry is applied. */
+/* Returns the first log entry, from which joining members learn the cluster's
+** identity. The slice's data is NULL until that entry is applied. */
 struct raft_slice replica_first_entry (const struct replica *replica);
 /* Keeps a copy of entry 1, which is being applied. Errors: RAFT_ENOMEM. */
 int replica_store_first_entry (struct replica *replica,

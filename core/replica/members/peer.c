@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** peer.c - the other members that have greeted. */
+** peer.c - the table of other members that have connected to this one. */
 
 #include "replica/members/peer.h"
 

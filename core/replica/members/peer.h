@@ -13,7 +13,8 @@
 #include "wire/version.h"
 
 enum replica_peer_state {
-  PEER_MET,     /* the incarnation has to be written */
+  /* The id of the peer's data directory (its incarnation) is not logged yet. */
+  PEER_MET,
   PEER_WRITING, /* the write is pending */
   PEER_KNOWN    /* the incarnation is durable */
 };
@@ -26,7 +27,8 @@ enum replica_link { LINK_NONE, LINK_UP, LINK_ENDED, LINK_GONE, LINK_SILENT };
 struct replica_peer {
   raft_id member;
   uint64_t incarnation;
-  uint64_t wal_ticket;   /* ticket of the write, if PEER_WRITING */
+  /* PEER_WRITING: the log write that stores 'incarnation'. */
+  uint64_t wal_ticket;
   enum replica_peer_state state;
   enum replica_link link; /* the last state that the runtime reported */
   enum replica_link reported; /* the last state that the engine got */
@@ -34,11 +36,13 @@ struct replica_peer {
   /* The peer's protocol and features. All 0 until it has greeted this
   ** process. */
   struct wire_version version;
-  uint64_t semantics;    /* newest machine semantics that the peer supports */
+  /* Newest version of the sandbox rules that the peer supports. */
+  uint64_t semantics;
   /* The random number that identifies the peer's most recently connected
   ** process; 0: unknown. */
   uint64_t start;
-  bool has_position;     /* our position was sent since the link came up */
+  /* We have told the peer our last durable log write since the link came up. */
+  bool has_position;
   /* The hash of the peer's machine code that was last traced as differing from
   ** ours, or 0. It prevents repeated traces. */
   uint64_t machine_hash;
@@ -51,13 +55,14 @@ struct replica_peers {
   ** replica_process_peers has nothing to do. */
   bool has_work;
   uint64_t written;      /* durable writes that the engine did not request */
-  /* Ticket of the pending write that restarts the log; 0: none. */
+  /* Ticket of the pending write that empties the log after a snapshot; 0:
+  ** none. */
   uint64_t reset_ticket;
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Returns NULL if the member has never greeted. */
+/* Returns NULL if the member is not in the table. */
 struct replica_peer *replica_peer_find (struct replica_peers *peers,
                                         raft_id member);
 /* Returns NULL if the table is full. */
@@ -69,11 +74,12 @@ struct replica_peer *replica_peer_add (struct replica_peers *peers,
 bool replica_peer_reads (struct replica_peers *peers, raft_id member,
                          uint64_t kind);
 
-/* Removes a member, unless its incarnation is being written. */
+/* Removes a peer from the table, unless the log write that records it is
+** pending. */
 void replica_peer_remove (struct replica_peers *peers, raft_id member);
 
-/* Returns the engine's newest ticket at or before a ticket of the log
-** (members.h). */
+/* Converts the log's sequence number of a write to the engine's, which counts
+** only the writes that the engine requested (see replica_engine_ticket). */
 uint64_t replica_peer_engine_ticket (const struct replica_peers *peers,
                                      uint64_t wal_ticket);
 /* Called when all log writes up to the given ticket are durable. */

@@ -20,8 +20,9 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* The wait is fixed because no round trip has been measured yet. It allows 400
-** ms each for the TCP handshake, the TLS handshake and the greeting. */
+/* How long a starting member waits for its peers to answer. The time is fixed
+** because no round trip has been measured yet. It allows 400 ms each for the
+** TCP handshake, the TLS handshake and the greeting. */
 #define AWAIT_US (1300 * RAFT_MILLISECOND)
 
 static bool has_feature (const struct wire_version *version) {
@@ -68,8 +69,8 @@ static bool has_heard_all (const struct replica *replica) {
 
 /* The member must not vote or acknowledge before the log record that identifies
 ** this process (START) is durable, because until then its messages carry no log
-** position. A full disk is the exception: space is reserved for a vote, and
-** nothing else can be written. */
+** position for peers to remember. A member with a full disk is exempt. It
+** cannot write START, but can still store a vote in reserved space. */
 bool replica_takes_part (struct replica *replica) {
   struct replica_positions *positions = &replica->members->positions;
   if (positions->is_awaiting
@@ -110,9 +111,10 @@ static void list_voters (const struct replica *replica, raft_id added,
                    (unsigned long long)added);
 }
 
-/* Stops this member, and logs a RETIRED record that prevents later starts.
-** Without that record, a later start would detect the old copy only if it
-** reached a member that remembers the missing position. */
+/* Stops this member because its directory is an outdated copy, and logs a
+** RETIRED record that prevents later starts. Otherwise a later start would
+** notice the problem only if it reached a peer that remembers the lost
+** write. */
 static void retire (struct replica *replica, raft_id member,
                     const struct wal_position *missing) {
   raft_id added = replica->members->configuration.used + 1;
@@ -180,9 +182,10 @@ void replica_positions_tell (struct replica *replica,
   }
 }
 
-/* Ignores messages from an earlier process of the sender. The sender's new
-** process checked its log against our recorded position when it connected. That
-** check did not cover the positions in messages that were still in transit. */
+/* Ignores messages that the sender sent before its last restart. On
+** reconnecting, the sender verified that its log contains the last write that
+** we knew of. A delayed message may depend on a later write, which that check
+** did not cover and which may be lost. */
 int replica_positions_receive (struct replica *replica,
                                const struct wire_message *message) {
   const struct replica_peer *peer

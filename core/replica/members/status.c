@@ -38,7 +38,8 @@ static void map_progress (const struct replica *replica,
   }
   map_boolean (map, "stalled", member->stalled);
   map_boolean (map, "disk_full", member->disk_full);
-  /* A member that has never answered has an age too, which alerts rely on. */
+  /* These ages are reported even for a follower that has never answered, so
+  ** that monitoring can alert on it. */
   map_number (map, "heard_ms_ago",
               (replica->now - member->heard) / RAFT_MILLISECOND);
   map_number (map, "heard_age_us", replica->now - member->heard);

@@ -38,8 +38,9 @@ static int transfer_is_voter (const struct replica *replica, raft_id member,
 }
 
 /* Leadership is not transferred to a voter that has been silent for an election
-** timeout. A new leader counts from its election, so that it does not refuse a
-** healthy voter whose first answer is still on its way. */
+** timeout. A new leader measures the silence from the time of its election, so
+** that it does not refuse a healthy voter whose first answer is still on its
+** way. */
 static int transfer_is_alive (const struct replica *replica, raft_id member,
                               struct raft_detail *why) {
   struct raft_status raft;

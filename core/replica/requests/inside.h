@@ -26,8 +26,8 @@ struct replica_requests {
   struct replica_reads reads;
   struct replica_outcomes proposed, queried;
   struct replica_denials denials;
-  /* The last term in which this member warned that client names are not
-  ** stored. */
+  /* The last term in which this member warned that log entries in format 1
+  ** cannot store client names. */
   raft_term warned_term;
   struct raft_buffer value;  /* the answer being encoded */
   uint64_t *ids;             /* ids of the reads passed to the engine */
@@ -35,7 +35,8 @@ struct replica_requests {
   struct raft_block *batch;  /* entries of the batch being proposed */
   size_t batch_first;        /* the batch's start in calls.proposals */
   size_t batch_count;
-  raft_time keep_alive_at;   /* when keep-alives are due; MAX: no call waits */
+  /* When the next keep-alive is due; RAFT_TIME_MAX if none is needed. */
+  raft_time keep_alive_at;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -56,10 +57,10 @@ struct wire_view replica_sender_name (
 ** session, without a new log entry being appended. */
 bool replica_sender_may_join (const struct replica *replica, uint64_t session,
                               struct wire_view client);
-/* Checks session, client and key of an entry that the leader is to propose, and
-** removes the client's name if the entry does not need to store it. Errors,
-** some of them explained in *why: RAFT_EDENIED, RAFT_EOVERLOADED,
-** RAFT_EUNSUPPORTED. */
+/* Checks the session, client name and idempotency key of an entry that the
+** leader is to propose, and removes the client's name if the entry does not
+** need to store it. Errors, some of them explained in *why: RAFT_EDENIED,
+** RAFT_EOVERLOADED, RAFT_EUNSUPPORTED. */
 int replica_sender_check (struct replica *replica, struct wire_entry *entry,
                           struct raft_detail *why);
 

@@ -40,7 +40,7 @@ struct service_request {
   struct replica_caller caller;
   struct wire_view params;
   uint32_t size; /* bytes of the whole request */
-  bool is_check; /* see serve_check_read */
+  bool is_check; /* a health check (serve_check_read) */
 };
 
 /* Counts the request as pending towards the limits of its connection. */
@@ -222,7 +222,9 @@ static struct replica_read *add_read (struct replica *replica,
   int status = RAFT_OK;
   if (replica_snapshot_awaited (replica) > 0
       || replica_code_is_missing (replica)) {
-    status = replica->role == RAFT_LEADER ? RAFT_EBUSY /* about to transfer */
+    /* This member cannot serve reads, because it lacks the state or the
+    ** code. */
+    status = replica->role == RAFT_LEADER ? RAFT_EBUSY
                                           : RAFT_ENOT_LEADER;
   } else if (replica_reads_waiting (&replica->requests->reads)
       >= replica->options.limits.reads) {
@@ -478,8 +480,8 @@ static bool is_greeting (struct wire_view method) {
   return method.size == 5 && memcmp (method.data, "hello", 5) == 0;
 }
 
-/* Refuses a malformed request. Its end is known, so the next message on the
-** connection can still be read. */
+/* Refuses a malformed request. The request is still a complete MessagePack
+** object, so the connection can stay open for the next message. */
 static void refuse_malformed (struct replica *replica,
                               const struct replica_connection *connection,
                               uint32_t id, const struct raft_detail *why) {

@@ -124,7 +124,7 @@ void replica_connection_remove (struct replica_calls *calls,
   }
 }
 
-/* ---- proposals of this turn ------------------------------------------- */
+/* ---- proposals of this loop iteration --------------------------------- */
 
 int replica_calls_propose (struct replica_calls *calls,
                            const struct replica_caller *caller,

@@ -37,7 +37,8 @@ struct replica_proposal {
   uint64_t sequence;
   uint64_t first_unacknowledged;
   uint64_t checksum;
-  size_t offset;       /* start of payload, name and key in 'payloads' */
+  /* Offset in 'payloads' of the command, client name and idempotency key. */
+  size_t offset;
   uint32_t size;       /* bytes of the payload */
   uint8_t kind;        /* enum raft_entry_kind */
   uint8_t client_size;
@@ -64,7 +65,8 @@ struct replica_calls {
   uint64_t serial;         /* serial of the newest connection */
   struct replica_proposal *proposals; /* received in this loop iteration */
   size_t proposal_count;
-  /* Proposals before this position were passed to the engine or answered. */
+  /* The first element of 'proposals' that was neither passed to the engine nor
+  ** answered. */
   size_t proposal_next;
   size_t proposal_capacity;
   struct raft_buffer payloads;
@@ -107,8 +109,7 @@ int replica_calls_reserve (struct replica_calls *calls, size_t count);
 /* Adds a waiting request. The caller must have reserved memory for it. */
 void replica_calls_push (struct replica_calls *calls,
                          const struct replica_call *call);
-/* Returns the waiting request at this position, counted from the lowest
-** index. */
+/* Returns the waiting request number 'position' in log order, starting at 0. */
 struct replica_call *replica_calls_at (const struct replica_calls *calls,
                                        size_t position);
 /* Returns the waiting request with the lowest or highest index. Returns NULL if

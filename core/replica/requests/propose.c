@@ -15,9 +15,9 @@
 #include "replica/inside.h"
 #include "replica/requests/inside.h"
 
-/* A new leader searches its unapplied entries for session commands only if
-** there are at most this many, because the search would otherwise take too
-** long. */
+/* A new leader scans its unapplied entries, so that a client's retry can wait
+** for the existing entry. The scan is skipped if there are more entries than
+** this, because it would take too long. */
 #define INHERITED_MAX 65536
 /* A payload buffer larger than this is freed after use instead of being
 ** reused. */
@@ -30,7 +30,8 @@ static uint32_t weight_of (const struct replica_proposal *proposal) {
          + proposal->key_size;
 }
 
-/* Returns how many proposals, starting at 'first', fit into one event. */
+/* Returns how many proposals, starting at 'first', fit into one PROPOSE
+** event. */
 static size_t batch_size (const struct replica *replica, size_t first,
                           size_t *bytes) {
   const struct replica_calls *calls = &replica->requests->calls;
@@ -203,7 +204,7 @@ int replica_propose_now (struct replica *replica, uint8_t kind,
   return status;
 }
 
-/* ---- accepted ---------------------------------------------------------- */
+/* ---- proposals that the engine has accepted ---------------------------- */
 
 static size_t append_one (struct replica *replica,
                           const struct raft_effect *effect, uint32_t i,

@@ -196,7 +196,8 @@ static void on_answered (struct machine_request *request) {
       replica_answer_error (replica, &read.caller, request->status,
                             request->message[0] != '\0' ? request->message
                                                         : NULL);
-      /* State machines are not required to support hashing their state. */
+      /* A failure stops the member, unless the machine merely raised an error
+      ** when asked for its state hash. Support for hashing is optional. */
       if (!read.is_digest || request->status != RAFT_EAPPLY_FAILED) {
         replica_stop (replica, request->status,
                       request->message[0] != '\0' ? request->message : NULL);
@@ -306,8 +307,8 @@ void replica_fail_reads (struct replica *replica, int status) {
       replica_answer_error (replica, &caller, status, NULL);
     }
   }
-  /* Reads that are pending in the machine are answered now, and not again
-  ** later. */
+  /* Fail the reads that the machine is still working on. Clearing their
+  ** connection prevents a second answer when the machine finishes. */
   for (slot = reads->lists[READ_ASKED].first; slot != 0;
        slot = replica_reads_at (reads, slot)->next) {
     struct replica_read *read = replica_reads_at (reads, slot);

@@ -37,8 +37,8 @@ struct replica_read {
   uint32_t previous;
   uint64_t life;       /* how often the slot was used */
   struct replica_caller caller;
-  /* The index that must be applied first. For a state hash: the hashed
-  ** index. */
+  /* For a query, the index that must be applied first. For a state hash
+  ** request, the index of the hashed state. */
   raft_index index;
   bool is_backup;      /* a backup request, not a query */
   bool is_digest;      /* asks for the state hash */
@@ -49,7 +49,7 @@ struct replica_read {
 };
 
 struct read_list {
-  uint32_t first; /* slots; 0: none */
+  uint32_t first; /* slot of the first read; 0: the list is empty */
   uint32_t last;
   uint32_t count;
 };

@@ -24,9 +24,11 @@ struct status_map;
 ** stays safe to use after the connection has closed. */
 struct replica_caller {
   uint64_t connection; /* 0: none; answers are dropped */
-  uint64_t serial;     /* serial of the connection's record */
+  /* Tells apart connections that have had the same number. */
+  uint64_t serial;
   uint32_t id;         /* id of the request */
-  uint32_t bytes;      /* request size, as counted on the connection */
+  /* Bytes that the request counts towards its connection's limit. */
+  uint32_t bytes;
   struct replica_outcomes *outcomes; /* where the answer is counted, or NULL */
   raft_time arrived;
 };
@@ -59,8 +61,8 @@ int replica_propose (struct replica *replica, uint8_t kind,
 ** those of raft_step. */
 int replica_propose_now (struct replica *replica, uint8_t kind,
                          const uint8_t *payload, size_t size);
-/* Passes this loop iteration's proposals to the engine, unless they are held
-** back until a version of the machine's code is decided. */
+/* Passes this loop iteration's proposals to the engine, unless the leader is
+** holding them back while it logs a new version of the machine's code. */
 void replica_flush_proposals (struct replica *replica);
 /* Encodes the entries of the proposals that the engine has accepted. */
 void replica_append_proposals (struct replica *replica,
@@ -124,8 +126,8 @@ void replica_answer_error (struct replica *replica,
                            const char *text);
 /* Sends the error for a proposal or a read that was not accepted. During a
 ** leadership transfer the engine refuses them with 'busy', which not all
-** clients retry. Clients get 'overloaded', unless their greeting says that they
-** handle 'busy'. */
+** clients retry. That error is therefore sent as 'overloaded' to clients,
+** unless their greeting says that they handle 'busy'. */
 void replica_answer_refused (struct replica *replica,
                              const struct replica_caller *caller, int status,
                              const char *text);

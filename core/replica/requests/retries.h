@@ -17,7 +17,7 @@
 #include "base/types.h"
 #include "replica/requests/requests.h"
 
-/* A request that waits for an entry of an earlier attempt. */
+/* A retried request that waits for the log entry of its earlier attempt. */
 struct replica_retry {
   struct replica_retry *next;
   struct replica_caller caller;

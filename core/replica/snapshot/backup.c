@@ -16,7 +16,8 @@
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
-/* Bytes per read. Small, because a write of the log may wait for one read. */
+/* Bytes per disk read. The size is small because a log write may have to wait
+** for the read to finish. */
 #define BACKUP_PART RAFT_MIB
 /* A backup file that is not read for this time is closed. */
 #define BACKUP_IDLE_US (30 * RAFT_SECOND)
@@ -242,7 +243,7 @@ raft_time replica_backups_deadline (const struct replica *replica,
   return deadline;
 }
 
-/* ---- the end ----------------------------------------------------------- */
+/* ---- closing ----------------------------------------------------------- */
 
 bool replica_backups_close (struct replica *replica) {
   bool is_closed = true;

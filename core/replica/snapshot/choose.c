@@ -89,7 +89,7 @@ static void begins_too_late (struct replica *replica) {
 }
 
 /* Returns whether the member can run while it waits for a leader's snapshot. It
-** must know the previous configuration, since an uncommitted one may be
+** must know a committed configuration to fall back on if later ones are
 ** truncated. If the log is empty, it must also know the term at its last
 ** index. */
 static bool can_await (const struct replica *replica) {
@@ -147,13 +147,14 @@ static void go_on (struct replica *replica) {
     await (replica);
   }
   if (opening->is_chosen && opening->head.is_format_2) {
-    restore_chosen (replica); /* the snapshot's metadata names the code */
+    /* The snapshot's metadata says which machine code to load. */
+    restore_chosen (replica);
   } else {
     replica_code_load (replica, raft_slice_borrowed (NULL, 0), restore_chosen);
   }
 }
 
-/* ---- one after the other ----------------------------------------------- */
+/* ---- trying each snapshot, newest first -------------------------------- */
 
 static int check_snapshot (const struct replica *replica,
                            struct raft_detail *detail) {
@@ -171,8 +172,9 @@ static int check_snapshot (const struct replica *replica,
                       (unsigned long long)own->member,
                       (unsigned long long)head->identity.member);
   }
-  /* Entries before version 1 of the machine's code may have been applied by
-  ** different code. A snapshot that would require replaying them is refused. */
+  /* The log does not record which code applied the entries before version 1 of
+  ** the machine's code. Replaying them could give different results, so a
+  ** snapshot from before that version is refused. */
   if (head->index < version && version <= replica_opening_newest (replica)) {
     return raft_fail (detail, RAFT_ENOT_FOUND, "%s: older than version 1 of "
                       "the machine", name);
@@ -400,7 +402,8 @@ static void on_restored (struct replica *replica, int status) {
   refuse (replica, replica->snapshots->opening.head.index, status,
           &restore->detail);
   if (restore->has_machine) {
-    replica_machine_was_reset (replica); /* restoring has started */
+    /* The failed restore has already discarded the machine's stored state. */
+    replica_machine_was_reset (replica);
   }
   replica->snapshots->opening.is_chosen = false;
   next_snapshot (replica);

@@ -23,8 +23,8 @@
 #include "replica/status_map.h"
 
 #define REPEAT_US RAFT_SECOND
-/* Delay between the decision to stop and the stop, so that this member's hash
-** is still sent. */
+/* A member whose state has diverged waits this long before it stops, so that
+** its hash still reaches the other members. */
 #define STOP_US (20 * RAFT_MILLISECOND)
 /* A process requests at most this many comparisons, because each comparison
 ** makes all members take a snapshot. */
@@ -80,9 +80,10 @@ static const struct wire_state_hash *hash_at (
 
 /* ---- deciding ---------------------------------------------------------- */
 
-/* Returns the reliable hash of a report. Unless the evidence is strong, the
-** hash of the live state may depend on when the member last restarted, so the
-** hash of a restored copy is used. */
+/* Returns the hash that can prove a difference between states. Unless the
+** machine declares MACHINE_EVIDENCE_STRONG, equal live states may hash
+** differently, for example after a restart. The hash of a copy restored from
+** the snapshot is then used. */
 static uint64_t certain_hash (const struct wire_state_hash *hash) {
   return hash->evidence == MACHINE_EVIDENCE_STRONG ? hash->hash
                                                    : hash->restored;
@@ -208,7 +209,8 @@ static void send_to_all (struct replica *replica) {
 
 /* Called when another member reports that this member's state differed. 'index'
 ** is the index of that member's newest hash. This member may lack a hash for
-** that index although it has a newer one, because busy members skip marks. */
+** that index although it has a newer one, because a busy member skips
+** cluster-wide snapshots. */
 static void maybe_request_mark (struct replica *replica, raft_index index) {
   struct replica_snapshots *snapshots = replica->snapshots;
   struct replica_compare *compare = &snapshots->compare;

@@ -30,13 +30,13 @@ struct replica;
 
 enum replica_take_state {
   TAKE_IDLE,
-  /* Encoding the sessions, some in each loop iteration; no entry is applied. */
+  /* Sessions are encoded over several loop iterations; applying is paused. */
   TAKE_ENCODING,
-  TAKE_MACHINE,   /* the machine starts a snapshot, or returns a part */
-  TAKE_WRITING,   /* the disk writes a part */
-  TAKE_PAUSING,   /* waits for the rate limit or a forked child */
+  TAKE_MACHINE,   /* waits for the machine to start or to return bytes */
+  TAKE_WRITING,   /* snapshot bytes are being written to the file */
+  TAKE_PAUSING,   /* waits for the rate limit or the encoding child process */
   TAKE_NAMING,    /* the file is completed and renamed */
-  TAKE_CANCELLING,/* the file is deleted */
+  TAKE_CANCELLING,/* the unfinished file is being deleted */
   TAKE_DROPPING,  /* cancelled: the machine drops its snapshot */
   TAKE_REPORTING,   /* durable, but not yet reported to the engine */
   TAKE_FREEING,/* the encoded sessions are freed, some in each loop
@@ -48,7 +48,7 @@ struct replica_take {
   enum replica_take_state state;
   bool is_asked;            /* take a snapshot, whatever the log's size */
   bool has_no_method;       /* the machine does not support snapshots */
-  bool is_busy;             /* a request is pending */
+  bool is_busy;             /* a disk or machine request is pending */
   bool is_cleanup_due;
   int status;               /* result of the last request */
   int failed;               /* why the snapshot failed */
@@ -60,14 +60,15 @@ struct replica_take {
   struct replica_rate_limit rate; /* limits the rate of writing */
   uint64_t taken;           /* snapshots taken since the process started */
   uint64_t forked;          /* snapshots begun in a child process */
-  raft_time pull_at;        /* no part is requested before this time */
+  /* The machine is not asked for more snapshot bytes before this time. */
+  raft_time pull_at;
   struct wal_snapshot_writer writer;
   struct machine_request request;
-  bool may_continue;            /* this loop iteration may encode or free
-                                   more */
+  /* This loop iteration has not yet encoded or freed its share of sessions. */
+  bool may_continue;
   struct replica_meta_writer meta;
   struct fs_request cleanup;
-  struct raft_buffer names; /* file names; allocated outside the arena */
+  struct raft_buffer names; /* directory listing; uses raft_memory_plain */
   size_t name_at;
 };
 
@@ -85,7 +86,8 @@ struct replica_restore {
   bool is_known;            /* the caller supplied 'meta': do not decode it */
   struct replica_meta_reader decoding;
   struct replica_meta meta;
-  const uint8_t *rest;      /* the part of the block left for the machine */
+  /* Bytes of this block not yet given to the machine. */
+  const uint8_t *rest;
   size_t rest_size;
   int status;
   bool is_machine_fault;    /* the machine caused 'status', not the file */
@@ -102,10 +104,10 @@ struct replica_opening {
   /* Index of the newest snapshot, damaged or not. The log may lack the entries
   ** that it covers. */
   raft_index newest;
-  bool is_busy;             /* a request is pending */
+  bool is_busy;             /* a disk request is pending */
   bool is_chosen;
   struct wal_snapshot_head head;
-  struct raft_buffer names; /* file names; allocated outside the arena */
+  struct raft_buffer names; /* directory listing; uses raft_memory_plain */
   struct fs_request request;
   struct wal_snapshot_reader reader;
   struct raft_detail refused; /* why the newest snapshot cannot be used */
@@ -113,7 +115,7 @@ struct replica_opening {
 
 /* ---- to a follower ----------------------------------------------------- */
 
-#define SNAPSHOT_SILENT 20 /* unanswered offers until a transfer fails */
+#define SNAPSHOT_SILENT 20 /* unanswered resends before a transfer fails */
 /* Interval at which a member asks the leader for a snapshot that it needs. */
 #define SNAPSHOT_ASK_US (200 * RAFT_MILLISECOND)
 /* A partly received snapshot is deleted if its sender is silent for this
@@ -124,7 +126,7 @@ enum replica_send_state {
   SEND_FREE,
   SEND_WANTED,    /* a recent enough snapshot has yet to be opened */
   SEND_OFFERED,   /* waits for the follower to report which blocks it has */
-  SEND_FLOWING,   /* blocks are read and sent, up to a window */
+  SEND_FLOWING,   /* blocks are being read and sent */
   SEND_CLOSING,   /* the file is being closed */
   SEND_PAUSING    /* the outcome has yet to be reported to the engine */
 };
@@ -134,8 +136,8 @@ struct replica_send {
   raft_id member;
   raft_index least;         /* the lowest index that the snapshot may have */
   raft_term term;           /* term in which the transfer was requested */
-  bool is_busy;             /* a request is pending */
-  bool is_wanted_anew;      /* start again when the file is closed */
+  bool is_busy;             /* a disk request is pending */
+  bool is_wanted_anew;      /* restart the transfer once the file is closed */
   int status;               /* last disk result, or the transfer's outcome */
   uint64_t next;            /* the next block to read and send */
   uint64_t stored;          /* number of blocks the follower has written */
@@ -156,14 +158,14 @@ struct replica_send {
 enum replica_receive_state {
   RECEIVE_IDLE,
   RECEIVE_OPEN,       /* waiting for block 'next' */
-  RECEIVE_WHOLE,      /* complete; the engine may accept it */
-  RECEIVE_CANCELLING, /* the file is deleted */
+  RECEIVE_WHOLE,      /* fully received; not yet accepted by the engine */
+  RECEIVE_CANCELLING, /* the received file is being deleted */
   /* A session table is being freed, a part in each loop iteration. After an
   ** installation it is the member's old table, and otherwise the table of the
   ** discarded snapshot. */
   RECEIVE_FREEING,
   INSTALL_NAMING,     /* accepted; the file is being renamed */
-  INSTALL_RESETTING,  /* the log is restarted after the snapshot */
+  INSTALL_RESETTING,  /* the log is being emptied */
   INSTALL_WAITING,    /* the machine completes earlier requests */
   INSTALL_RESTORING,  /* the machine is restored */
   INSTALL_REPORTING     /* not yet reported to the engine */
@@ -171,7 +173,7 @@ enum replica_receive_state {
 
 struct replica_receive {
   enum replica_receive_state state;
-  bool is_busy;             /* a request is pending */
+  bool is_busy;             /* a disk request is pending */
   bool is_begun;            /* the leader's offer was answered */
   bool is_outdated;         /* another snapshot is offered: this one is
                                dropped */
@@ -189,11 +191,12 @@ struct replica_receive {
   raft_time ask_at;         /* when to request a snapshot from the leader
                                again */
   bool keeps_log;           /* the log continues after the snapshot */
-  uint64_t ticket;          /* identifies the write that restarts the log */
+  uint64_t ticket;          /* identifies the write that empties the log */
   uint64_t installed;       /* snapshots installed since the process started */
   struct wal_snapshot_writer writer;
   bool has_meta;
-  bool may_continue;            /* this loop iteration may free sessions */
+  /* This loop iteration has not yet freed its share of sessions. */
+  bool may_continue;
   struct replica_meta_reader decoding;
   struct replica_meta meta;
 };
@@ -241,8 +244,8 @@ void replica_restore_start (struct replica *replica, raft_index index,
 ** while receiving the snapshot, so that it is not decoded again. */
 void replica_restore_reuse (struct replica *replica,
                             struct replica_meta *meta);
-/* Adopts the sessions, result hash, versions and features of the snapshot that
-** was read. *old receives the previous session table. */
+/* Adopts the sessions, result hash, code versions and features of the snapshot
+** that was read. *old receives the previous session table. */
 void replica_restore_adopt (struct replica *replica,
                             struct session_table *old);
 void replica_restore_free (struct replica *replica);
@@ -285,9 +288,9 @@ void replica_receive_free (struct replica *replica);
 
 /* ---- install.c -------------------------------------------------------- */
 void replica_install_start (struct replica *replica);
-/* Restarts the log after a snapshot; 'meta' is the snapshot's metadata. The
-** caller fills in term, vote, 'first' and reset_term of 'write'.
-** Errors: RAFT_ENOMEM. */
+/* Empties the log so that it continues after a snapshot; 'meta' is the
+** snapshot's metadata. The caller fills in term, vote, 'first' and reset_term
+** of 'write'. Errors: RAFT_ENOMEM. */
 int replica_reset_log (struct replica *replica, struct wal_write *write,
                        const struct replica_meta *meta);
 bool replica_process_install (struct replica *replica);

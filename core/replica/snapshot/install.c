@@ -87,7 +87,9 @@ int replica_reset_log (struct replica *replica, struct wal_write *write,
   int status;
   memset (&envelope, 0, sizeof envelope);
   envelope.group = replica->options.group;
-  envelope.term = 1; /* the original term is unknown here */
+  /* The snapshot does not store the term of its configuration entry, so use a
+  ** dummy value. */
+  envelope.term = 1;
   envelope.index = meta->configuration_index;
   members = wire_configuration_entry (replica->memory, &envelope,
                                       &meta->configuration);

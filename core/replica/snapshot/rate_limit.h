@@ -15,7 +15,7 @@
 #include "base/types.h"
 
 /* Data may pass this much ahead of schedule, because timers are too coarse to
-** pace each piece exactly. */
+** pace each chunk of data exactly. */
 #define RATE_AHEAD_US (10 * RAFT_MILLISECOND)
 
 struct replica_rate_limit {
@@ -25,9 +25,9 @@ struct replica_rate_limit {
 
 RAFT_HIDDEN_BEGIN
 
-/* Returns when the next piece may pass. That time may be in the past. */
+/* Returns when the limit allows more data. That time may be in the past. */
 raft_time replica_rate_next (const struct replica_rate_limit *rate);
-/* Charges 'bytes' against the limit, which delays the next piece. */
+/* Charges 'bytes' against the limit, which delays further data. */
 void replica_rate_spend (struct replica_rate_limit *rate, raft_time now,
                          size_t bytes);
 

@@ -192,8 +192,9 @@ static void write_block (struct replica *replica) {
   receive->is_busy = wal_snapshot_add (&receive->writer, data.data,
                                        data.size);
   if (!receive->is_busy) {
-    block_is_written (replica); /* the last block is written with the file
-                                   header */
+    /* The last block is only buffered here. It is written when the file is
+    ** completed. */
+    block_is_written (replica);
   }
 }
 
@@ -259,7 +260,9 @@ static bool is_of_use (const struct replica *replica, raft_index index) {
 void replica_on_snapshot (struct replica *replica, raft_id from,
                           const struct wire_snapshot *snapshot) {
   if (snapshot->term != replica->term || from != replica->leader) {
-    return; /* the current leader repeats its offer */
+    /* Not from the leader that this member knows. A valid leader will offer its
+    ** snapshot again. */
+    return;
   }
   if (is_same (&replica->snapshots->receive, from, snapshot)) {
     on_block (replica, snapshot);
@@ -312,7 +315,8 @@ static bool process_whole (struct replica *replica) {
   } else if (receive->is_install_wanted) {
     replica_install_start (replica);
   } else {
-    /* The log has all entries of the snapshot. */
+    /* The log already has every entry that the snapshot covers, so the snapshot
+    ** is not needed. */
     replica_receive_cancel (replica);
   }
   return true;
@@ -324,7 +328,7 @@ static bool process_open (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   if (receive->status != RAFT_OK) {
     refuse (replica, receive->writer.detail.text, receive->status);
-    replica_receive_done (replica); /* the file is deleted */
+    replica_receive_done (replica); /* the writer has deleted the file */
     return true;
   }
   if (receive->is_outdated
@@ -353,7 +357,8 @@ static bool has_to_ask (const struct replica *replica) {
          && replica->leader != RAFT_ID_NONE;
 }
 
-/* Leaders of older builds cannot be asked for a snapshot. */
+/* Periodically asks the leader for a snapshot if this member needs one, unless
+** the leader's build is too old to understand the request. */
 static bool process_idle (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
   if (has_to_ask (replica) && replica->now >= receive->ask_at) {
@@ -379,7 +384,7 @@ bool replica_process_receive (struct replica *replica) {
       replica_receive_done (replica);
       return true;
     case RECEIVE_FREEING: return process_freeing (replica);
-    default: return false; /* being installed */
+    default: return false; /* install.c handles the other states */
   }
 }
 

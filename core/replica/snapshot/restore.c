@@ -13,7 +13,7 @@
 
 static void next_block (struct replica *replica);
 
-/* ---- the end ----------------------------------------------------------- */
+/* ---- finishing --------------------------------------------------------- */
 
 static void end (struct replica *replica) {
   struct replica_restore *restore = &replica->snapshots->restore;
@@ -157,9 +157,9 @@ static int take_meta (struct replica *replica, struct wire_view *data) {
   return status;
 }
 
-/* Returns whether the machine has to be restored. A machine may have converted
-** its own files to a proposed code version right after this snapshot. It is
-** then restored too, because the log may reject that version. */
+/* Returns whether the machine has to be restored. That includes a machine that
+** converted its own files for an upgrade right after this snapshot. The upgrade
+** may yet be rejected, so the unconverted state is needed. */
 static bool lacks_state (const struct replica *replica, raft_index index) {
   return replica_machine_needs (
     replica, replica_machine_is_ahead (replica) ? index + 1 : index);

@@ -135,8 +135,9 @@ static void close_file (struct replica_send *send) {
   }
 }
 
-/* Replaces an unreadable snapshot, even if nothing was applied since, because
-** this member needs a readable snapshot for itself too. */
+/* Takes a new snapshot if the newest one cannot be read. This happens even if
+** nothing was applied since, because this member also needs a readable snapshot
+** for its own next start. */
 static void take_another (struct replica *replica,
                           const struct replica_send *send, int status) {
   const struct wal_snapshot_reader *reader = &send->reader;
@@ -277,7 +278,9 @@ static bool process_pausing (struct replica *replica,
   event.kind = RAFT_EVENT_SENT;
   event.as.sent.member = send->member;
   event.as.sent.status = send->status;
-  set_free (replica, send); /* the step may start another transfer */
+  /* Free the slot first, because the engine may react by starting another
+  ** transfer. */
+  set_free (replica, send);
   if (replica_step (replica, &event) != RAFT_OK) {
     send->state = SEND_PAUSING;
     replica->snapshots->send_count++;
@@ -320,8 +323,8 @@ bool replica_process_sends (struct replica *replica) {
 /* ---- answers ----------------------------------------------------------- */
 
 /* Handles a follower's report that it has 'stored' blocks. Once it has all
-** blocks, it installs the snapshot, and the leader repeats its offer while
-** waiting. */
+** blocks, it installs the snapshot, and the leader polls for the outcome by
+** offering the snapshot again. */
 static void go_on (struct replica *replica, struct replica_send *send,
                    uint64_t stored) {
   bool is_answer = send->state == SEND_OFFERED;
@@ -346,12 +349,16 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
     return;
   }
   if (result->outcome != WIRE_SNAPSHOT_CONTINUE && send->is_busy) {
-    return; /* the follower will repeat its result */
+    /* A disk read is pending, so the file cannot be closed yet. The follower
+    ** will repeat its answer when the snapshot is offered again. */
+    return;
   }
   if (result->outcome == WIRE_SNAPSHOT_INSTALLED) {
     replica->snapshots->sent++;
     if (replica_is_diverged (replica)) {
-      replica_report_hashes (replica); /* the follower has our results now */
+      /* The snapshot has given the follower our result hash, so a new
+      ** comparison may find a majority. */
+      replica_report_hashes (replica);
     }
     send->status = RAFT_OK;
     close_file (send);

@@ -81,9 +81,9 @@ void replica_take_failed (struct replica *replica, int status,
                           const char *why);
 
 /* ---- restore.c -------------------------------------------------------- */
-/* Gives the machine the code of 'versions' and the state of the newest
-** snapshot, leaving the sessions unchanged. After a failure the member stops
-** before 'done' is called. */
+/* Reopens the machine with the code that the encoded 'versions' require and
+** restores its state from the newest snapshot, leaving the sessions unchanged.
+** After a failure the member stops before 'done' is called. */
 void replica_restore_machine (struct replica *replica,
                               struct raft_slice versions,
                               void (*done) (struct replica *replica));
@@ -106,7 +106,8 @@ void replica_backup_read (struct replica *replica,
 void replica_mark_appended (struct replica *replica);
 /* Called when a SNAPSHOT entry is being applied, as the last of its batch. */
 void replica_on_mark (struct replica *replica, raft_index index);
-/* Like replica_on_mark, for another kind of entry that requires a snapshot. */
+/* Makes this member take a snapshot at 'index' and compare its state with the
+** other members'. Used when a new code version takes effect. */
 void replica_snapshot_compare_at (struct replica *replica, raft_index index);
 void replica_on_state_hash (struct replica *replica, raft_id from,
                             const struct wire_state_hash *hash);

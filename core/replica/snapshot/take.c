@@ -66,7 +66,7 @@ static void ask_machine (struct replica *replica,
   replica->options.machine->submit (replica->options.machine, request);
 }
 
-/* ---- the end ----------------------------------------------------------- */
+/* ---- finishing --------------------------------------------------------- */
 
 static bool process_freeing (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
@@ -128,7 +128,7 @@ static bool put_meta (struct replica *replica, struct replica_meta *meta) {
     return false; /* only later configurations are known: try again later */
   }
   meta->configuration = *value;
-  meta->first = replica_first_entry (replica); /* borrowed */
+  meta->first = replica_first_entry (replica); /* takes no reference */
   replica_machine_describe (replica, meta);
   meta->agreed = replica_features (replica);
   return true;
@@ -246,7 +246,8 @@ static bool is_too_soon (const struct replica *replica) {
   return replica->now < next_pull (&replica->snapshots->take);
 }
 
-/* Gets the next part, or waits for the rate limit. */
+/* Asks the machine for the next bytes of its snapshot, or waits for the rate
+** limit. */
 static void want_piece (struct replica *replica) {
   if (is_too_soon (replica)) {
     replica->snapshots->take.state = TAKE_PAUSING;
@@ -394,11 +395,11 @@ static bool process_reporting (struct replica *replica) {
   return true;
 }
 
-/* ---- older ones -------------------------------------------------------- */
+/* ---- deleting older snapshots ------------------------------------------ */
 
 /* The two newest snapshots are kept. The older one is dropped if version 1 of
-** the machine's code was logged between them, since other code may have applied
-** the entries before that version. */
+** the machine's code was logged between them, since the log does not say which
+** code must replay the entries before that version. */
 static bool is_kept (const struct replica *replica, raft_index index) {
   raft_index version = replica_versions_since (replica);
   return index == replica->snapshots->index
@@ -455,8 +456,8 @@ void replica_take_cleanup (struct replica *replica) {
 /* ---- pending work ------------------------------------------------------ */
 
 /* A member that waits for a leader's snapshot has no state to save. It keeps
-** damaged snapshots, because the indexes in their file names explain to the
-** next start why the oldest log entries are gone. */
+** damaged snapshots, because the indexes in their file names show at the next
+** start that the missing log entries were compacted, not lost. */
 static bool process_idle (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   if (replica->snapshots->awaited > 0) {

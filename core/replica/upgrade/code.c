@@ -40,7 +40,8 @@ void replica_code_unload (struct replica *replica) {
   replica->upgrade->code.is_loaded = false;
 }
 
-/* 'version' points into 'bytes'. */
+/* Records 'version' as the running code. It points into 'bytes', so a reference
+** to those bytes is kept. */
 static void set_running (struct upgrade_code *code, struct raft_slice bytes,
                          const struct upgrade_version *version) {
   raft_slice_release (&code->bytes);
@@ -59,7 +60,8 @@ void replica_code_switched (struct replica *replica) {
 
 /* ---- opening ----------------------------------------------------------- */
 
-/* Keeps the code of the member's own file, to be proposed as version 1. */
+/* Keeps the code of the source file that the member was started with, to be
+** proposed as version 1. */
 static void keep_own (struct replica *replica, struct wire_view own) {
   struct upgrade_code *code = &replica->upgrade->code;
   struct upgrade_version *running = &code->running;

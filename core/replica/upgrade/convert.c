@@ -105,7 +105,7 @@ void replica_convert_reset (struct replica *replica) {
   convert->report_at = 0;
 }
 
-/* ---- the trial --------------------------------------------------------- */
+/* ---- converting before the leader has decided -------------------------- */
 
 static void report (struct replica *replica,
                     enum wire_upgrade_subject subject) {
@@ -120,7 +120,8 @@ static void report (struct replica *replica,
 
 static void save (struct replica *replica) {
   replica->upgrade->convert.phase = CONVERT_SAVING;
-  /* A failure is noticed later, from the index of the newest snapshot. */
+  /* The status is ignored. If the snapshot fails, that shows later, because the
+  ** newest snapshot's index has not advanced. */
   (void)replica_snapshot (replica);
 }
 
@@ -171,8 +172,8 @@ raft_time replica_convert_deadline (const struct replica *replica) {
 /* ---- the outcome ------------------------------------------------------- */
 
 /* Stops a member that failed to convert to an accepted version. A majority has
-** converted its state with the same code. If the code raises an error here,
-** this state differs from theirs. */
+** converted its state with the same code. So if that code raises an error here,
+** this member's state must differ from the majority's. */
 static void stop_unconverted (struct replica *replica) {
   const struct machine_request *request = &replica->upgrade->convert.request;
   bool differs = request->status == RAFT_EAPPLY_FAILED;
@@ -206,7 +207,8 @@ static bool process_yes (struct replica *replica) {
     convert->is_closed = true;
     submit (replica, MACHINE_SWITCH, CONVERT_SWITCHED);
   } else if (!convert->is_closed) {
-    prepare (replica, true); /* close the old state first, to save memory */
+    /* Try once more, this time closing the old state first to save memory. */
+    prepare (replica, true);
   } else {
     stop_unconverted (replica);
   }

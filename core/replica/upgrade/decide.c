@@ -21,8 +21,9 @@ bool replica_is_upgrading (const struct replica *replica) {
   return replica->upgrade->decide.stage != DECIDE_IDLE;
 }
 
-/* Commands are not held back while disks are full, so that the engine refuses
-** them and clients learn the reason. */
+/* Commands are held back during an upgrade, except when full disks prevent the
+** leader from logging its decision. The engine then refuses the commands, so
+** clients learn the reason. */
 bool replica_upgrade_holds (const struct replica *replica) {
   const struct upgrade_decide *decide = &replica->upgrade->decide;
   return decide->stage == DECIDE_POLLING
@@ -250,8 +251,8 @@ static bool is_ready (const struct replica *replica, raft_id member) {
          != NULL;
 }
 
-/* Returns a member that has to be ready before the verdict can be yes; 0:
-** enough members are ready. */
+/* Returns a member that has yet to convert its state before the upgrade can be
+** accepted, or 0 if the leader and a majority have done so. */
 static raft_id needed_member (const struct replica *replica) {
   const struct raft_id_set *voters = replica_voters (replica);
   raft_id missing = RAFT_ID_NONE;
@@ -301,8 +302,9 @@ static bool process_polling (struct replica *replica) {
   return true;
 }
 
-/* If the engine refuses the SWITCH entry, it is proposed again after each
-** event, so that no command can get ahead of it. */
+/* Appends the SWITCH entry, which accepts or rejects the upgrade. If the engine
+** refuses the entry, it is proposed again after each event, so that no command
+** can get ahead of it. */
 static bool process_decided (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   uint8_t verdict = decide->failure[0] == '\0' ? WIRE_SWITCH_YES

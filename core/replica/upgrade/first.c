@@ -20,24 +20,25 @@
 #include "base/checksum.h"
 #include "replica/upgrade/inside.h"
 
-/* Interval between a follower's announcements once the leader has answered. */
+/* Interval at which a follower tells the leader which code it runs, once the
+** leader has answered for the first time. */
 #define ANNOUNCE_US RAFT_SECOND
 /* How long a new leader waits for the other members to announce their code. It
 ** holds back the cluster's first command meanwhile. If version 1 precedes all
 ** commands, it need not stay compatible with earlier results and can use the
-** newest machine semantics. It also needs no snapshot. */
+** newest sandbox rules. It also needs no snapshot. */
 #define EXPECT_US RAFT_SECOND
-/* Replaces EXPECT_US if announcements from a majority are enough. A leader is
-** in contact with a majority, so this limit is reached only if version 1 cannot
-** be written. */
+/* Replaces EXPECT_US if only a majority has to announce its code, not every
+** member. A leader is in contact with a majority, so this timeout expires only
+** if version 1 cannot be written. */
 #define EXPECT_MAJORITY_US (10 * RAFT_SECOND)
 
 static bool knows_versions (const struct replica *replica) {
   return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0;
 }
 
-/* Returns whether the log is known to have no version. A member that has lost
-** its snapshots cannot know that. */
+/* Returns whether the log is known to have no version of the machine's code. A
+** member that has lost its snapshots cannot know that. */
 static bool has_no_version (const struct replica *replica) {
   return replica->upgrade->versions.current.number == 0
          && replica->upgrade->first.index == 0
@@ -85,13 +86,14 @@ raft_index replica_first_version_index (const struct replica *replica) {
   return replica->upgrade->first.index;
 }
 
-/* ---- which code applies the entries before it -------------------------- */
+/* ---- the code for entries before version 1 ----------------------------- */
 
 /* Returns whether the machine runs the right code for the entries before
 ** version 1. The entry of version 1 may be truncated after the machine has
 ** loaded its code. If commands were applied, that code is still right, because
-** all members were already running it. Otherwise it may use semantics meant
-** only for new logs, and the member returns to its own file. */
+** all members were already running it. If none were applied, the loaded code
+** may use newer sandbox rules than the other members, so the member reloads its
+** local source file. */
 static bool has_right_code (const struct replica *replica) {
   const struct upgrade_first *first = &replica->upgrade->first;
   return replica_code_is (replica, &first->version)
@@ -265,8 +267,8 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 
 /* ---- pending work ------------------------------------------------------ */
 
-/* Returns when the leader stops holding back commands. Clients expect to wait
-** for a few election timeouts at most. */
+/* Returns when the leader stops delaying commands in order to log version 1
+** first. Clients expect to wait for a few election timeouts at most. */
 static raft_time hold_end (const struct replica *replica) {
   raft_time hold = 3 * replica->options.election_us;
   if (is_majority_enough (replica)) {

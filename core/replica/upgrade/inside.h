@@ -11,7 +11,7 @@
 #include "replica/upgrade/preflight.h"
 #include "wire/machine_version.h"
 
-/* Time until a report to the leader is repeated. */
+/* Interval at which a member repeats an upgrade message to the leader. */
 #define UPGRADE_REPEAT_US (50 * RAFT_MILLISECOND)
 
 /* A decoded VERSION entry. It points into the encoded bytes, which the
@@ -22,7 +22,8 @@ struct upgrade_version {
   struct wire_code code;
 };
 
-/* versions.c: the versions at the applied index. Equal on all members. */
+/* versions.c: the versions of the machine's code at the applied index. Equal on
+** all members. */
 struct upgrade_versions {
   struct raft_slice stored;        /* the other fields point into these bytes */
   struct wire_versions value;
@@ -33,13 +34,13 @@ struct upgrade_versions {
 /* code.c: the code that the machine runs. */
 struct upgrade_code {
   struct raft_slice bytes;         /* 'running' and 'fresh' point into it */
-  /* Its number is 0 if the machine runs the member's own file. */
+  /* running.number is 0 if the code is from the local source file. */
   struct upgrade_version running;
-  /* The member's own code with the newest semantics. It is proposed as version
-  ** 1 if the log has no commands yet. */
+  /* The code of the local source file, marked to use the newest sandbox rules.
+  ** It is proposed as version 1 if the log has no commands yet. */
   struct wire_view fresh;
   bool is_loaded;                  /* the machine was opened with 'running' */
-  bool is_missing;                 /* the member has no file of its own */
+  bool is_missing; /* the member was started without a source file */
   bool is_reloading;
   void (*done) (struct replica *replica);
 };
@@ -56,16 +57,17 @@ enum upgrade_outcome { OUTCOME_OPEN, OUTCOME_YES, OUTCOME_NO };
 /* convert.c: this member's part in an upgrade. */
 struct upgrade_convert {
   enum upgrade_phase phase;
-  /* Decided by the committed entry after VERSION. */
+  /* Whether the committed entry after VERSION accepts the upgrade. */
   enum upgrade_outcome outcome;
   bool is_busy;                 /* 'request' is pending in the machine */
-  bool is_closed;               /* the old state is gone */
+  bool is_closed;               /* the unconverted state was closed */
   struct machine_request request;
   struct machine_entry entry;
   raft_time report_at;
 };
 
-/* The latest report of each member, at the leader. */
+/* What one member last told the leader about its code or its converted
+** state. */
 struct upgrade_report {
   raft_id member;
   uint64_t start; /* random id of the process that sent the report */
@@ -82,7 +84,7 @@ struct upgrade_first {
   struct raft_slice entry;        /* version 1 in the log, committed or not */
   raft_index index;               /* index of that entry; 0: none */
   struct upgrade_version version;
-  /* A leader had no version either, so this member may run its own file. */
+  /* The leader's log has no code version, so the local file may be used. */
   bool may_run_file;
   raft_term term;                 /* the term that the fields below belong to */
   raft_time since;                /* when that term's leader became known */
@@ -95,19 +97,19 @@ struct upgrade_first {
 
 /* Where the answer to an upgrade goes. */
 struct upgrade_caller {
-  raft_id member;              /* the member that has forwarded it, or 0 */
+  raft_id member; /* the member that forwarded the request, or 0 */
   uint64_t number;             /* identifies a forwarded request */
   struct replica_caller local; /* used if 'member' is 0 */
 };
 
-/* What an operator asks for. */
+/* The parameters of an operator's upgrade request. */
 struct upgrade_request {
   struct upgrade_caller caller;
   struct raft_slice code;
   uint64_t hash;
   uint64_t replaces;                 /* expected current version; 0: any */
   bool closes_first;
-  bool may_forward;                  /* a follower sends it to the leader */
+  bool may_forward; /* a follower may pass the request on to the leader */
   raft_time timeout_us;
   struct wire_session_limits limits; /* 0: the limit is unchanged */
 };
@@ -128,7 +130,8 @@ struct upgrade_decide {
   raft_term term;
   raft_index index;              /* index of the VERSION entry */
   raft_time deadline;
-  /* A full disk has prevented the SWITCH entry. */
+  /* The leader could not append its decision (SWITCH) because of a full
+  ** disk. */
   bool is_disk_full;
   bool is_preflight_due;
   /* The preflight has succeeded, so the leader's conversion need not check
@@ -169,7 +172,7 @@ struct replica_upgrade {
 RAFT_HIDDEN_BEGIN
 
 /* ---- reports.c -------------------------------------------------------- */
-/* Sends a report to a member, with the current term filled in. */
+/* Sends an upgrade message to a member, with the current term filled in. */
 void replica_upgrade_send (struct replica *replica, raft_id to,
                            struct wire_upgrade_report *report);
 /* Returns the random number that identifies a member's current process, or 0 if
@@ -178,18 +181,18 @@ uint64_t replica_upgrade_start_of (const struct replica *replica, raft_id id);
 void replica_reports_put (const struct replica *replica,
                           struct upgrade_reports *reports, raft_id from,
                           const struct wire_upgrade_report *report);
-/* Returns a member's report, or NULL if it has sent none since it last
-** started. */
+/* Returns a member's latest upgrade message, or NULL if it has sent none since
+** it last started. */
 const struct upgrade_report *replica_reports_find (
   const struct replica *replica, const struct upgrade_reports *reports,
   raft_id member);
 
 /* ---- versions.c ------------------------------------------------------- */
-/* Decodes a version. Empty input yields version number 0. Errors:
-** RAFT_EMALFORMED. */
+/* Decodes the payload of a VERSION entry. Empty input yields version number 0.
+** Errors: RAFT_EMALFORMED. */
 int replica_version_decode (struct wire_view payload,
                             struct upgrade_version *version);
-/* Decodes all versions that a snapshot stores; 'stored' is borrowed. */
+/* Decodes all code versions that a snapshot stores; 'stored' is borrowed. */
 int replica_versions_decode (struct raft_slice stored,
                              struct upgrade_versions *versions);
 /* Discards the proposed version. Returns false if the member has stopped. */
@@ -205,7 +208,7 @@ struct wire_session_limits replica_version_limits (
 
 /* ---- code.c ----------------------------------------------------------- */
 /* Returns whether the machine runs this version. Version number 0 stands for
-** the member's own machine file. */
+** the source file that the member was started with. */
 bool replica_code_is (const struct replica *replica,
                       const struct upgrade_version *version);
 /* Reopens the machine and restores the newest snapshot. No command may have
@@ -282,8 +285,8 @@ void replica_forward_end (struct replica *replica);
 void replica_process_forward (struct replica *replica);
 
 /* ---- status.c --------------------------------------------------------- */
-/* Returns the highest version of the machine semantics that all members
-** support. */
+/* Returns the highest version of the sandbox rules ('semantics') that all
+** members support. */
 uint64_t replica_upgrade_semantics (const struct replica *replica);
 /* Answers a successful upgrade request with the number, index and hash of the
 ** version now in force. */

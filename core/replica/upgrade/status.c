@@ -11,8 +11,8 @@
 #include "replica/status_map.h"
 #include "replica/upgrade/inside.h"
 
-/* A member that has sent no greeting is assumed to support the semantics
-** version that is currently in use. */
+/* A member that has not connected yet is assumed to support only the version of
+** the sandbox rules that is already in use. */
 uint64_t replica_upgrade_semantics (const struct replica *replica) {
   const struct wire_configuration *all = replica_configuration (replica);
   uint64_t used = replica->upgrade->versions.current.code.semantics;

@@ -64,7 +64,7 @@ raft_time replica_upgrade_deadline (const struct replica *replica) {
 void replica_on_upgrade_report (struct replica *replica, raft_id from,
                                 const struct wire_upgrade_report *report) {
   if (report->term != replica->term) {
-    return; /* the sender repeats its report in the current term */
+    return; /* upgrade messages are valid only within their term */
   }
   if (report->subject == WIRE_UPGRADE_RUNS
       || report->subject == WIRE_UPGRADE_NO_VERSION) {
@@ -83,7 +83,7 @@ void replica_on_upgrade_report (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- who may use the machine ------------------------------------------- */
+/* ---- when the machine may be used -------------------------------------- */
 
 static bool has_state (const struct replica_upgrade *upgrade) {
   return upgrade->code.is_loaded && !upgrade->code.is_missing

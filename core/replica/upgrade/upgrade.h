@@ -48,8 +48,8 @@ bool replica_upgrade_admits (struct replica *replica, struct raft_slice next);
 bool replica_upgrade_allows_queries (const struct replica *replica);
 bool replica_upgrade_allows_snapshot (const struct replica *replica);
 /* Called before a received snapshot replaces the state. Abandons any conversion
-** and any entries that are waiting for their code. Returns false if it has to
-** be called again later. */
+** and any committed entries that wait for the right machine code to be loaded.
+** Returns false if it has to be called again later. */
 bool replica_upgrade_yield (struct replica *replica);
 
 /* ---- versions.c ------------------------------------------------------- */
@@ -57,16 +57,18 @@ bool replica_upgrade_yield (struct replica *replica);
 ** false if the member has stopped. */
 bool replica_versions_apply (struct replica *replica,
                              const struct wire_entry *entry);
-/* Returns the index of the oldest known version, or 0 if there is none. */
+/* Returns the log index of the oldest known code version, or 0 if there is
+** none. */
 raft_index replica_versions_since (const struct replica *replica);
-/* Returns the versions as encoded for a snapshot, without a new reference. The
-** slice is empty if there is no version. */
+/* Returns the code versions as encoded for a snapshot, without a new reference.
+** The slice is empty if there is no version. */
 struct raft_slice replica_versions_stored (const struct replica *replica);
-/* Returns whether sessions keep results of every size. Before semantics 2, the
-** limit was entry_bytes, which can differ between members. */
+/* Returns whether sessions store results of any size, as they do from version 2
+** of the sandbox rules on. Under version 1, results above the member's own
+** entry_bytes limit are not stored. */
 bool replica_version_keeps_results (const struct replica *replica);
-/* Takes over the encoded versions of a snapshot, which replica_code_load has
-** accepted. */
+/* Takes over the encoded code versions of a snapshot, which replica_code_load
+** has accepted. */
 void replica_versions_adopt (struct replica *replica,
                              struct raft_slice stored);
 
@@ -76,11 +78,11 @@ void replica_versions_adopt (struct replica *replica,
 ** returning. After a failure the member stops before 'done' is called. */
 void replica_code_load (struct replica *replica, struct raft_slice stored,
                         void (*done) (struct replica *replica));
-/* Returns the number of the version that the machine runs; 0: the member's own
-** file. */
+/* Returns the number of the code version that the machine runs, or 0 if it runs
+** the member's local source file. */
 uint64_t replica_code_number (const struct replica *replica);
-/* Returns whether the member was started without a machine file, and knows no
-** version yet. */
+/* Returns whether the member has no code for its state machine, neither from a
+** local source file nor from the log. */
 bool replica_code_is_missing (const struct replica *replica);
 /* Stops the member because it has no code for its machine. */
 void replica_code_stop_missing (struct replica *replica);
@@ -90,23 +92,25 @@ void replica_code_stop_missing (struct replica *replica);
 bool replica_is_converting (const struct replica *replica);
 
 /* ---- first.c ---------------------------------------------------------- */
-/* Remembers an appended or recovered entry if it contains version 1. */
+/* Remembers an appended or recovered entry if it contains version 1 of the
+** machine's code. */
 void replica_first_version_note (struct replica *replica,
                                  struct raft_slice entry);
 /* Called when the log is truncated from 'first' on. */
 void replica_first_version_cut (struct replica *replica, raft_index first);
-/* Returns the index of version 1 if it is in the log but not applied yet, and 0
-** otherwise. */
+/* Returns the index of code version 1 if it is in the log but not applied yet,
+** and 0 otherwise. */
 raft_index replica_first_version_index (const struct replica *replica);
-/* The leader of a new cluster holds commands until it has written version 1. */
+/* Returns whether this leader of a new cluster is delaying commands until it
+** has logged version 1 of the machine's code. */
 bool replica_first_version_holds (const struct replica *replica);
 
 /* ---- decide.c --------------------------------------------------------- */
 /* Returns whether this leader has accepted an upgrade, and not answered it
 ** yet. */
 bool replica_is_upgrading (const struct replica *replica);
-/* Returns whether the leader holds back all proposals, because its log ends
-** with a VERSION entry. */
+/* Returns whether the leader holds back all proposals, because the next log
+** entry must be its decision on a pending upgrade. */
 bool replica_upgrade_holds (const struct replica *replica);
 
 /* ---- request.c, status.c ---------------------------------------------- */

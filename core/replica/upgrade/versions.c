@@ -60,7 +60,7 @@ bool replica_version_keeps_results (const struct replica *replica) {
 }
 
 /* Warns if a session limit set in this member's options is overridden by the
-** limit stored with the version in force. */
+** limit stored with the active code version. */
 static void warn_of_limits (struct replica *replica) {
   const struct upgrade_version *current = &replica->upgrade->versions.current;
   const struct raft_limits *own = &replica->options.limits;
@@ -131,10 +131,10 @@ static bool store (struct replica *replica, const struct wire_versions *value,
   return true;
 }
 
-/* Puts a version in force. Unless it is version 1 of a log without commands, a
-** snapshot follows, so that a restart does not need the earlier code. That
-** snapshot also shows whether all members begin the version with the same
-** state. */
+/* Activates a version of the machine's code. Unless it is version 1 of a log
+** without commands, a snapshot follows, so that a restart does not need the
+** earlier code. That snapshot also shows whether all members begin the version
+** with the same state. */
 static bool activate (struct replica *replica, struct wire_view payload,
                       raft_index index) {
   const struct upgrade_versions *versions = &replica->upgrade->versions;
