@@ -37,8 +37,10 @@ static bool append_is_unfit (const struct raft *raft) {
 }
 
 static void append_answer (struct raft *raft, uint64_t round) {
-  struct raft_message m
-    = { .kind = RAFT_MESSAGE_APPEND_RESULT, .to = raft->leader };
+  struct raft_message m;
+  raft_zero (&m, sizeof m);
+  m.kind = RAFT_MESSAGE_APPEND_RESULT;
+  m.to = raft->leader;
   m.as.append_result.match_index = append_acknowledgeable (raft);
   m.as.append_result.round = round;
   m.as.append_result.stalled = append_is_unfit (raft);

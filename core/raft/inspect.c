@@ -9,6 +9,7 @@
 
 static void status_members (const struct raft *raft,
                             struct raft_status *status) {
+  raft_time patience = raft_check_quorum_us (raft);
   status->member_count = raft->progress_count;
   for (uint32_t i = 0; i < raft->progress_count; i++) {
     const struct raft_progress *progress = &raft->progress[i];
@@ -26,13 +27,19 @@ static void status_members (const struct raft *raft,
     member->stalled = progress->stalled;
     member->disk_full = progress->disk_full;
     member->silent_since = raft_silent_since (progress);
-    member->silent
-      = raft->now >= member->silent_since + raft_check_quorum_us (raft);
+    member->silent = raft->now >= member->silent_since + patience;
   }
 }
 
 uint64_t raft_step_count (const struct raft *raft) {
   return raft->outbox.steps;
+}
+
+struct raft_indexes raft_get_indexes (const struct raft *raft) {
+  return (struct raft_indexes){ .first_cached = raft->log.first_cached,
+                                .last = raft->log.last,
+                                .stable = raft->log.stable,
+                                .applied = raft->applied };
 }
 
 void raft_get_status (const struct raft *raft, struct raft_status *status) {

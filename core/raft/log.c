@@ -108,7 +108,8 @@ static int log_reserve_ring (struct raft_log *log, size_t entries) {
   return RAFT_OK;
 }
 
-int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs) {
+__attribute__ ((cold))
+static int log_grow (struct raft_log *log, size_t entries, size_t runs) {
   void *run_array = log->runs;
   void *write_array = log->writes;
   int status = raft_reserve (log->memory, &run_array, &log->run_capacity,
@@ -125,6 +126,13 @@ int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs) {
   return status;
 }
 
+int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs) {
+  bool fits = log->run_count + runs <= log->run_capacity
+              && log->write_count < log->write_capacity
+              && log_cached_count (log) + entries < log->cache_capacity;
+  return fits ? RAFT_OK : log_grow (log, entries, runs);
+}
+
 /* ---- queries ------------------------------------------------------------ */
 
 /* Returns the run (the range of entries with one term) that contains
@@ -134,6 +142,9 @@ static const struct raft_term_run *log_run (const struct raft_log *log,
   size_t lo = 0;
   size_t hi = log->run_count;
   raft_assert (index > log->base && index <= log->last && hi > 0);
+  if (log->runs[hi - 1].first <= index) {
+    return &log->runs[hi - 1]; /* most queries are about the latest term */
+  }
   while (hi - lo > 1) { /* runs[lo].first <= index < runs[hi].first */
     size_t middle = lo + (hi - lo) / 2;
     if (log->runs[middle].first <= index) {

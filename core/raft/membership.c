@@ -8,13 +8,14 @@
 
 #include "base/panic.h"
 
+/* The loop does not end at a match, because the processor would mispredict
+** that exit, which costs more than the remaining comparisons. */
 bool raft_id_set_has (const struct raft_id_set *set, raft_id id) {
+  bool has = false;
   for (uint32_t i = 0; i < set->count; i++) {
-    if (set->ids[i] == id) {
-      return true;
-    }
+    has |= set->ids[i] == id;
   }
-  return false;
+  return has;
 }
 
 bool raft_id_set_is_valid (const struct raft_id_set *set) {
@@ -124,7 +125,9 @@ uint32_t raft_id_set_difference (const struct raft_id_set *one,
 
 bool raft_id_set_equals (const struct raft_id_set *one,
                          const struct raft_id_set *other) {
-  return raft_id_set_difference (one, other) == 0;
+  return (one->count == other->count
+          && memcmp (one->ids, other->ids, one->count * sizeof *one->ids) == 0)
+         || raft_id_set_difference (one, other) == 0;
 }
 
 void raft_membership_append (struct raft_membership *membership,

@@ -4,8 +4,6 @@
 
 #include "raft/outbox.h"
 
-#include <string.h>
-
 #include "raft/state.h"
 
 static size_t sets_count (const struct raft_configuration *value) {
@@ -35,14 +33,21 @@ int raft_outbox_reserve (struct raft *raft, size_t reads) {
   return status;
 }
 
-struct raft_effect *raft_outbox_add (struct raft *raft,
-                                     enum raft_effect_kind kind) {
+/* Adds an effect of which the caller sets every field. */
+static struct raft_effect *outbox_push (struct raft *raft,
+                                        enum raft_effect_kind kind) {
   struct raft_outbox *outbox = &raft->outbox;
   struct raft_effect *effect = &outbox->effects[outbox->effect_count];
   raft_assert (outbox->effect_count < outbox->effect_capacity);
   outbox->effect_count++;
-  raft_zero (effect, sizeof *effect);
   effect->kind = kind;
+  return effect;
+}
+
+struct raft_effect *raft_outbox_add (struct raft *raft,
+                                     enum raft_effect_kind kind) {
+  struct raft_effect *effect = outbox_push (raft, kind);
+  raft_zero (&effect->as, sizeof effect->as);
   return effect;
 }
 
@@ -86,7 +91,8 @@ static void outbox_trace_send (struct raft *raft,
 }
 
 static void outbox_emit (struct raft *raft, const struct raft_message *m) {
-  struct raft_effect *effect = raft_outbox_add (raft, RAFT_EFFECT_SEND);
+  struct raft_effect *effect = outbox_push (raft, RAFT_EFFECT_SEND);
+  effect->as.send.ticket = 0;
   effect->as.send.message = *m;
   if ((raft->options.trace_levels & RAFT_TRACE_WIRE) != 0) {
     outbox_trace_send (raft, m);
@@ -201,17 +207,18 @@ void raft_outbox_persist (struct raft *raft) {
   raft->written_from = 0;
 }
 
-void raft_outbox_trace (struct raft *raft, enum raft_trace_kind kind,
-                        const uint64_t *fields, size_t count) {
-  struct raft_effect *effect;
+struct raft_trace *raft_outbox_trace (struct raft *raft,
+                                      enum raft_trace_kind kind) {
+  struct raft_trace *trace;
   if ((raft->options.trace_levels & raft_trace_level_of (kind)) == 0) {
-    return;
+    return NULL;
   }
-  effect = raft_outbox_add (raft, RAFT_EFFECT_TRACE);
-  effect->as.trace.time = raft->now;
-  effect->as.trace.member = raft->options.id;
-  effect->as.trace.group = raft->options.group;
-  effect->as.trace.term = raft->term;
-  effect->as.trace.kind = kind;
-  memcpy (effect->as.trace.fields, fields, count * sizeof *fields);
+  trace = &outbox_push (raft, RAFT_EFFECT_TRACE)->as.trace;
+  trace->time = raft->now;
+  trace->member = raft->options.id;
+  trace->group = raft->options.group;
+  trace->term = raft->term;
+  trace->kind = kind;
+  trace->text = NULL;
+  return trace;
 }

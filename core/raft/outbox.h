@@ -56,17 +56,29 @@ void raft_outbox_release (struct raft *raft);
 void raft_outbox_drop_campaign (struct raft *raft);
 /* Adds one PERSIST effect with everything that this step has changed. */
 void raft_outbox_persist (struct raft *raft);
-/* Adds a trace record, if its level is enabled. */
-void raft_outbox_trace (struct raft *raft, enum raft_trace_kind kind,
-                        const uint64_t *fields, size_t count);
+/* Adds a trace record, whose 'fields' the caller must set. Returns NULL if the
+** level of the record is disabled. */
+struct raft_trace *raft_outbox_trace (struct raft *raft,
+                                      enum raft_trace_kind kind);
 
 RAFT_HIDDEN_END
 
-#define raft_trace_event(raft, kind, ...)                                     \
-  do {                                                                 \
-    const uint64_t trace_fields[] = { __VA_ARGS__ };                    \
-    raft_outbox_trace ((raft), RAFT_TRACE_##kind, trace_fields,         \
-                       sizeof trace_fields / sizeof trace_fields[0]);    \
-  } while (0)
+/* Unlike memcpy, single assignments let the compiler omit the array. */
+static inline void raft_trace_fill (struct raft_trace *trace,
+                                    const uint64_t fields[6]) {
+  if (trace != NULL) {
+    trace->fields[0] = fields[0];
+    trace->fields[1] = fields[1];
+    trace->fields[2] = fields[2];
+    trace->fields[3] = fields[3];
+    trace->fields[4] = fields[4];
+    trace->fields[5] = fields[5];
+  }
+}
+
+/* Adds a trace record with up to six fields, if its level is enabled. */
+#define raft_trace_event(raft, kind, ...)                          \
+  raft_trace_fill (raft_outbox_trace ((raft), RAFT_TRACE_##kind),  \
+                   (const uint64_t[6]){ __VA_ARGS__ })
 
 #endif

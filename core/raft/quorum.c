@@ -6,15 +6,15 @@
 
 #include "base/panic.h"
 
-/* Inserts a value into a sorted array. Insertion sort is fast for so few
-** elements. */
-static void quorum_insert (uint64_t *sorted, uint32_t count, uint64_t value) {
-  uint32_t at = count;
-  while (at > 0 && sorted[at - 1] > value) {
-    sorted[at] = sorted[at - 1];
-    at--;
+/* This is a step of insertion sort without a branch that depends on the
+** values, which is the fastest way to sort so few elements. */
+void raft_quorum_insert (uint64_t *sorted, uint32_t count, uint64_t value) {
+  for (uint32_t i = 0; i < count; i++) {
+    uint64_t other = sorted[i];
+    sorted[i] = other < value ? other : value;
+    value = other < value ? value : other;
   }
-  sorted[at] = value;
+  sorted[count] = value;
 }
 
 /* Example with five voters:  2  4  7  7  9
@@ -28,7 +28,7 @@ uint64_t raft_quorum_reached (const uint64_t *reached, uint32_t count) {
     return UINT64_MAX;
   }
   for (uint32_t i = 0; i < count; i++) {
-    quorum_insert (sorted, i, reached[i]);
+    raft_quorum_insert (sorted, i, reached[i]);
   }
   return sorted[(count - 1) / 2];
 }

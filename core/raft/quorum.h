@@ -16,6 +16,9 @@ enum raft_vote_outcome { RAFT_VOTE_PENDING, RAFT_VOTE_WON, RAFT_VOTE_LOST };
 
 RAFT_HIDDEN_BEGIN
 
+/* Inserts 'value' into an ascending array that has 'count' elements so far. */
+void raft_quorum_insert (uint64_t *sorted, uint32_t count, uint64_t value);
+
 /* Returns the highest value that a majority of voters has reached. 'reached'
 ** has one value per voter, 0 for a voter without any. For an empty set (count
 ** 0) the result is UINT64_MAX. 'count' is at most RAFT_MEMBERS_MAX.

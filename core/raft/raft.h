@@ -314,6 +314,17 @@ struct raft_status {
 };
 
 void raft_get_status (const struct raft *raft, struct raft_status *status);
+
+/* A part of struct raft_status that is much cheaper to get than the whole. */
+struct raft_indexes {
+  raft_index first_cached;
+  raft_index last;
+  raft_index stable;
+  raft_index applied;
+};
+
+struct raft_indexes raft_get_indexes (const struct raft *raft);
+
 /* Returns how often raft_step was called. Nothing else changes the engine. */
 uint64_t raft_step_count (const struct raft *raft);
 

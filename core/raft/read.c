@@ -75,8 +75,12 @@ static void read_update_fresh (struct raft *raft, raft_time since,
 /* ---- on a leader -------------------------------------------------------- */
 
 void raft_maybe_confirm_reads (struct raft *raft) {
-  uint64_t confirmed = raft_majority_value (raft, progress_round, raft->round);
+  uint64_t confirmed;
   size_t count = 0;
+  if (raft->read_count == 0) {
+    return;
+  }
+  confirmed = raft_majority_value (raft, progress_round, raft->round);
   while (count < raft->read_count && raft->reads[count].round != 0
          && raft->reads[count].round <= confirmed) {
     read_answer (raft, &raft->reads[count], RAFT_OK);

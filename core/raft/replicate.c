@@ -12,13 +12,13 @@
 
 #include "raft/state.h"
 
+/* Like raft_id_set_has, this loop avoids an unpredictable exit. */
 struct raft_progress *raft_find_progress (struct raft *raft, raft_id id) {
+  struct raft_progress *found = NULL;
   for (uint32_t i = 0; i < raft->progress_count; i++) {
-    if (raft->progress[i].id == id) {
-      return &raft->progress[i];
-    }
+    found = raft->progress[i].id == id ? &raft->progress[i] : found;
   }
-  return NULL;
+  return found;
 }
 
 /* ---- new entries -------------------------------------------------------- */
@@ -139,9 +139,11 @@ int raft_on_propose (struct raft *raft, const struct raft_event *event) {
 static void replicate_send (struct raft *raft,
                             const struct raft_progress *progress,
                             uint32_t count, uint64_t load_ticket) {
-  struct raft_message m
-    = { .kind = RAFT_MESSAGE_APPEND, .to = progress->id };
+  struct raft_message m;
   raft_index previous = progress->next - 1;
+  raft_zero (&m, sizeof m);
+  m.kind = RAFT_MESSAGE_APPEND;
+  m.to = progress->id;
   if (previous < raft->log.base || progress->mode == RAFT_SNAPSHOT) {
     /* This is a heartbeat to a follower that needs compacted entries. It
     ** normally uses previous index 0, which matches any log. In REPLICATE mode

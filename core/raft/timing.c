@@ -75,10 +75,10 @@ static raft_time responds_us (const struct raft *raft) {
 
 /* Older builds answer no probes. Such a member counts as responding from its
 ** greeting until its link goes down. */
-static bool responds (const struct raft *raft,
-                      const struct raft_measured *other) {
+static inline bool responds (const struct raft *raft,
+                             const struct raft_measured *other) {
   return other != NULL && other->answered != 0
-         && (other->reported == 0
+         && (raft->now - other->answered < RESPONDS_US || other->reported == 0
              || raft->now - other->answered < responds_us (raft));
 }
 
@@ -106,12 +106,7 @@ static void ranking_start (struct ranking *ranking, raft_time own) {
 }
 
 static void ranking_add (struct ranking *ranking, raft_time value) {
-  uint32_t at = ranking->count++;
-  while (at > 0 && ranking->values[at - 1] > value) {
-    ranking->values[at] = ranking->values[at - 1];
-    at--;
-  }
-  ranking->values[at] = value;
+  raft_quorum_insert (ranking->values, ranking->count++, value);
 }
 
 /* Returns the count-th shortest duration, or the longest if there are fewer. */

@@ -40,17 +40,16 @@ static void step_measured (struct replica *replica, struct raft_event *event) {
 ** exceeds the duration of the completed syncs. */
 static raft_time measure_sync (struct replica *replica) {
   struct replica_probes *probes = &replica->probes;
-  struct wal_status log;
-  replica_log_get_status (replica, &log);
-  if (log.syncs > probes->syncs) {
+  struct wal_syncs log = replica_log_syncs (replica);
+  if (log.count > probes->syncs) {
     probes->sync_us
-      = (log.took.total - probes->synced_us) / (log.syncs - probes->syncs);
+      = (log.total_us - probes->synced_us) / (log.count - probes->syncs);
   }
-  probes->syncs = log.syncs;
-  probes->synced_us = log.took.total;
-  if (log.sync_started != 0
-      && replica->now > log.sync_started + probes->sync_us) {
-    return replica->now - log.sync_started;
+  probes->syncs = log.count;
+  probes->synced_us = log.total_us;
+  if (log.started != 0
+      && replica->now > log.started + probes->sync_us) {
+    return replica->now - log.started;
   }
   return probes->sync_us;
 }
@@ -59,9 +58,8 @@ static raft_time measure_sync (struct replica *replica) {
 ** unapplied commit is not enough, because the commit index is unknown after a
 ** start. So the result is at least APPLY_ENTRY_US per unapplied entry. */
 static raft_time measure_backlog (const struct replica *replica) {
-  struct raft_status raft;
+  struct raft_indexes raft = raft_get_indexes (replica->raft);
   raft_time assumed, waited;
-  raft_get_status (replica->raft, &raft);
   assumed = (raft.last - raft.applied) * APPLY_ENTRY_US;
   waited = raft.applied < raft.stable ? replica->stall.apply_age : 0;
   return assumed > waited ? assumed : waited;
@@ -69,7 +67,9 @@ static raft_time measure_backlog (const struct replica *replica) {
 
 static void measure_own (struct replica *replica) {
   struct port_clock *clock = replica->options.clock;
-  struct raft_event event = { .as.measured.member = replica->identity.member };
+  struct raft_event event;
+  raft_zero (&event, sizeof event);
+  event.as.measured.member = replica->identity.member;
   event.as.measured.report.sync_us = measure_sync (replica);
   event.as.measured.report.backlog_us = measure_backlog (replica);
   event.as.measured.report.wall = clock->wall (clock);
@@ -118,7 +118,9 @@ void replica_on_round_trip (struct replica *replica, raft_id member,
 ** before use, because the probe may date from before this process started. */
 void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe) {
-  struct raft_event event = { .as.measured.member = from };
+  struct raft_event event;
+  raft_zero (&event, sizeof event);
+  event.as.measured.member = from;
   event.as.measured.has_report = true;
   event.as.measured.report = probe->report;
   if (probe->is_answer && replica->probes.due != 0

@@ -296,9 +296,10 @@ void replica_free (struct replica *replica) {
 
 void replica_get_status (const struct replica *replica,
                          struct replica_status *status) {
-  raft_zero (status, sizeof *status);
   if (replica->raft != NULL) {
     raft_get_status (replica->raft, &status->raft);
+  } else {
+    memset (&status->raft, 0, sizeof status->raft);
   }
   replica_log_get_status (replica, &status->wal);
   status->identity = replica->identity;

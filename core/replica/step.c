@@ -187,14 +187,12 @@ void replica_on_time (struct replica *replica) {
 ** cached_bytes. This function evicts the bytes of the same entries, except
 ** those that the machine has not received yet. */
 static void flush_cache (struct replica *replica) {
-  struct raft_status status;
   raft_index next = replica_apply_next (replica);
   raft_index below;
   if (!replica_log_is_cache_full (replica)) {
     return;
   }
-  raft_get_status (replica->raft, &status);
-  below = status.first_cached;
+  below = raft_get_indexes (replica->raft).first_cached;
   if (next != 0 && next < below) {
     below = next;
   }

@@ -139,6 +139,7 @@ uint64_t wal_batch_size_with_checkpoint (
 struct sealing {
   struct wal_batch *batch;
   uint64_t salt;
+  uint64_t empty;   /* checksum of an empty body */
   size_t count;     /* number of record headers written */
   uint64_t bytes;   /* total size of bodies */
 };
@@ -196,7 +197,8 @@ static void seal_record (struct sealing *sealing, struct wal_record record,
 static void seal_numbers (struct sealing *sealing, enum wal_record_kind kind,
                           uint64_t a, uint64_t b) {
   struct wal_record record = { .kind = (uint8_t)kind, .a = a, .b = b };
-  seal_record (sealing, record, raft_slice_borrowed (zeros, 0));
+  record.checksum = sealing->empty;
+  seal_record_head (sealing, &record);
 }
 
 static void seal_checkpoint (struct sealing *sealing,
@@ -270,10 +272,11 @@ static void seal_head (const struct sealing *sealing, uint64_t number) {
 void wal_batch_seal (struct wal_batch *batch,
                      const struct wal_batch_place *place,
                      struct wal_contents *contents) {
-  struct sealing sealing = { batch, 0, 0, 0 };
+  struct sealing sealing = { .batch = batch };
   size_t heads_size;
   uint64_t used;
   sealing.salt = wal_batch_salt (place->salt, place->number, place->offset);
+  sealing.empty = raft_checksum (zeros, 0, sealing.salt);
   batch->slice_count = 1;
   if (place->begins_segment) {
     seal_checkpoint (&sealing, contents);

@@ -44,11 +44,10 @@ struct wal_position wal_noted (const struct wal *wal, raft_id member) {
 }
 
 bool wal_has_notes (const struct wal *wal) {
+  bool has_notes = false;
   for (size_t i = 0; i < wal->contents.peer_count; i++) {
     const struct wal_peer *peer = &wal->contents.peers[i];
-    if (peer->noted.batch != peer->stored.batch) {
-      return true;
-    }
+    has_notes |= peer->noted.batch != peer->stored.batch;
   }
-  return false;
+  return has_notes;
 }

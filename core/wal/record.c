@@ -178,10 +178,14 @@ static const char *check_bodies (const uint8_t *data, uint64_t salt,
   size_t left = head->size - WAL_BATCH_HEAD
                 - (size_t)head->record_count * WAL_RECORD_HEAD;
   const uint8_t *body = data + (head->size - left);
+  uint64_t empty = raft_checksum (body, 0, salt);
   for (uint32_t i = 0; i < head->record_count; i++) {
     struct wal_record record;
     wal_record_decode (data + WAL_BATCH_HEAD + (size_t)i * WAL_RECORD_HEAD,
                        &record);
+    if (record.size == 0 && record.checksum == empty) {
+      continue; /* most records have no body */
+    }
     if (record.size > left) {
       return "a record extends beyond its batch";
     }

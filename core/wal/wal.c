@@ -20,7 +20,7 @@ void wal_trace (const struct wal *wal, enum raft_trace_kind kind,
   if (tracer == NULL || (tracer->levels & raft_trace_level_of (kind)) == 0) {
     return;
   }
-  memset (&trace, 0, sizeof trace);
+  raft_zero (&trace, sizeof trace);
   trace.time = wal_now (wal);
   trace.member = wal->options.member;
   trace.term = wal->contents.term;
@@ -156,8 +156,14 @@ bool wal_is_full (const struct wal *wal) {
   return wal->status.full;
 }
 
+struct wal_syncs wal_get_syncs (const struct wal *wal) {
+  bool is_syncing = wal->writing != NULL && !wal->is_delayed;
+  return (struct wal_syncs){ .count = wal->status.syncs,
+                             .total_us = wal->status.took.total,
+                             .started = is_syncing ? wal->sync_started : 0 };
+}
+
 void wal_get_status (const struct wal *wal, struct wal_status *status) {
   raft_copy_bytes (status, &wal->status, sizeof *status);
-  status->sync_started
-    = wal->writing != NULL && !wal->is_delayed ? wal->sync_started : 0;
+  status->sync_started = wal_get_syncs (wal).started;
 }

@@ -137,6 +137,9 @@ struct wal_write {
   struct raft_slice members; /* that configuration as an entry; size 0: none */
   /* Encoded entries. The log adds its own references to them. */
   const struct raft_slice *entries;
+  /* One element for each entry if the caller has already decoded the entries
+  ** and checked their indexes. If NULL, the log does both. */
+  const struct raft_entry *decoded;
   uint32_t count;
 };
 
@@ -174,6 +177,13 @@ struct wal_status {
   raft_time sync_started;     /* start of the current write and sync; 0: none */
   struct raft_durations took; /* duration of each write with its sync */
   bool full;
+};
+
+/* The part of struct wal_status that tells how fast the disk is. */
+struct wal_syncs {
+  uint64_t count;
+  raft_time total_us;
+  raft_time started; /* start of the current write and sync; 0: none */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -248,6 +258,7 @@ void wal_on_time (struct wal *wal);
 raft_time wal_deadline (const struct wal *wal);
 
 void wal_get_status (const struct wal *wal, struct wal_status *status);
+struct wal_syncs wal_get_syncs (const struct wal *wal);
 /* Returns whether the disk is full. */
 bool wal_is_full (const struct wal *wal);
 

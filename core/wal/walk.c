@@ -4,11 +4,11 @@
 
 #include "wal/walk.h"
 
-#include <string.h>
-
 void wal_walk_begin (struct wal_walk *walk, const struct wal_batch_head *head,
                      const uint8_t *data) {
-  memset (walk, 0, sizeof *walk);
+  walk->run.b = 0;
+  walk->record.size = 0;
+  walk->heads_read = 0;
   walk->heads = data + WAL_BATCH_HEAD;
   walk->head_count = head->record_count;
   walk->body = walk->heads + (size_t)head->record_count * WAL_RECORD_HEAD;

@@ -13,8 +13,6 @@
 **   that the last batch can always be proven durable when the log is idle or
 **   closed. */
 
-#include <string.h>
-
 #include "base/bytes.h"
 #include "base/panic.h"
 #include "wal/inside.h"
@@ -113,6 +111,13 @@ static void release_reserved (struct wal *wal, const struct wal_batch *batch) {
   wal->reserved.peers -= batch->reserved.peers;
 }
 
+static raft_term decode_term (struct raft_slice bytes, raft_index index) {
+  struct wire_entry entry;
+  int status = wire_entry_decode (bytes.data, bytes.size, &entry);
+  raft_assert (status == RAFT_OK && entry.index == index);
+  return entry.term;
+}
+
 static void add_entries (struct wal *wal, struct wal_batch *batch,
                          const struct wal_write *write) {
   if (write->is_reset) {
@@ -127,12 +132,13 @@ static void add_entries (struct wal *wal, struct wal_batch *batch,
                    raft_slice_borrowed ("", 0));
   }
   for (uint32_t i = 0; i < write->count; i++) {
-    struct wire_entry entry;
-    int status = wire_entry_decode (write->entries[i].data,
-                                    write->entries[i].size, &entry);
-    raft_assert (status == RAFT_OK && entry.index == write->first + i);
-    wal_batch_add (batch, entry.is_compact ? WAL_ENTRIES : WAL_ENTRY,
-                   entry.index, entry.term, write->entries[i]);
+    struct raft_slice bytes = write->entries[i];
+    raft_index index = write->first + i;
+    raft_term term = write->decoded != NULL ? write->decoded[i].term
+                                            : decode_term (bytes, index);
+    wal_batch_add (batch,
+                   wire_entry_is_compact (bytes.data) ? WAL_ENTRIES : WAL_ENTRY,
+                   index, term, bytes);
   }
   wal->queued_last = write->first + write->count - 1;
 }
@@ -252,7 +258,7 @@ static uint64_t space_for (const struct wal *wal,
 
 static void submit_sync (struct wal *wal) {
   struct fs_request *request = &wal->sync_request;
-  memset (request, 0, sizeof *request);
+  raft_zero (request, sizeof *request);
   request->operation = FS_SYNC;
   request->file = wal->current.file;
   request->done = on_synced;
@@ -293,7 +299,7 @@ static void start_write (struct wal *wal, struct wal_batch *batch) {
   wal_batch_apply (batch, &place, &wal->contents);
   wal->writing = batch;
   wal->sync_started = wal_now (wal);
-  memset (request, 0, sizeof *request);
+  raft_zero (request, sizeof *request);
   request->operation = FS_WRITE;
   request->file = wal->current.file;
   request->offset = wal->current.offset;
@@ -436,6 +442,13 @@ static bool fits_current (const struct wal *wal,
   return size <= space_for (wal, batch);
 }
 
+/* A mark takes one sector, unless it has to begin a segment. */
+static bool mark_fits (const struct wal *wal) {
+  return wal->current.offset == WAL_SECTOR
+           ? fits_current (wal, wal->mark)
+           : wal->current.size - wal->current.offset >= WAL_SECTOR;
+}
+
 /* Returns whether the batch fits into the spare segment. Switching to it
 ** closes a file, and only one file can be closed at a time. */
 static bool fits_spare (const struct wal *wal,
@@ -455,7 +468,7 @@ bool wal_writer_has_work (const struct wal *wal) {
     return true;
   }
   return (!wal->is_marked || wal_has_notes (wal))
-         && fits_current (wal, wal->mark);
+         && mark_fits (wal);
 }
 
 static struct wal_batch *dequeue (struct wal *wal) {
@@ -476,7 +489,7 @@ static void write_mark (struct wal *wal) {
 
 static bool vote_is_urgent (const struct wal *wal) {
   const struct wal_batch *last = wal->queue_last;
-  return wal->is_full && fits_current (wal, wal->mark)
+  return wal->is_full && mark_fits (wal)
          && wal_batch_size (wal->mark) + WAL_SECTOR
               <= space_for (wal, wal->mark)
          && (last->term != wal->contents.term
@@ -524,7 +537,7 @@ void wal_writer_continue (struct wal *wal) {
   if (wal->writing == NULL && wal->state == WAL_CLOSING
       && (!wal->is_marked || wal_has_notes (wal))
       && (wal->queue == NULL || wal->is_full)
-      && fits_current (wal, wal->mark)) {
+      && mark_fits (wal)) {
     write_mark (wal);
   }
   if (wal->state == WAL_OPEN || wanted > 0) {
@@ -541,7 +554,7 @@ void wal_writer_continue (struct wal *wal) {
 ** carry what peers have reported about their logs (wal_note). */
 static raft_time mark_deadline (const struct wal *wal) {
   if (wal->state != WAL_OPEN || wal->writing != NULL || wal->queue != NULL
-      || wal->is_full || !fits_current (wal, wal->mark)) {
+      || wal->is_full || !mark_fits (wal)) {
     return RAFT_TIME_MAX;
   }
   if (!wal->is_marked) {

@@ -256,6 +256,10 @@ bool wire_entry_is_intact (const struct wire_entry *entry) {
          == entry->payload_checksum;
 }
 
+bool wire_entry_is_compact (const uint8_t *bytes) {
+  return is_compact (bytes);
+}
+
 uint8_t wire_entry_kind (const uint8_t *bytes) {
   return is_compact (bytes) ? (uint8_t)(bytes[0] - COMPACT_MARK) : bytes[0];
 }

@@ -106,7 +106,8 @@ size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 int wire_entry_decode (const uint8_t *bytes, size_t size,
                        struct wire_entry *entry);
 
-/* These three functions inspect a valid encoded entry without decoding it. */
+/* These functions inspect a valid encoded entry without decoding it. */
+bool wire_entry_is_compact (const uint8_t *bytes);
 uint8_t wire_entry_kind (const uint8_t *bytes);
 bool wire_entry_has_session (const uint8_t *bytes);
 bool wire_entry_has_key (const uint8_t *bytes);

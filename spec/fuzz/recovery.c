@@ -148,7 +148,7 @@ static void read_all (struct opening *opening, struct sim_disk *disk) {
 static void write_one (struct opening *opening, struct sim_disk *disk) {
   struct wire_entry entry;
   struct raft_slice slice;
-  struct wal_write write;
+  struct wal_write write = { 0 };
   uint8_t bytes[WIRE_ENTRY_HEAD];
   memset (&entry, 0, sizeof entry);
   entry.kind = RAFT_ENTRY_NOOP;

@@ -122,6 +122,7 @@ int replica_log_receive (struct replica *replica,
     size += bytes.size;
   }
   replica->log->incoming = block;
+  replica->log->incoming_decoded = message->message.as.append.entries;
   replica->log->incoming_first = message->message.as.append.previous_index + 1;
   replica->log->incoming_count = count;
   return RAFT_OK;
@@ -188,7 +189,7 @@ void replica_log_persist (struct replica *replica,
                              const struct raft_effect *effect) {
   struct wal_write write;
   int status = RAFT_OK;
-  memset (&write, 0, sizeof write);
+  raft_zero (&write, sizeof write);
   write.term = effect->as.persist.term;
   write.vote = effect->as.persist.vote;
   write.first = effect->as.persist.first;
@@ -204,6 +205,10 @@ void replica_log_persist (struct replica *replica,
     replica->log->last = write.first + write.count - 1;
     raft_assert (replica->log->cache.first + replica->log->cache.count
                  == replica->log->last + 1);
+    if (replica->log->incoming_count > 0) {
+      write.decoded = replica->log->incoming_decoded
+                      + (write.first - replica->log->incoming_first);
+    }
     status = write_entries (replica, &write);
   }
   if (status == RAFT_OK) {

@@ -30,7 +30,8 @@ static struct raft_slice *cache_slot (const struct replica_cache *cache,
   return &cache->slots[index & (cache->capacity - 1)];
 }
 
-int replica_cache_reserve (struct replica_cache *cache, size_t count) {
+__attribute__ ((cold))
+static int cache_grow (struct replica_cache *cache, size_t count) {
   struct raft_slice *slots;
   raft_index i;
   size_t capacity
@@ -56,6 +57,11 @@ int replica_cache_reserve (struct replica_cache *cache, size_t count) {
   cache->slots = slots;
   cache->capacity = capacity;
   return RAFT_OK;
+}
+
+int replica_cache_reserve (struct replica_cache *cache, size_t count) {
+  return count < cache->capacity - cache->count ? RAFT_OK
+                                                : cache_grow (cache, count);
 }
 
 void replica_cache_push (struct replica_cache *cache,

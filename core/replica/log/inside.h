@@ -55,6 +55,7 @@ struct replica_log {
   struct raft_block *noop;
   /* The entries of the message that the engine is handling. */
   struct raft_block *incoming;
+  const struct raft_entry *incoming_decoded;
   raft_index incoming_first;
   uint32_t incoming_count;
   struct raft_slice *slices;      /* scratch array for writes and messages */

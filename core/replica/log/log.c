@@ -231,6 +231,10 @@ void replica_log_get_status (const struct replica *replica,
   }
 }
 
+struct wal_syncs replica_log_syncs (const struct replica *replica) {
+  return wal_get_syncs (replica->log->wal);
+}
+
 bool replica_is_full (const struct replica *replica) {
   return replica->log->wal != NULL && wal_is_full (replica->log->wal);
 }

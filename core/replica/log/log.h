@@ -38,6 +38,7 @@ raft_index replica_last (const struct replica *replica);
 /* The status is all zero before replica_log_open. */
 void replica_log_get_status (const struct replica *replica,
                              struct wal_status *status);
+struct wal_syncs replica_log_syncs (const struct replica *replica);
 void replica_log_map (const struct replica *replica, struct status_map *map);
 
 /* ---- log.c: starting -------------------------------------------------- */

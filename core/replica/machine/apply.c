@@ -456,7 +456,7 @@ static void apply_finish (struct replica *replica) {
 static bool report_applied (struct replica *replica) {
   struct raft_event event;
   int status;
-  memset (&event, 0, sizeof event);
+  raft_zero (&event, sizeof event);
   event.kind = RAFT_EVENT_APPLIED;
   event.as.applied.index = replica->machine->applied;
   status = replica_step (replica, &event);

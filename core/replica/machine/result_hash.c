@@ -123,7 +123,9 @@ void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
 }
 
 void replica_digest_polls_clear (struct replica_digest *digest) {
-  memset (digest->polls, 0, sizeof digest->polls);
+  for (size_t i = 0; i < DIGEST_POINTS; i++) {
+    digest->polls[i].index = 0; /* the next report clears the other fields */
+  }
 }
 
 static bool digest_votes (const struct raft_id_set *voters, raft_id member) {

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "raft/membership.h"
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
@@ -147,8 +148,9 @@ const char *replica_address_of (const struct replica *replica, raft_id id) {
 }
 
 bool replica_is_member (const struct replica *replica, raft_id id) {
-  return wire_configuration_find (&replica->members->configuration, id)
-         != NULL;
+  const struct wire_configuration *all = &replica->members->configuration;
+  return raft_id_set_has (&replica->members->voters, id)
+         || wire_configuration_find (all, id) != NULL;
 }
 
 /* A removal counts only once it is committed, because an uncommitted

@@ -17,7 +17,7 @@ void replica_greeting (const struct replica *replica, raft_id answered,
                        struct wire_greeting *greeting) {
   const char *address
     = replica_address_of (replica, replica->identity.member);
-  memset (greeting, 0, sizeof *greeting);
+  raft_zero (greeting, sizeof *greeting);
   greeting->role = WIRE_ROLE_MEMBER;
   greeting->protocol = replica->version.protocol;
   greeting->oldest = replica->version.oldest;
@@ -32,7 +32,7 @@ void replica_greeting (const struct replica *replica, raft_id answered,
   }
   memcpy (greeting->vm, replica_machine_vm (replica), sizeof greeting->vm);
   if (address != NULL) {
-    memcpy (greeting->address, address, strlen (address) + 1);
+    raft_copy_bytes (greeting->address, address, strlen (address) + 1);
   }
   replica_positions_greet (replica, answered, greeting);
 }

@@ -8,9 +8,13 @@
 
 struct replica_peer *replica_peer_find (struct replica_peers *peers,
                                         raft_id member) {
-  uint32_t i;
-  for (i = 0; i < peers->count; i++) {
+  uint8_t *hint = &peers->hints[member % sizeof peers->hints];
+  if (*hint < peers->count && peers->list[*hint].member == member) {
+    return &peers->list[*hint];
+  }
+  for (uint32_t i = 0; i < peers->count; i++) {
     if (peers->list[i].member == member) {
+      *hint = (uint8_t)i;
       return &peers->list[i];
     }
   }

@@ -51,6 +51,9 @@ struct replica_peer {
 struct replica_peers {
   struct replica_peer list[REPLICA_PEERS_MAX];
   uint32_t count;
+  /* Where in 'list' a member was last found, by the low bits of its id. A hint
+  ** may be wrong, so it is checked at each use. */
+  uint8_t hints[16];
   /* Set when a peer is added or its link changes. While it is false,
   ** replica_process_peers has nothing to do. */
   bool has_work;

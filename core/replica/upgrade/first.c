@@ -58,8 +58,8 @@ void replica_first_version_note (struct replica *replica,
   struct upgrade_version version;
   struct wire_entry entry;
   if (replica->upgrade->versions.current.number != 0 || first->index != 0
+      || bytes.size == 0 || wire_entry_kind (bytes.data) != RAFT_ENTRY_VERSION
       || wire_entry_decode (bytes.data, bytes.size, &entry) != RAFT_OK
-      || entry.kind != RAFT_ENTRY_VERSION
       || replica_version_decode (
            (struct wire_view){ entry.payload, entry.payload_size }, &version)
            != RAFT_OK

@@ -242,14 +242,14 @@ void wal_contents_append (struct wal_contents *contents,
   contents->last_index = entry->index;
 }
 
+/* The loop does not end at a match, because that exit is unpredictable. */
 struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
                                          raft_id member) {
+  struct wal_peer *found = NULL;
   for (size_t i = 0; i < contents->peer_count; i++) {
-    if (contents->peers[i].member == member) {
-      return &contents->peers[i];
-    }
+    found = contents->peers[i].member == member ? &contents->peers[i] : found;
   }
-  return NULL;
+  return found;
 }
 
 /* The first batch of every segment repeats each peer's incarnation (the id of
