@@ -69,4 +69,10 @@ describe("nemesis: wipes", function ()
         { nodes = 7, lasts = "1s" })
       assert.equal(2, #log) -- one fault and one restart
     end)
+
+  it("are tried again after a refusal", function ()
+    local log = attack(nemesis.wipe { every = "15ms", lasts = "2ms" },
+      { nodes = 7, lasts = "100ms", refuses = { wipe = true } })
+    assert.matches("wipe.*wipe", table.concat(log))
+  end)
 end)

@@ -155,6 +155,12 @@ function ActiveFaults:take(what, most)
   return taken < most
 end
 
+--- Undoes a successful call of 'take', because the fault did not happen.
+---@param what any
+function ActiveFaults:give_back(what)
+  self.taken[what] = self.taken[what] - 1
+end
+
 -- ---- time spans of faults --------------------------------------------------
 
 --- Records the start of a fault.

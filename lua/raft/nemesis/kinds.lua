@@ -298,6 +298,9 @@ local function lose(cluster, active, id, verb)
      or verb == "wipe" and not active:take("wipe", 1) then
     return nil
   elseif not cluster[verb](cluster, id) then
+    if verb == "wipe" then
+      active:give_back "wipe"
+    end
     cluster:restart(id) -- even a refused fault may have stopped the member
     return nil
   end
