@@ -155,6 +155,7 @@
   X(short_memory, 0, "weight", "fault: a member lacks memory for upgrades")    \
   X(editions, 0, "yes or no",                                                  \
     "whether members run the upgradable test machine; needs format 2")         \
+  X(forwards, 0, "yes or no", "any member takes upgrades; leaders try them")   \
   X(renamed, 0, "member",                                                      \
     "this member's machine file has a different name until it restarts")       \
   X(priorities, 0, "yes or no",                                                \

@@ -14,6 +14,8 @@ local FULL = {
 
 -- { profile, seed, what failed, further options }
 local FAILED = {
+  { "forwards", 7, "a duplicated request for an upgrade was refused" },
+  { "forwards", 46, "a successful upgrade was answered with no_memory" },
   { "upgrades", 82463, "a client avoided the leader for too long" },
   { "upgrades", 78377, "no next segment after one failed allocation" },
   { "members", 56, "a client avoided the only voter for too long" },

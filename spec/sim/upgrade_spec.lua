@@ -207,6 +207,35 @@ describe("sim: an upgrade", function ()
     end
   end)
 
+  it("is forwarded, and happens once although messages repeat", function ()
+    open { forwards = 1, duplicate = 1000 }
+    for number, edition in ipairs { "third", "first" } do
+      world:upgrade(other, edition)
+      assert.equal(number + 1,
+        await(other, "upgrade_code", "ok").machine_version)
+    end
+  end)
+
+  it("has an unknown outcome if a forwarded request is cut off", function ()
+    open { forwards = 1 }
+    world:upgrade(other, "endless")
+    holds(world:run_for(100 * MS))
+    world:kill(leader)
+    await(other, "upgrade_code", "unknown")
+  end)
+
+  it("holds no commands while the leader tries the code", function ()
+    open { forwards = 1, members = 1 }
+    world:upgrade(leader, "endless", "beside", 5000 * MS)
+    assert.equal(1, write())
+    assert.is_nil(world:status(leader).upgrade_code)
+    assert.matches("timeout of 5000 ms", (select(2, outcome())))
+    local last = world:status(leader).last
+    assert_refused("migrate has raised an error %(member 1%)", "raises")
+    assert.equal(last + 1, world:status(leader).last) -- only the write
+    assert.equal("ok", upgrade "third")
+  end)
+
   local FAULTS = {
     ["a snapshot"] = function () world:snapshot(other) end,
     ["a transfer"] = function () world:transfer(leader, other) end,

@@ -48,6 +48,27 @@ void replica_upgrade_refuse (struct replica *replica,
     (struct wire_view){ (const uint8_t *)why, strlen (why) });
 }
 
+/* A duplicated request is ignored. Answering it with 'busy' would tell the
+** operator that the upgrade in progress was refused. */
+void replica_forward_on_request (struct replica *replica, raft_id from,
+                                 const struct wire_upgrade_report *report) {
+  struct upgrade_caller caller = { .member = from, .number = report->hash };
+  uint64_t *received = replica->upgrade->received;
+  size_t count = sizeof replica->upgrade->received / sizeof *received;
+  for (size_t i = 0; i < count && received[i] != 0; i++) {
+    if (received[i] == caller.number) {
+      return;
+    }
+  }
+  memmove (received + 1, received, (count - 1) * sizeof *received);
+  received[0] = caller.number;
+  if (replica_is_member (replica, from)) {
+    replica_upgrade_request (replica, caller, report->text);
+  } else {
+    replica_upgrade_refuse (replica, &caller, RAFT_ENOT_LEADER, NULL);
+  }
+}
+
 /* ---- the follower ------------------------------------------------------ */
 
 static bool is_leader_reachable (const struct replica *replica) {

@@ -8,6 +8,7 @@
 
 #include "replica/inside.h"
 #include "replica/members/peer.h"
+#include "replica/upgrade/forward.h"
 #include "replica/upgrade/preflight.h"
 #include "wire/machine_version.h"
 
@@ -167,6 +168,8 @@ struct replica_upgrade {
   struct upgrade_decide decide;
   struct upgrade_forward forward;
   struct upgrade_preflight preflight;
+  /* forward.c: the ids of the latest forwarded requests, the newest first. */
+  uint64_t received[16];
 };
 
 RAFT_HIDDEN_BEGIN
@@ -263,26 +266,6 @@ void replica_decide_abandon (struct replica *replica, int refusal);
 void replica_upgrade_request (struct replica *replica,
                               struct upgrade_caller caller,
                               struct wire_view params);
-
-/* ---- forward.c -------------------------------------------------------- */
-/* 'answer' is an encoded result, or for an error a zero-terminated text. */
-void replica_upgrade_reply (struct replica *replica,
-                            const struct upgrade_caller *caller, int status,
-                            struct wire_view answer);
-/* If 'why' is NULL or empty, the caller gets the standard text of 'status'. */
-void replica_upgrade_refuse (struct replica *replica,
-                             const struct upgrade_caller *caller, int status,
-                             const char *why);
-/* Errors: RAFT_EBUSY, RAFT_ENOT_LEADER, RAFT_EUNSUPPORTED. */
-int replica_forward_start (struct replica *replica,
-                           const struct upgrade_request *request,
-                           struct wire_view params, struct raft_detail *why);
-void replica_forward_on_answer (struct replica *replica,
-                                const struct wire_upgrade_report *report);
-/* Answers the operator now. The answer is RAFT_EUNKNOWN if the leader has not
-** replied yet. */
-void replica_forward_end (struct replica *replica);
-void replica_process_forward (struct replica *replica);
 
 /* ---- status.c --------------------------------------------------------- */
 /* Returns the highest version of the sandbox rules ('semantics') that all

@@ -52,11 +52,15 @@ void replica_upgrade_answer (struct replica *replica,
                              bool is_changed) {
   struct raft_buffer *out = replica_answer_begin (replica);
   struct status_map map;
-  int status;
   begin_version (replica, &map, in_force (replica));
   map_boolean (&map, "changed", is_changed);
-  status = map_end (&map, out);
-  replica_upgrade_reply (replica, caller, status,
+  if (map_end (&map, out) != RAFT_OK) {
+    /* Any other error would tell the operator that nothing has changed. */
+    replica_upgrade_refuse (replica, caller, RAFT_EUNKNOWN,
+                            "the leader has no memory for its answer");
+    return;
+  }
+  replica_upgrade_reply (replica, caller, RAFT_OK,
                          (struct wire_view){ out->data, out->size });
 }
 

@@ -72,12 +72,7 @@ void replica_on_upgrade_report (struct replica *replica, raft_id from,
   } else if (report->subject == WIRE_UPGRADE_ANSWER) {
     replica_forward_on_answer (replica, report);
   } else if (report->subject == WIRE_UPGRADE_REQUEST) {
-    struct upgrade_caller caller = { .member = from, .number = report->hash };
-    if (replica_is_member (replica, from)) {
-      replica_upgrade_request (replica, caller, report->text);
-    } else {
-      replica_upgrade_refuse (replica, &caller, RAFT_ENOT_LEADER, NULL);
-    }
+    replica_forward_on_request (replica, from, report);
   } else if (replica_is_member (replica, from)) {
     replica_decide_on_report (replica, from, report);
   }

@@ -241,7 +241,9 @@ void sim_check_perform (struct simulation *sim, struct sim_member *member,
   } else {
     machine->perform (machine, request);
   }
-  follow (&states->members[member->id], member, request);
+  if (request->operation != MACHINE_PREFLIGHT) {
+    follow (&states->members[member->id], member, request);
+  }
   if (request->status != RAFT_OK) {
     return;
   }

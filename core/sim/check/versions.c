@@ -26,6 +26,7 @@ struct proposal {
   uint64_t number;
   uint64_t hash;
   enum sim_edition edition;
+  uint64_t tag; /* see SIM_UPGRADE_TAG */
 };
 
 /* The versions that a member has asked its machine to run and to prepare. */
@@ -43,6 +44,9 @@ struct check_versions {
   struct proposal *proposals; /* in order of time */
   size_t count;
   size_t capacity;
+  uint64_t *refused; /* tags of the requests that were answered with an error */
+  size_t refused_count;
+  size_t refused_capacity;
   struct running members[SIM_MEMBERS_MAX + 1];
 };
 
@@ -57,6 +61,7 @@ static struct check_versions *versions_of (struct simulation *sim) {
 void sim_check_versions_free (struct check_versions *versions) {
   if (versions != NULL) {
     free (versions->proposals);
+    free (versions->refused);
     free (versions);
   }
 }
@@ -75,6 +80,54 @@ static struct proposal in_force (struct simulation *sim, raft_index index) {
     }
   }
   return (struct proposal){ 0 };
+}
+
+/* ---- operators --------------------------------------------------------- */
+
+static const struct proposal *proposal_with (struct simulation *sim,
+                                             uint64_t tag) {
+  const struct check_versions *versions = versions_of (sim);
+  for (size_t i = 0; i < versions->count; i++) {
+    if (versions->proposals[i].tag == tag) {
+      return &versions->proposals[i];
+    }
+  }
+  return NULL;
+}
+
+/* To be called when a leader has appended its verdict on a proposal. */
+static void check_verdict (struct simulation *sim, const struct proposal *one) {
+  const struct check_versions *versions = versions_of (sim);
+  if (sim->options.forwards != 0 && proposal_with (sim, one->tag) != one) {
+    sim_violate (sim, "answer_of_upgrade", "entry %llu proposes an upgrade for "
+                 "the second time", (number)one->index);
+  }
+  for (size_t i = 0; one->from != 0 && i < versions->refused_count; i++) {
+    if (versions->refused[i] == one->tag) {
+      sim_violate (sim, "answer_of_upgrade", "entry %llu activates an upgrade "
+                   "that was answered with an error", (number)one->from);
+    }
+  }
+}
+
+void sim_check_upgrade_answer (struct simulation *sim, uint32_t id,
+                               int status) {
+  struct check_versions *versions = versions_of (sim);
+  const struct proposal *one = proposal_with (sim, SIM_UPGRADE_TAG (id));
+  bool is_accepted = one != NULL && one->from != 0;
+  if (status == RAFT_EUNKNOWN || sim->options.checks == 0) {
+    return;
+  }
+  if (is_accepted != (status == RAFT_OK)) {
+    sim_violate (sim, "answer_of_upgrade", "an upgrade is answered with '%s', "
+                 "but %s", raft_error_name (status),
+                 is_accepted ? "a leader accepted it" : "is not in the log");
+  } else if (!is_accepted) {
+    versions->refused
+      = sim_check_grow (versions->refused, &versions->refused_capacity,
+                        versions->refused_count + 1, sizeof *versions->refused);
+    versions->refused[versions->refused_count++] = SIM_UPGRADE_TAG (id);
+  }
 }
 
 /* ---- entries ----------------------------------------------------------- */
@@ -106,7 +159,7 @@ static struct proposal *add_proposal (struct simulation *sim,
   versions->proposals[versions->count] = (struct proposal){
     entry->index, entry->term, value.replaces == 0 ? entry->index : 0,
     value.replaces + 1, raft_checksum (value.code.data, value.code.size, 0),
-    sim_edition_of (value.code)
+    sim_edition_of (value.code), value.limits.session_bytes
   };
   return &versions->proposals[versions->count++];
 }
@@ -146,6 +199,7 @@ void sim_check_version_entry (struct simulation *sim,
                  "that the entry before it does not begin", (number)index);
   } else if (before != NULL) {
     before->from = entry.payload[0] == WIRE_SWITCH_YES ? index : 0;
+    check_verdict (sim, before);
   } else if (entry.kind == RAFT_ENTRY_VERSION
              && add_proposal (sim, &entry)->number == 1) {
     replica_get_status (member->replica, &status);

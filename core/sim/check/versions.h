@@ -9,6 +9,8 @@
 **   version_of_index        a command is applied with the version in force
 **   version_in_snapshot     a snapshot restores the version of its index
 **   answer_of_version       a client's answer comes from the version in force
+**   answer_of_upgrade       an upgrade is proposed at most once, and is
+**                           activated or not as its operator was told
 **   refused_is_untouched    a refused upgrade leaves the state as it was */
 
 #ifndef RAFT_SIM_CHECK_VERSIONS_H
@@ -16,6 +18,10 @@
 
 #include "port/machine.h"
 #include "sim/simulation.h"
+
+/* With the option 'forwards', the upgrade request 'id' sets the limit
+** session_bytes to this value, by which its VERSION entry is recognised. */
+#define SIM_UPGRADE_TAG(id) (((uint64_t)1 << 30) + (id))
 
 struct check_versions;
 struct replica_status;
@@ -45,6 +51,8 @@ void sim_check_version_request (struct simulation *sim,
 ** to an answer, and strips that information from the answer. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation);
+/* Checks the status with which the upgrade request 'id' was answered. */
+void sim_check_upgrade_answer (struct simulation *sim, uint32_t id, int status);
 
 RAFT_HIDDEN_END
 

@@ -60,6 +60,9 @@ void sim_upgrade_draw (struct simulation *sim) {
                                   sim_edition_name (edition));
   action.bytes = (uint8_t *)name;
   action.target = (uint32_t)leader->id;
+  if (sim->options.forwards != 0) {
+    action.target = 1 + (uint32_t)draw (sim, sim->member_count);
+  }
   action.how = draw (sim, 4) == 0;
   action.value = 1 + draw (sim, sim->options.fault_length_us + 1);
   sim_act (sim, &action);

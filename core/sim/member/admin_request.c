@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/checksum.h"
+#include "sim/check/versions.h"
 #include "sim/member/editions.h"
 #include "wire/rpc.h"
 #include "wire/value.h"
@@ -125,27 +126,42 @@ void sim_admin_snapshot (struct sim_member *member) {
   request_admin (member, "snapshot", &params);
 }
 
+/* Adds the fields 'forward' and 'limits'. The limit makes the VERSION entry
+** identify its request, for the check answer_of_upgrade. */
+static int put_forward (struct raft_buffer *params, uint32_t id) {
+  int status = wire_value_string (params, "forward", 7);
+  status |= wire_value_boolean (params, true);
+  status |= wire_value_string (params, "limits", 6);
+  status |= wire_value_map (params, 1);
+  status |= wire_value_string (params, "session_bytes", 13);
+  return status | wire_value_unsigned (params, SIM_UPGRADE_TAG (id));
+}
+
 void sim_admin_upgrade (struct sim_member *member,
                         const struct sim_action *action) {
   struct wire_view given = { action->bytes, action->size };
   struct raft_buffer params = begin (), code = begin ();
+  uint32_t id = ORDER_ID + 1 + (uint32_t)member->sim->counters.orders;
+  bool forwards = member->sim->options.forwards != 0;
   int status = member->sim->provider == NULL
                  ? sim_edition_encode (&code, given)
                  : raft_buffer_append (&code, given.data, given.size);
   status |= wire_value_array (&params, 1);
-  status |= wire_value_map (&params, action->value > 0 ? 3 : 2);
+  status |= wire_value_map (&params, 2u + (action->value > 0) + 2u * forwards);
   status |= wire_value_string (&params, "close_first", 11);
   status |= wire_value_boolean (&params, action->how == 1);
   status |= wire_value_string (&params, "code", 4);
   status |= wire_value_binary (&params, code.data, code.size);
+  if (forwards) {
+    status |= put_forward (&params, id);
+  }
   if (action->value > 0) {
     status |= wire_value_string (&params, "timeout_us", 10);
     status |= wire_value_unsigned (&params, action->value);
   }
   raft_assert (status == RAFT_OK);
   raft_buffer_free (&code);
-  member->machine.upgrade_id
-    = ORDER_ID + 1 + (uint32_t)member->sim->counters.orders;
+  member->machine.upgrade_id = id;
   member->machine.has_upgrade_answer = false;
   request_admin (member, "upgrade", &params);
 }
@@ -155,6 +171,9 @@ void sim_admin_on_answer (struct sim_member *member,
   struct sim_machine *machine = &member->machine;
   member->sim->counters.orders_done += answer->error == RAFT_OK;
   member->sim->counters.orders_refused += answer->error != RAFT_OK;
+  if (answer->id > ORDER_ID && member->sim->options.forwards != 0) {
+    sim_check_upgrade_answer (member->sim, answer->id, answer->error);
+  }
   if (answer->id == machine->upgrade_id) {
     machine->has_upgrade_answer = true;
     machine->upgrade_status = raft_fail (

@@ -33,6 +33,8 @@ struct editions {
   struct instance running;
   struct instance prepared;
   bool is_frozen;
+  uint64_t preflight_polls; /* requests until the preflight ends; 0: none */
+  int preflight_status;
   uint8_t image[LINEAGE_BYTES];
   size_t image_at;
 };
@@ -166,6 +168,30 @@ static void perform_prepare (struct editions *self,
   }
 }
 
+/* Members with even ids act like computers that cannot fork. */
+static void perform_preflight (struct editions *self,
+                               struct machine_request *request) {
+  if (request->version.number != 0) {
+    enum sim_edition edition = instance_of (&request->version).edition;
+    raft_assert (self->preflight_polls == 0 && !self->is_frozen);
+    if (self->member % 2 == 0) {
+      request->status = RAFT_EUNSUPPORTED;
+      return;
+    }
+    self->preflight_polls = edition == SIM_EDITION_ENDLESS
+                              ? UINT64_MAX : 1 + request->entries[0].random % 8;
+    self->preflight_status = edition == SIM_EDITION_RAISES ? RAFT_EAPPLY_FAILED
+                                                           : RAFT_OK;
+  }
+  raft_assert (self->preflight_polls > 0);
+  self->preflight_polls = request->is_cancelled ? 0 : self->preflight_polls - 1;
+  request->status = request->is_cancelled ? RAFT_ECANCELLED
+                    : self->preflight_polls > 0 ? RAFT_EBUSY
+                                                : self->preflight_status;
+  (void)snprintf (request->message, sizeof request->message,
+                  "migrate has raised an error");
+}
+
 /* ---- snapshots --------------------------------------------------------- */
 
 static void perform_pull (struct editions *self,
@@ -234,6 +260,7 @@ static void perform (struct machine *machine, struct machine_request *request) {
       /* the hash that the register machine reports on OPEN */
       request->hash = 1;
       break;
+    case MACHINE_PREFLIGHT: perform_preflight (self, request); break;
     case MACHINE_DISCARD: self->prepared.version = 0; break;
     case MACHINE_CLOSE: self->running.version = 0; break;
     default: perform_running (self, request); break;

@@ -71,6 +71,8 @@ int sim_machine_start (struct sim_machine *machine) {
   machine->busy_until = 0;
   machine->dies_in = 0;
   machine->lacks_file = false;
+  machine->port.has_preflight = machine->member->sim->options.forwards != 0
+                                && sim_has_editions (machine->member->sim);
   if (provider != NULL) {
     machine->machine = provider->make (provider, machine->member->id);
   } else if (sim_has_editions (machine->member->sim)) {
@@ -129,6 +131,7 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
   machine->first = next_of (request);
   request->runtime_data = NULL;
   if (request->operation != MACHINE_CLOSE
+      && request->operation != MACHINE_PREFLIGHT
       && runs_out_of_memory (machine, subject)) {
     sim->counters.machine_failures++;
     member->is_excused = true;

@@ -293,6 +293,11 @@ profiles.upgrades = changing {
   read_ahead_bytes = 4096,
 }
 
+--- Like upgrades, but any member gets the request and forwards it to the
+--- leader, which tries the code before it pauses commands.
+profiles.forwards = changing(profiles.upgrades)
+profiles.forwards.forwards = 1
+
 --- Requests are rare, so that faults of all kinds hit members while they are
 -- idle.
 profiles.idle = changing {
@@ -312,7 +317,7 @@ profiles.names = {
   "contested", "contested_five", "reads", "leases", "handovers",
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
-  "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle",
+  "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
 }
 
 return profiles

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: MIT
+**
+** forward.h - passes upgrade requests to the leader, and their answers to the
+** operator. For this directory only. */
+
+#ifndef RAFT_REPLICA_UPGRADE_FORWARD_H
+#define RAFT_REPLICA_UPGRADE_FORWARD_H
+
+#include "wire/upgrade.h"
+
+struct replica;
+struct upgrade_caller;
+struct upgrade_request;
+
+RAFT_HIDDEN_BEGIN
+
+/* 'answer' is an encoded result, or for an error a zero-terminated text. */
+void replica_upgrade_reply (struct replica *replica,
+                            const struct upgrade_caller *caller, int status,
+                            struct wire_view answer);
+/* If 'why' is NULL or empty, the caller gets the standard text of 'status'. */
+void replica_upgrade_refuse (struct replica *replica,
+                             const struct upgrade_caller *caller, int status,
+                             const char *why);
+/* Errors: RAFT_EBUSY, RAFT_ENOT_LEADER, RAFT_EUNSUPPORTED. */
+int replica_forward_start (struct replica *replica,
+                           const struct upgrade_request *request,
+                           struct wire_view params, struct raft_detail *why);
+void replica_forward_on_request (struct replica *replica, raft_id from,
+                                 const struct wire_upgrade_report *report);
+void replica_forward_on_answer (struct replica *replica,
+                                const struct wire_upgrade_report *report);
+/* Answers the operator now. The answer is RAFT_EUNKNOWN if the leader has not
+** replied yet. */
+void replica_forward_end (struct replica *replica);
+void replica_process_forward (struct replica *replica);
+
+RAFT_HIDDEN_END
+
+#endif
