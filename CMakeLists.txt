@@ -377,11 +377,14 @@ set (binding_sources
   bindings/machine/freeze/freeze.c
   bindings/machine/freeze/memory.c
   bindings/machine/freeze/normalise.c
+  bindings/machine/freeze/prefetch.c
   bindings/machine/freeze/view.c
   bindings/machine/handle.c
-  bindings/machine/heap.c
   bindings/machine/host.c
   bindings/machine/machine.c
+  bindings/machine/memory/collector.c
+  bindings/machine/memory/heap.c
+  bindings/machine/memory/large.c
   bindings/machine/metatables.c
   bindings/machine/migrate.c
   bindings/machine/null.c

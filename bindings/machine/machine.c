@@ -85,6 +85,7 @@ static int run (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, lua_upvalueindex (1));
   struct machine_job *job = self->job;
   machine_begin_call (self);
+  machine_collector_observe (L, self);
   job->body (L, job);
   return 0;
 }
@@ -141,6 +142,7 @@ static void *allocate (void *context, void *block, size_t old_size,
   if (self->bytes > self->peak) {
     self->peak = self->bytes;
   }
+  machine_collector_on_resize (&self->collector, self->L, block, self->bytes);
   return moved;
 }
 
@@ -194,6 +196,7 @@ static void close_state (struct lua_machine *self) {
   if (self->L != NULL) {
     self->limit = UINT64_MAX;
     *self->active = NULL;
+    machine_collector_restart (&self->collector, self->L);
     lua_close (self->L);
     self->L = NULL;
   }

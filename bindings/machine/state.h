@@ -8,8 +8,9 @@
 #include <locale.h>
 
 #include "bindings/machine/compact/compact.h"
-#include "bindings/machine/heap.h"
 #include "bindings/machine/machine.h"
+#include "bindings/machine/memory/collector.h"
+#include "bindings/machine/memory/heap.h"
 
 /* Fixed indexes on the Lua stack of an open machine. machine_protected_call
 ** passes all these values as arguments, so the called function finds them at
@@ -69,6 +70,7 @@ struct lua_machine {
   uint64_t bytes;         /* memory that the state uses */
   uint64_t peak;
   struct machine_heap heap;
+  struct machine_collector collector;
   struct machine_compact compact;
   int halted;             /* 0, or the reason why the machine cannot continue */
   char why[256];

@@ -259,7 +259,11 @@ static void perform_preflight (struct versioned_machine *self,
     if (can_fork (self->running, request->version)) {
       self->preflight = machine_child_start (prepare_in_child, &preflight);
     }
+    if (self->preflight != NULL) {
+      machine_collector_hold (self->running);
+    }
   }
+  (void)machine_collector_unshare (self->running);
   raft_buffer_init (&unused, &raft_memory_plain);
   request->status = request->is_cancelled ? RAFT_ECANCELLED
                     : self->preflight == NULL ? RAFT_EUNSUPPORTED

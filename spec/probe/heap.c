@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** heap.c - compiles bindings/machine/heap.c a second time, so that specs can
+** heap.c - compiles the heap of Lua machines a second time, so that specs can
 ** limit how many memory chunks the allocator obtains. */
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "bindings/compat.h"
-#include "bindings/machine/heap.h"
+#include "bindings/machine/memory/heap.h"
 
 #define HEAP_BLOCKS 20000
 
@@ -18,11 +18,19 @@ static lua_Integer chunks_left;
 #define machine_heap_resize scarce_heap_resize
 #define machine_heap_abandon scarce_heap_abandon
 #define machine_heap_clear scarce_heap_clear
-#include "bindings/machine/heap.c"
+#define machine_heap_share scarce_heap_share
+#define machine_heap_unshare scarce_heap_unshare
+#define machine_heap_keep scarce_heap_keep
+#define machine_heap_free_kept scarce_heap_free_kept
+#include "bindings/machine/memory/heap.c"
 #undef aligned_alloc
 #undef machine_heap_resize
 #undef machine_heap_abandon
 #undef machine_heap_clear
+#undef machine_heap_share
+#undef machine_heap_unshare
+#undef machine_heap_keep
+#undef machine_heap_free_kept
 
 void raft_probe_heap (lua_State *L);
 

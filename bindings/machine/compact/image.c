@@ -90,7 +90,7 @@ static void take_pattern (lua_State *L, struct lua_machine *self) {
 void machine_compact_push_image (lua_State *L, struct lua_machine *self) {
   struct wire_view bytes = { self->image.data + 1, self->image.size - 1 };
   if (self->compact.bytes > 0) {
-    (void)lua_gc (L, LUA_GCCOLLECT, 0); /* frees the old instance's maps */
+    machine_collect (L, self); /* frees the old instance's maps */
   }
   if (!self->compact.starts_with_maps
       || self->image.data[0] != MACHINE_IMAGE_VALUE

@@ -55,11 +55,14 @@ static void collect_garbage (lua_State *L, struct machine_compact *shared) {
   if (self->bytes > self->limit) {
     uint64_t limit = self->limit;
     self->limit = UINT64_MAX; /* calling a finalizer may need memory */
-    (void)lua_gc (L, LUA_GCCOLLECT, 0);
+    machine_collect (L, self);
     self->limit = limit;
+  } else if (self->bytes < self->collector.restart_at) {
+    shared->unreported = 0; /* a step would run the postponed cycle */
   } else if (shared->unreported >= REPORT_BYTES) {
     int kib = (int)(shared->unreported / 1024);
     shared->unreported = 0;
+    machine_collector_restart (&self->collector, L);
     (void)lua_gc (L, LUA_GCSTEP, kib);
   }
 }

@@ -1,32 +1,64 @@
 /* SPDX-License-Identifier: MIT
 **
-** copy.c - copies and hashes a Lua value in one pass. */
+** copy.c - copies or hashes a Lua value in one pass. */
 
 #include "bindings/machine/freeze/copy.h"
 
 #include "bindings/machine/compact/compact.h"
 #include "bindings/machine/freeze/hash.h"
+#include "bindings/machine/freeze/prefetch.h"
 #include "bindings/value/value.h"
 #include "wire/value.h"
 
+/* Borrowing makes the heap keep garbage too. So it begins only after this many
+** bytes of long strings were copied. */
+#define BORROW_AFTER_BYTES ((size_t)1024 * 1024)
+/* The limits of one machine_copy_free_part. */
+#define PART_BLOCKS 1024
+#define PART_BYTES ((size_t)4 * 1024 * 1024)
+#define ALIKE_KEYS 256 /* keys that machine_values_are_alike compares at most */
+
 struct copier {
   lua_State *L;
+  struct machine_heap *heap;
   struct raft_buffer *out;
-  bool keeps; /* false: only compute the hash, with 'out' as scratch space */
+  /* If true, the value is copied, and the hashes are meaningless. If false, it
+  ** is hashed, with 'out' as scratch space. */
+  bool keeps;
   unsigned depth;
   struct machine_copy *copy;
+  size_t long_bytes; /* total size of the long strings so far */
 };
 
 static int copy_table (struct copier *copier, uint64_t *hash);
 
-static int copy_string (struct copier *copier, int index, uint64_t *hash) {
-  size_t size;
-  const char *text = lua_tolstring (copier->L, index, &size);
-  *hash = value_hash_string (text, size);
-  return copier->keeps ? wire_value_binary (copier->out, text, size) : RAFT_OK;
+static int copy_long_string (struct copier *copier, struct wire_view text) {
+  uint8_t record[1 + sizeof text] = { COPY_BORROWED };
+  copier->long_bytes += text.size;
+  if (copier->long_bytes < BORROW_AFTER_BYTES || text.size > UINT32_MAX) {
+    return wire_value_binary (copier->out, text.data, text.size);
+  }
+  if (copier->copy->lender == NULL) {
+    copier->copy->lender = copier->heap;
+    machine_heap_keep (copier->heap);
+  }
+  memcpy (record + 1, &text, sizeof text);
+  return raft_buffer_append (copier->out, record, sizeof record);
 }
 
-/* Copies and hashes a boolean, number or null. If 'value' is not NULL, it also
+static int copy_string (struct copier *copier, int index, uint64_t *hash) {
+  struct wire_view text;
+  text.data = (const uint8_t *)lua_tolstring (copier->L, index, &text.size);
+  if (!copier->keeps) {
+    *hash = value_hash_string (text.data, text.size);
+    return RAFT_OK;
+  }
+  return text.size >= HEAP_KEPT_MIN
+           ? copy_long_string (copier, text)
+           : wire_value_binary (copier->out, text.data, text.size);
+}
+
+/* Copies or hashes a boolean, number or null. If 'value' is not NULL, it also
 ** receives the scalar. */
 static int copy_scalar (struct copier *copier, int index, uint64_t *hash,
                         struct wire_value *value) {
@@ -37,8 +69,10 @@ static int copy_scalar (struct copier *copier, int index, uint64_t *hash,
   if (status != RAFT_OK) {
     return status;
   }
-  *hash = value_hash_scalar (out->data + start, out->size - start);
-  out->size = copier->keeps ? out->size : start;
+  if (!copier->keeps) {
+    *hash = value_hash_scalar (out->data + start, out->size - start);
+    out->size = start;
+  }
   return value != NULL ? wire_cursor_next (&cursor, value) : RAFT_OK;
 }
 
@@ -46,7 +80,7 @@ static int copy_userdata (struct copier *copier, uint64_t *hash) {
   const struct compact_map *map = machine_compact_test (copier->L, -1);
   struct machine_copy *copy = copier->copy;
   struct copy_table table = { .is_compact = true };
-  uint8_t head[1 + sizeof table] = { COPY_TABLE };
+  uint8_t head[1 + sizeof table + sizeof *hash] = { COPY_TABLE };
   if (map == NULL) {
     return copy_scalar (copier, -1, hash, NULL);
   } else if (copier->depth + compact_map_depth (map) > WIRE_VALUE_DEPTH) {
@@ -65,6 +99,7 @@ static int copy_userdata (struct copier *copier, uint64_t *hash) {
   table.count = (uint32_t)copy->map_count;
   copy->maps[copy->map_count++] = compact_map_freeze (map);
   memcpy (head + 1, &table, sizeof table);
+  memcpy (head + 1 + sizeof table, hash, sizeof *hash);
   return raft_buffer_append (copier->out, head, sizeof head);
 }
 
@@ -97,12 +132,13 @@ static int copy_key (struct copier *copier, uint64_t *hash, int64_t *last) {
   return RAFT_OK;
 }
 
-/* Copies and hashes the table on top of the stack. A table that contains itself
+/* Copies or hashes the table on top of the stack. A table that contains itself
 ** needs no separate check, because it exceeds the depth limit. */
 static int copy_table (struct copier *copier, uint64_t *hash) {
   static const uint8_t blank[1 + sizeof (struct copy_table)] = { COPY_TABLE };
   lua_State *L = copier->L;
   struct copy_table table = { 0 };
+  struct table_prefetch prefetch = { .heap = copier->heap };
   size_t start = copier->out->size;
   uint64_t sum = 0;
   int64_t last = 0;
@@ -117,9 +153,9 @@ static int copy_table (struct copier *copier, uint64_t *hash) {
   for (lua_pushnil (L); lua_next (L, -2) != 0; lua_pop (L, 1)) {
     uint64_t key = 0, value = 0;
     int status;
-    /* Prefetch the value, so that it is loaded into the processor's cache while
-    ** the key is being copied. */
-    __builtin_prefetch (lua_topointer (L, -1));
+    if (lua_type (L, -2) == LUA_TSTRING) {
+      machine_prefetch (&prefetch, L);
+    }
     status = copy_key (copier, &key, &last);
     if (status == RAFT_OK) {
       status = copy_top (copier, &value);
@@ -154,27 +190,85 @@ void machine_copy_free (struct machine_copy *copy) {
   raft_release (&raft_memory_plain, copy->maps,
                 copy->map_capacity * sizeof *copy->maps);
   raft_buffer_free (&copy->bytes);
+  if (copy->lender != NULL) {
+    (void)machine_heap_free_kept (copy->lender, SIZE_MAX);
+  }
   machine_copy_init (copy);
 }
 
-int machine_copy_value (lua_State *L, struct machine_copy *out, uint64_t *hash,
-                        struct raft_detail *detail) {
-  struct copier copier = { .L = L, .keeps = out != NULL, .copy = out };
+bool machine_copy_free_part (struct machine_copy *copy) {
+  struct raft_buffer *bytes = &copy->bytes;
+  uint8_t *rest = NULL;
+  if (bytes->size > PART_BYTES) {
+    bytes->size -= PART_BYTES;
+    rest = raft_resize (bytes->memory, bytes->data, bytes->capacity,
+                        bytes->size);
+  }
+  if (rest != NULL) {
+    bytes->data = rest;
+    bytes->capacity = bytes->size;
+    return true;
+  }
+  return copy->lender != NULL
+         && machine_heap_free_kept (copy->lender, PART_BLOCKS);
+}
+
+int machine_copy_value (lua_State *L, struct machine_heap *heap,
+                        struct machine_copy *out, struct raft_detail *detail) {
+  struct copier copier = { .L = L, .heap = heap, .out = &out->bytes,
+                           .keeps = true, .copy = out };
   int top = lua_gettop (L);
+  uint64_t unused;
   int status;
   luaL_checkstack (L, 2 * WIRE_VALUE_DEPTH + 16, "value");
-  if (out != NULL) {
-    copier.out = &out->bytes;
-  } else {
-    copier.out = binding_buffer_push (L);
-    lua_pushvalue (L, top);
-  }
-  status = copy_top (&copier, hash);
-  if (status == RAFT_EINVALID && detail != NULL) {
+  status = copy_top (&copier, &unused);
+  if (status == RAFT_EINVALID) {
     /* Run the ordinary encoder just for its error message, which names the path
     ** of the invalid value. */
     (void)binding_value_encode (L, top, copier.out, detail);
   }
   lua_settop (L, top);
   return status;
+}
+
+int machine_hash_value (lua_State *L, struct machine_heap *heap,
+                        uint64_t *hash) {
+  struct copier copier = { .L = L, .heap = heap };
+  int top = lua_gettop (L);
+  int status;
+  luaL_checkstack (L, 2 * WIRE_VALUE_DEPTH + 16, "value");
+  copier.out = binding_buffer_push (L);
+  lua_pushvalue (L, top);
+  status = copy_top (&copier, hash);
+  lua_settop (L, top);
+  return status;
+}
+
+/* Returns whether each key of the table at 'from' has the identical value in
+** the table at 'to'. May leave values on the stack. */
+static bool is_subset (lua_State *L, int from, int to) {
+  unsigned keys = 0;
+  for (lua_pushnil (L); lua_next (L, from) != 0; lua_pop (L, 2)) {
+    lua_pushvalue (L, -2);
+    lua_rawget (L, to);
+    if (++keys > ALIKE_KEYS || !lua_rawequal (L, -1, -2)) {
+      return false;
+    }
+#if LUA_VERSION_NUM >= 503
+    /* A very large integer and the equal float have different encodings. */
+    if (lua_isinteger (L, -1) != lua_isinteger (L, -2)) {
+      return false;
+    }
+#endif
+  }
+  return true;
+}
+
+bool machine_values_are_alike (lua_State *L) {
+  int b = lua_gettop (L), a = b - 1;
+  bool are_alike = lua_istable (L, a) && lua_istable (L, b)
+                   && (lua_rawequal (L, a, b)
+                       || (is_subset (L, a, b) && is_subset (L, b, a)));
+  lua_settop (L, a - 1);
+  return are_alike;
 }

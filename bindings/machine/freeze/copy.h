@@ -4,14 +4,17 @@
 **
 ** Lua cannot track changes to a table, so a snapshot value must be read
 ** completely before the next command runs. To keep that pause short, the value
-** is copied in a single pass that does not sort keys, validate UTF-8 or
-** allocate Lua memory. The encoder later converts the copy to canonical
-** MessagePack in small steps.
+** is copied in a single pass that does not sort keys, hash, validate UTF-8 or
+** allocate Lua memory. The encoder later hashes the copy and converts it to
+** canonical MessagePack in small steps. A copy is one of:
 **
-**   copy    a scalar in MessagePack, with every string as a bin; or
-**           COPY_TABLE, struct copy_table, then key, value, key, value, …
+**   nil, a boolean, a number or a string (as a bin) in MessagePack
+**   COPY_BORROWED, struct wire_view
+**   COPY_TABLE, struct copy_table, then key, value, key, value, …
+**   COPY_TABLE, struct copy_table, the uint64_t hash of a compact map
 **
-** The pairs of a compact map are not copied: the copy shares them. */
+** Lua strings never change, so long ones are borrowed from the heap. The pairs
+** of a compact map are not copied either: the copy shares them. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_COPY_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_COPY_H
@@ -19,8 +22,10 @@
 #include "base/buffer.h"
 #include "bindings/compat.h"
 #include "bindings/machine/compact/map.h"
+#include "bindings/machine/memory/heap.h"
 
 #define COPY_TABLE 0xc1 /* marks a table; MessagePack never uses this byte */
+#define COPY_BORROWED 0xc7 /* an extension type, which values never contain */
 
 struct copy_table {
   uint64_t end; /* offset after the table's last value */
@@ -33,6 +38,7 @@ struct machine_copy {
   struct raft_buffer bytes;
   struct compact_pairs *maps;
   size_t map_count, map_capacity;
+  struct machine_heap *lender; /* keeps the borrowed strings; NULL: none */
 };
 
 struct copy_encoder;
@@ -42,14 +48,23 @@ RAFT_HIDDEN_BEGIN
 void machine_copy_init (struct machine_copy *copy);
 /* Frees the contents and leaves an empty copy that can be used again. */
 void machine_copy_free (struct machine_copy *copy);
+/* Frees a part of the contents, in about a millisecond. Returns whether this
+** function should be called again before machine_copy_free. */
+bool machine_copy_free_part (struct machine_copy *copy);
 
-/* Hashes the value on top of the stack into *hash, and appends a copy to 'out'
-** unless 'out' is NULL. The hash does not depend on the order of keys, and is
-** the same for an empty map and an empty array. Members compare these hashes,
-** so the algorithm must never change. The errors are those of
+/* Copies the value on top of the stack into the empty copy 'out'. 'heap' is the
+** heap of 'L', and can serve one copy at a time. The errors are those of
 ** binding_value_encode. */
-int machine_copy_value (lua_State *L, struct machine_copy *out, uint64_t *hash,
-                        struct raft_detail *detail);
+int machine_copy_value (lua_State *L, struct machine_heap *heap,
+                        struct machine_copy *out, struct raft_detail *detail);
+/* Hashes the value on top of the stack (hash.h), with the same errors. The hash
+** ignores the order of keys and the raft.map marker. */
+int machine_hash_value (lua_State *L, struct machine_heap *heap,
+                        uint64_t *hash);
+/* Returns true if the two values on top of the stack have the same hash because
+** they hold the same objects, as two results of "return { a = self.a }" do.
+** Gives up after a few keys, so false proves nothing. Pops both values. */
+bool machine_values_are_alike (lua_State *L);
 
 /* Creates an encoder that consumes 'copy'. The copy must outlive the encoder.
 ** Returns NULL if out of memory. */
@@ -60,6 +75,8 @@ void machine_encoder_free (struct copy_encoder *encoder);
 int machine_encoder_step (struct copy_encoder *encoder,
                           struct raft_buffer *out);
 bool machine_encoder_is_done (const struct copy_encoder *encoder);
+/* Returns the hash of the value, once the encoder is done. */
+uint64_t machine_encoder_hash (const struct copy_encoder *encoder);
 
 RAFT_HIDDEN_END
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** encoder.c - encodes a copy (copy.h) as canonical MessagePack, in steps.
+** encoder.c - hashes a copy (copy.h) and encodes it canonically, in steps.
 **
 ** Keys are sorted with an incremental heapsort. Each step pushes one key onto
 ** the heap or pops one from it, so no step has to sort a whole table. */
@@ -9,6 +9,7 @@
 
 #include "base/panic.h"
 #include "bindings/machine/freeze/copy.h"
+#include "bindings/machine/freeze/hash.h"
 #include "wire/value.h"
 
 struct pair {
@@ -23,6 +24,8 @@ struct level {
   size_t at; /* offset of the first key that is not in the heap yet */
   struct pair *heap;
   size_t count;
+  uint64_t key_hash; /* of the pair that is being written */
+  uint64_t sum;      /* of the hashes of the pairs before it */
 };
 
 struct copy_encoder {
@@ -30,6 +33,7 @@ struct copy_encoder {
   struct compact_pairs *maps;
   struct compact_encoder compact; /* encodes the current compact map */
   bool has_begun;
+  uint64_t hash; /* of the whole value, at the end */
   unsigned depth;
   struct level levels[WIRE_VALUE_DEPTH];
 };
@@ -83,7 +87,15 @@ static bool read_table (const struct raft_buffer *copy, size_t at,
 static size_t read_scalar (const struct raft_buffer *copy, size_t at,
                            struct wire_value *value) {
   struct wire_cursor cursor = { copy->data, copy->size, at };
-  int status = wire_cursor_next (&cursor, value);
+  int status;
+  if (copy->data[at] == COPY_BORROWED) {
+    struct wire_view text;
+    memcpy (&text, copy->data + at + 1, sizeof text);
+    *value = (struct wire_value){ .type = WIRE_STRING, .data = text.data,
+                                  .count = (uint32_t)text.size };
+    return at + 1 + sizeof text;
+  }
+  status = wire_cursor_next (&cursor, value);
   raft_assert (status == RAFT_OK);
   return cursor.at;
 }
@@ -102,18 +114,44 @@ static void add_pair (const struct raft_buffer *copy, struct level *level) {
 
 /* ---- writing ----------------------------------------------------------- */
 
+/* Adds the hash of a complete value to the enclosing table, and leaves each
+** table that this value completes. */
+static void end_value (struct copy_encoder *encoder, uint64_t hash) {
+  for (; encoder->depth > 0; encoder->depth--) {
+    struct level *level = &encoder->levels[encoder->depth - 1];
+    level->sum += value_hash_pair (level->key_hash, hash);
+    if (level->count > 0) {
+      return;
+    }
+    hash = value_hash_table (level->sum);
+    free (level->heap);
+  }
+  encoder->hash = hash;
+}
+
+static int write_scalar (struct copy_encoder *encoder, size_t at,
+                         struct raft_buffer *out) {
+  struct wire_value scalar;
+  size_t size = read_scalar (encoder->copy, at, &scalar) - at;
+  if (scalar.type == WIRE_STRING) {
+    end_value (encoder, value_hash_string (scalar.data, scalar.count));
+    return wire_value_string (out, scalar.data, scalar.count);
+  }
+  end_value (encoder, value_hash_scalar (encoder->copy->data + at, size));
+  return raft_buffer_append (out, encoder->copy->data + at, size);
+}
+
 /* Writes a scalar, or the MessagePack header of a table. */
 static int begin_value (struct copy_encoder *encoder, size_t at,
                         struct raft_buffer *out) {
   struct level level = { .at = at + 1 + sizeof level.table };
   if (!read_table (encoder->copy, at, &level.table)) {
-    struct wire_value scalar;
-    size_t end = read_scalar (encoder->copy, at, &scalar);
-    return scalar.type == WIRE_STRING
-             ? wire_value_string (out, scalar.data, scalar.count)
-             : raft_buffer_append (out, encoder->copy->data + at, end - at);
+    return write_scalar (encoder, at, out);
   }
   if (level.table.is_compact) {
+    uint64_t hash;
+    memcpy (&hash, encoder->copy->data + level.at, sizeof hash);
+    end_value (encoder, hash);
     return compact_encoder_open (&encoder->compact,
                                  &encoder->maps[level.table.count], out);
   }
@@ -123,6 +161,8 @@ static int begin_value (struct copy_encoder *encoder, size_t at,
       return RAFT_ENOMEM;
     }
     encoder->levels[encoder->depth++] = level;
+  } else {
+    end_value (encoder, value_hash_table (0));
   }
   return level.table.is_array ? wire_value_array (out, level.table.count)
                               : wire_value_map (out, level.table.count);
@@ -131,15 +171,17 @@ static int begin_value (struct copy_encoder *encoder, size_t at,
 static int write_pair (struct copy_encoder *encoder, struct level *level,
                        struct raft_buffer *out) {
   struct pair pair = take_first (level);
-  int status = RAFT_OK;
+  size_t start = out->size;
+  int status;
   if (pair.text != NULL) {
+    level->key_hash = value_hash_string (pair.text, (size_t)pair.number);
     status = wire_value_string (out, pair.text, (size_t)pair.number);
-  } else if (!level->table.is_array) {
+  } else {
     status = wire_value_integer (out, pair.number);
-  }
-  if (level->count == 0) {
-    free (level->heap);
-    encoder->depth--;
+    level->key_hash = value_hash_scalar (out->data + start, out->size - start);
+    if (level->table.is_array) {
+      out->size = start; /* the index was encoded only to be hashed */
+    }
   }
   return status != RAFT_OK ? status : begin_value (encoder, pair.value, out);
 }
@@ -165,6 +207,10 @@ int machine_encoder_step (struct copy_encoder *encoder,
 bool machine_encoder_is_done (const struct copy_encoder *encoder) {
   return encoder->has_begun && encoder->depth == 0
          && encoder->compact.left == 0;
+}
+
+uint64_t machine_encoder_hash (const struct copy_encoder *encoder) {
+  return encoder->hash;
 }
 
 struct copy_encoder *machine_encoder_new (struct machine_copy *copy) {

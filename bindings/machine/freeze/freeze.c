@@ -37,6 +37,7 @@ struct machine_frozen {
   struct raft_buffer ready;     /* encoded bytes for the next MACHINE_PULL */
   size_t ready_at;
   uint64_t hash;
+  bool has_hash; /* false: the encoder has yet to supply 'hash' */
   uint64_t restored_hash;
   enum machine_evidence evidence;
 };
@@ -45,6 +46,7 @@ void machine_frozen_free (struct lua_machine *self) {
   struct machine_frozen *frozen = self->frozen;
   if (frozen != NULL) {
     machine_child_free (frozen->child);
+    machine_collector_release (self);
     machine_encoder_free (frozen->encoder);
     machine_copy_free (&frozen->copy);
     raft_buffer_free (&frozen->ready);
@@ -86,7 +88,7 @@ static void body_snapshot (lua_State *L, struct machine_job *job) {
   (void)machine_push_method (L, "snapshot");
   lua_call (L, 1, 1);
   if (!lua_isfunction (L, -1)) {
-    status = machine_copy_value (L, &frozen->copy, &frozen->hash, &detail);
+    status = machine_copy_value (L, &job->self->heap, &frozen->copy, &detail);
   }
   if (status == RAFT_ENOMEM) {
     (void)lacks_memory (job->self);
@@ -99,15 +101,19 @@ static void body_snapshot (lua_State *L, struct machine_job *job) {
 }
 
 static void hash_top (lua_State *L, struct machine_job *job) {
-  if (machine_copy_value (L, NULL, &job->self->frozen->hash, NULL) != RAFT_OK) {
+  struct machine_frozen *frozen = job->self->frozen;
+  if (machine_hash_value (L, &job->self->heap, &frozen->hash) != RAFT_OK) {
     (void)luaL_error (L, "the state cannot be hashed");
   }
+  frozen->has_hash = true;
 }
 
 static void body_digest (lua_State *L, struct machine_job *job) {
   (void)machine_push_method (L, "digest");
   lua_call (L, 1, 1);
-  if (!lua_istable (L, -1) || !lua_rawequal (L, -1, MACHINE_SLOT_IMAGE)) {
+  lua_pushvalue (L, -1);
+  lua_pushvalue (L, MACHINE_SLOT_IMAGE);
+  if (!machine_values_are_alike (L)) {
     hash_top (L, job);
   }
 }
@@ -138,7 +144,7 @@ static void body_round_trip (lua_State *L, struct machine_job *job) {
 }
 
 static void body_second_round_trip (lua_State *L, struct machine_job *job) {
-  (void)lua_gc (L, LUA_GCCOLLECT, 0); /* frees the first restored instance */
+  machine_collect (L, job->self); /* frees the first restored instance */
   body_round_trip (L, job);
 }
 
@@ -211,6 +217,10 @@ static int encode_part (struct machine_frozen *frozen) {
          && frozen->ready.size < MACHINE_PIECE_MAX) {
     status = machine_encoder_step (frozen->encoder, &frozen->ready);
   }
+  if (!frozen->has_hash && frozen->encoder != NULL && !has_to_encode (frozen)) {
+    frozen->hash = machine_encoder_hash (frozen->encoder);
+    frozen->has_hash = true;
+  }
   return status;
 }
 
@@ -231,7 +241,8 @@ static int pull_here (struct machine_job *job) {
     return lacks_memory (job->self);
   }
   frozen->ready_at += size;
-  if (has_to_encode (frozen)) {
+  if (has_to_encode (frozen)
+      || (frozen->in_parts && machine_copy_free_part (&frozen->copy))) {
     job->request->state.progress = MACHINE_WORKING;
   }
   return RAFT_OK;
@@ -275,12 +286,13 @@ static void try_restoring (struct machine_job *job,
 }
 
 /* In the forked child, releases the Lua heap once the snapshot value has been
-** copied out of it and no more Lua code has to run. As long as both processes
-** map the heap, the kernel duplicates each page that the parent writes to, and
-** the parent's garbage collector writes to all of them. */
+** copied out of it and no more Lua code has to run. This saves memory, because
+** the parent writes to every page, which the kernel must then duplicate. */
 static void maybe_abandon_state (struct lua_machine *self) {
   if (!self->has_pieces && self->frozen->copy.map_count == 0
+      && self->frozen->copy.lender == NULL
       && self->frozen->evidence != MACHINE_EVIDENCE_WEAK) {
+    machine_collector_restart (&self->collector, self->L);
     self->L = NULL;
     machine_heap_abandon (&self->heap);
   }
@@ -335,7 +347,10 @@ static void pull_from_child (struct lua_machine *self,
   struct child_result result;
   int status = machine_child_read (self->frozen->child, &request->bytes,
                                    MACHINE_PIECE_MAX, &result);
-  if (status == RAFT_EBUSY) {
+  if ((status == RAFT_EBUSY || status == RAFT_OK)
+      && machine_collector_unshare (self)) {
+    request->state.progress = MACHINE_WORKING;
+  } else if (status == RAFT_EBUSY) {
     request->state.progress = MACHINE_WAITING;
   } else if (status == RAFT_OK) {
     request->status = result.status;
@@ -364,7 +379,11 @@ static int begin (struct machine_job *job) {
   self->has_lost_child = false;
   self->frozen->in_parts = state->in_background;
   state->is_forked = self->frozen->child != NULL;
-  return state->is_forked ? RAFT_OK : freeze_here (job);
+  if (!state->is_forked) {
+    return freeze_here (job);
+  }
+  machine_collector_hold (self);
+  return RAFT_OK;
 }
 
 void machine_freeze (struct lua_machine *self,

@@ -10,8 +10,7 @@
 #include "bindings/machine/freeze/freeze.h"
 
 static void body_collect (lua_State *L, struct machine_job *job) {
-  (void)job;
-  (void)lua_gc (L, LUA_GCCOLLECT, 0);
+  machine_collect (L, job->self);
 }
 
 /* Lets a halted machine continue. If it ran out of memory, a full garbage
@@ -94,7 +93,7 @@ static void body_fields (lua_State *L, struct machine_job *job) {
   while (lua_next (L, MACHINE_SLOT_INSTANCE) != 0) {
     uint64_t hash;
     if (lua_type (L, -2) == LUA_TSTRING
-        && machine_copy_value (L, NULL, &hash, NULL) == RAFT_OK) {
+        && machine_hash_value (L, &job->self->heap, &hash) == RAFT_OK) {
       lua_pushvalue (L, -2);
       lua_pushvalue (L, -2);
       lua_rawset (L, -5);

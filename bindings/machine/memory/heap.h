@@ -13,13 +13,14 @@
 ** An empty page can be used for blocks of another size. Chunks are returned to
 ** the system when the state is closed. */
 
-#ifndef RAFT_BINDINGS_MACHINE_HEAP_H
-#define RAFT_BINDINGS_MACHINE_HEAP_H
+#ifndef RAFT_BINDINGS_MACHINE_MEMORY_HEAP_H
+#define RAFT_BINDINGS_MACHINE_MEMORY_HEAP_H
 
-#include "base/types.h"
+#include "bindings/machine/memory/large.h"
 
 #define HEAP_STEP 8        /* sizes and addresses are multiples of this */
 #define HEAP_SMALL_MAX 512 /* in bytes; larger blocks come from malloc */
+#define HEAP_KEPT_MIN 128  /* in bytes; see machine_heap_keep */
 
 /* A zeroed struct is a valid, empty heap. */
 struct machine_heap {
@@ -33,6 +34,13 @@ struct machine_heap {
   ** shrinks a large block and there is no memory to move it into one of this
   ** heap's pages. */
   size_t strays;
+  struct large_blocks large;
+  struct heap_page *shared; /* the chunk that is unshared next, or NULL */
+  size_t shared_at;         /* offset in that chunk */
+  uint32_t epoch;           /* number of calls of machine_heap_keep */
+  bool is_keeping;
+  /* Freed blocks that are kept, linked through their first bytes. */
+  void *kept_small, *kept_large;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -50,6 +58,21 @@ void machine_heap_clear (struct machine_heap *heap);
 ** parent's writes to them no longer copy pages. Neither the heap nor its blocks
 ** may be used afterwards. */
 void machine_heap_abandon (struct machine_heap *heap);
+
+/* Notes that the process has forked. From then on, the first write to each page
+** causes a page fault, even after the child has ended. */
+void machine_heap_share (struct machine_heap *heap);
+/* Takes up to 'pages' of those faults in advance, so that the garbage collector
+** will not take all of them in one step. Returns whether pages may be left. */
+bool machine_heap_unshare (struct machine_heap *heap, size_t pages);
+
+/* Keeps the existing blocks of at least HEAP_KEPT_MIN bytes readable after they
+** are freed, except for their first word. This lets a snapshot borrow strings.
+** The kept memory never exceeds the size that the heap has now. */
+void machine_heap_keep (struct machine_heap *heap);
+/* Stops keeping blocks, and frees up to 'blocks' of those that were kept.
+** Returns whether blocks are left. */
+bool machine_heap_free_kept (struct machine_heap *heap, size_t blocks);
 
 RAFT_HIDDEN_END
 

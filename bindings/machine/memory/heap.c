@@ -2,12 +2,11 @@
 **
 ** heap.c - an allocator with one list of pages for each small size. */
 
-#include "bindings/machine/heap.h"
+#include "bindings/machine/memory/heap.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/asan_interface.h>
@@ -18,7 +17,6 @@
 
 #define HEAP_PAGE_BYTES ((size_t)8192) /* also the alignment of a page */
 #define HEAP_CHUNK_BYTES ((size_t)512 * 1024)
-#define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
 /* Once the heap reaches this size, each new chunk has this size and uses huge
 ** pages. */
 #define HEAP_LARGE_BYTES (4 * HUGE_PAGE_BYTES)
@@ -34,6 +32,7 @@ struct heap_page {
   uint32_t size;   /* size of each block */
   uint32_t used;   /* number of allocated blocks */
   uint32_t capacity;
+  uint32_t epoch;  /* the heap's epoch when this page was last empty */
 };
 
 static void push_page (struct heap_page **list, struct heap_page *page) {
@@ -52,29 +51,10 @@ static void remove_page (struct heap_page **list, struct heap_page *page) {
   }
 }
 
-/* Asks the kernel to back a large block with huge pages. This shortens the
-** pauses for resizing a table, garbage collection and fork, by saving page
-** faults, TLB misses and page table entries. The range passed to madvise starts
-** at the page boundary before the block. If it covered only part of malloc's
-** mapping, the kernel would split that mapping, and realloc could no longer
-** move it with mremap. Returns 'block'. */
-static void *prefer_huge_pages (void *block, size_t size) {
-#ifdef MADV_HUGEPAGE
-  if (block != NULL && size >= 2 * HUGE_PAGE_BYTES) {
-    size_t before = (uintptr_t)block % (size_t)sysconf (_SC_PAGESIZE);
-    (void)madvise ((void *)((uintptr_t)block - before), before + size,
-                   MADV_HUGEPAGE);
-  }
-#else
-  (void)size;
-#endif
-  return block;
-}
-
 static bool add_chunk (struct machine_heap *heap) {
   bool is_large = heap->bytes >= HEAP_LARGE_BYTES;
   size_t size = is_large ? HEAP_LARGE_BYTES : HEAP_CHUNK_BYTES;
-  struct heap_page *chunk = prefer_huge_pages (
+  struct heap_page *chunk = machine_prefer_huge_pages (
     aligned_alloc (is_large ? HUGE_PAGE_BYTES : HEAP_PAGE_BYTES, size), size);
   if (chunk == NULL) {
     return false;
@@ -114,6 +94,7 @@ static void *allocate_small (struct machine_heap *heap, size_t size) {
     page->fresh = sizeof *page;
     page->size = (uint32_t)(steps * HEAP_STEP);
     page->used = 0;
+    page->epoch = heap->epoch;
     page->capacity = (uint32_t)(HEAP_PAGE_BYTES - sizeof *page) / page->size;
     push_page (&heap->pages[steps], page);
   }
@@ -130,8 +111,12 @@ static void *allocate_small (struct machine_heap *heap, size_t size) {
   return block;
 }
 
+static struct heap_page *page_of (const void *block) {
+  return (void *)((uintptr_t)block & ~(HEAP_PAGE_BYTES - 1));
+}
+
 static void free_small (struct machine_heap *heap, void *block) {
-  struct heap_page *page = (void *)((uintptr_t)block & ~(HEAP_PAGE_BYTES - 1));
+  struct heap_page *page = page_of (block);
   struct heap_page **list = &heap->pages[page->size / HEAP_STEP];
   memcpy (block, &page->freed, sizeof page->freed);
   ASAN_POISON_MEMORY_REGION (block, page->size);
@@ -153,12 +138,29 @@ static bool is_in_chunk (const struct machine_heap *heap, const void *block) {
   return chunk != NULL;
 }
 
+static void push_kept (void **list, void *block) {
+  memcpy (block, list, sizeof *list);
+  *list = block;
+}
+
+static void *pop_kept (void **list) {
+  void *block = *list;
+  memcpy (list, block, sizeof *list);
+  return block;
+}
+
 static void free_block (struct machine_heap *heap, void *block, size_t size) {
-  if (size > HEAP_SMALL_MAX) {
-    free (block);
-  } else if (heap->strays > 0 && !is_in_chunk (heap, block)) {
+  bool is_large = size > HEAP_SMALL_MAX;
+  if (!is_large && heap->strays > 0 && !is_in_chunk (heap, block)) {
     heap->strays--;
-    free (block);
+    is_large = true;
+  }
+  if (heap->is_keeping && size >= HEAP_KEPT_MIN
+      && heap->epoch != (is_large ? machine_large_epoch (block)
+                                  : page_of (block)->epoch)) {
+    push_kept (is_large ? &heap->kept_large : &heap->kept_small, block);
+  } else if (is_large) {
+    machine_large_free (&heap->large, block);
   } else {
     free_small (heap, block);
   }
@@ -168,13 +170,13 @@ void *machine_heap_resize (struct machine_heap *heap, void *block,
                            size_t old_size, size_t size) {
   void *moved = NULL;
   if (size > HEAP_SMALL_MAX && old_size > HEAP_SMALL_MAX) {
-    moved = realloc (block, size);
-    return moved == NULL && size <= old_size ? block
-                                             : prefer_huge_pages (moved, size);
+    moved = machine_large_resize (&heap->large, block, size, heap->epoch);
+    return moved == NULL && size <= old_size ? block : moved;
   }
   if (size > 0) {
-    moved = size > HEAP_SMALL_MAX ? prefer_huge_pages (malloc (size), size)
-                                  : allocate_small (heap, size);
+    moved = size > HEAP_SMALL_MAX
+              ? machine_large_resize (&heap->large, NULL, size, heap->epoch)
+              : allocate_small (heap, size);
     if (moved == NULL) {
       heap->strays += old_size > HEAP_SMALL_MAX;
       return size <= old_size ? block : NULL;
@@ -205,4 +207,43 @@ void machine_heap_clear (struct machine_heap *heap) {
     free (chunk);
   }
   memset (heap, 0, sizeof *heap);
+}
+
+/* ---- snapshots --------------------------------------------------------- */
+
+void machine_heap_share (struct machine_heap *heap) {
+  heap->shared = heap->chunks;
+  heap->shared_at = 0;
+  machine_large_share (&heap->large);
+}
+
+bool machine_heap_unshare (struct machine_heap *heap, size_t pages) {
+  for (; pages > 0 && heap->shared != NULL; pages--) {
+    machine_touch_page ((char *)heap->shared + heap->shared_at);
+    heap->shared_at += SYSTEM_PAGE_BYTES;
+    if (heap->shared_at == heap->shared->chunk_bytes) {
+      heap->shared = heap->shared->next_chunk;
+      heap->shared_at = 0;
+    }
+  }
+  while (pages > 0 && machine_large_unshare (&heap->large)) {
+    pages--;
+  }
+  return pages == 0;
+}
+
+void machine_heap_keep (struct machine_heap *heap) {
+  heap->epoch++;
+  heap->is_keeping = true;
+}
+
+bool machine_heap_free_kept (struct machine_heap *heap, size_t blocks) {
+  heap->is_keeping = false;
+  for (; blocks > 0 && heap->kept_small != NULL; blocks--) {
+    free_small (heap, pop_kept (&heap->kept_small));
+  }
+  for (; blocks > 0 && heap->kept_large != NULL; blocks--) {
+    machine_large_free (&heap->large, pop_kept (&heap->kept_large));
+  }
+  return heap->kept_small != NULL || heap->kept_large != NULL;
 }

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT
+**
+** prefetch.c - hides the cache misses of lua_next in a large table. */
+
+#include "bindings/machine/freeze/prefetch.h"
+
+#include <string.h>
+
+#define LARGE_KEYS 4096 /* a table with fewer keys is not worth a search */
+#define TABLE_WORDS 6   /* every Lua's table object has at least this size */
+#define AHEAD_BYTES 384 /* 10 to 16 pairs */
+#define STRING_HEAD_MAX 32 /* bytes from a string object to its text */
+#define OBJECT_BYTES 48    /* a short string may span two cache lines */
+/* LuaJIT stores the type of a value above the 47 bits of its address. */
+#define ADDRESS_MASK ((uintptr_t)((UINT64_C (1) << 47) - 1))
+
+static uintptr_t read_word (const char *at) {
+  uintptr_t word;
+  memcpy (&word, at, sizeof word);
+  return word;
+}
+
+/* Selects the last giant block that the table object points to. An earlier one
+** is the table's array part. */
+static void find_pairs (struct table_prefetch *prefetch, const char *table) {
+  for (size_t i = 0; i < TABLE_WORDS; i++) {
+    const char *block = (const char *)read_word (table + i * sizeof block);
+    size_t size = machine_large_giant_size (&prefetch->heap->large, block);
+    if (size > 0) {
+      prefetch->at = block;
+      prefetch->end = block + size - size % sizeof block - AHEAD_BYTES;
+    }
+  }
+}
+
+static void advance (struct table_prefetch *prefetch, uintptr_t key) {
+  const char *at = prefetch->at;
+  /* If addresses have more bits, this Lua stores no type in them. */
+  uintptr_t mask = key > ADDRESS_MASK ? UINTPTR_MAX : ADDRESS_MASK;
+  while (at != prefetch->end
+         && key - (read_word (at) & mask) > STRING_HEAD_MAX) {
+    uintptr_t object = read_word (at + AHEAD_BYTES) & mask;
+    __builtin_prefetch ((const void *)object);
+    __builtin_prefetch ((const void *)(object + OBJECT_BYTES - 1));
+    at += sizeof object;
+  }
+  prefetch->at = at;
+}
+
+void machine_prefetch (struct table_prefetch *prefetch, lua_State *L) {
+  if (++prefetch->keys == LARGE_KEYS) {
+    find_pairs (prefetch, lua_topointer (L, -3));
+  }
+  if (prefetch->at != prefetch->end) {
+    advance (prefetch, (uintptr_t)lua_tostring (L, -2));
+  } else {
+    /* At least the value's cache miss can overlap with the key's. */
+    __builtin_prefetch (lua_topointer (L, -1));
+  }
+}

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT
+**
+** collector.h - postpones garbage collection while pages are shared with a
+** forked child.
+**
+** Lua marks all keys and values of a table in one step, and writes to each of
+** them. Right after a fork, that step would also copy nearly every page. Only
+** sandboxed machines are forked, and they cannot observe the collector.
+**
+** A restarted collector begins a cycle at once. So it is not restarted before
+** Lua would have begun that cycle anyway, or each snapshot would add a cycle.
+** The C API does not tell that moment, so it is estimated: a cycle is due when
+** the memory has doubled since the last one (Lua 5.4 manual, 2.5.1). */
+
+#ifndef RAFT_BINDINGS_MACHINE_MEMORY_COLLECTOR_H
+#define RAFT_BINDINGS_MACHINE_MEMORY_COLLECTOR_H
+
+#include "base/types.h"
+#include "bindings/compat.h"
+
+struct lua_machine;
+
+/* A zeroed struct describes a collector that runs as usual. */
+struct machine_collector {
+  /* The address of an unreachable table. When Lua frees that table, a cycle has
+  ** reached its sweep phase, and this field becomes NULL. */
+  const void *sentinel;
+  uint64_t least; /* lowest memory use since that sweep, in bytes */
+  uint64_t most;  /* highest memory use since the lowest */
+  /* The memory use at which the collector restarts; 0: it is not stopped. */
+  uint64_t restart_at;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Updates the estimate, at the start of each protected call. May raise a memory
+** error. */
+void machine_collector_observe (lua_State *L, struct lua_machine *self);
+/* Call this function in the parent after a fork. It stops the collector, unless
+** the state is too close to its memory limit. The collector restarts by itself
+** once the garbage is twice the live data. */
+void machine_collector_hold (struct lua_machine *self);
+/* Unshares a part of the heap, and releases the collector after the last part.
+** Returns whether parts are left. */
+bool machine_collector_unshare (struct lua_machine *self);
+/* Lets a stopped collector restart as soon as its next cycle is due. */
+void machine_collector_release (struct lua_machine *self);
+/* Restarts the collector now, if it is stopped. */
+void machine_collector_restart (struct machine_collector *collector,
+                                lua_State *L);
+/* Runs a full cycle. Use this function instead of LUA_GCCOLLECT, because Lua
+** ignores a restart that the allocator requests during a finalizer. */
+void machine_collect (lua_State *L, struct lua_machine *self);
+
+/* The allocator calls this function after it has resized or freed 'block',
+** which is NULL for a new block. 'bytes' is the memory use after that. */
+static inline void machine_collector_on_resize (
+  struct machine_collector *collector, lua_State *L, const void *block,
+  uint64_t bytes) {
+  if (block == collector->sentinel) {
+    collector->sentinel = NULL;
+  }
+  if (collector->restart_at != 0 && bytes >= collector->restart_at) {
+    machine_collector_restart (collector, L);
+  }
+}
+
+RAFT_HIDDEN_END
+
+#endif

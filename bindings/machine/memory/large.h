@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT
+**
+** large.h - the blocks of a heap (heap.h) that come from malloc.
+**
+** Each block has a header that links it into a list, so that a snapshot can
+** find all memory of a Lua state. */
+
+#ifndef RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H
+#define RAFT_BINDINGS_MACHINE_MEMORY_LARGE_H
+
+#include "base/types.h"
+
+#define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
+#define SYSTEM_PAGE_BYTES ((size_t)4096) /* no system has smaller pages */
+#define LARGE_GIANT_BYTES ((size_t)1024 * 1024) /* minimum of a giant block */
+
+struct large_list {
+  struct large_head *first;  /* the newest block */
+  struct large_head *shared; /* the block that is unshared next, or NULL */
+  size_t shared_at;          /* offset in that block */
+};
+
+/* A zeroed struct is valid and has no blocks. */
+struct large_blocks {
+  struct large_list ordinary;
+  struct large_list giant; /* a list that is short enough to be searched */
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Like realloc, for a 'size' above 0. The block is stamped with 'epoch'. */
+void *machine_large_resize (struct large_blocks *blocks, void *block,
+                            size_t size, uint32_t epoch);
+void machine_large_free (struct large_blocks *blocks, void *block);
+uint32_t machine_large_epoch (const void *block);
+/* Returns the size of the giant block that begins at 'address', or 0 if there
+** is no such block. */
+size_t machine_large_giant_size (const struct large_blocks *blocks,
+                                 const void *address);
+
+/* These functions do the work of machine_heap_share and machine_heap_unshare
+** for large blocks. */
+void machine_large_share (struct large_blocks *blocks);
+bool machine_large_unshare (struct large_blocks *blocks);
+
+/* Asks the kernel to back a block with huge pages, if the block is large
+** enough. Accepts NULL, and returns 'block'. */
+void *machine_prefer_huge_pages (void *block, size_t size);
+/* Writes to the byte at 'address' without changing it. */
+void machine_touch_page (void *address);
+
+RAFT_HIDDEN_END
+
+#endif

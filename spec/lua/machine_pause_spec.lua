@@ -1,0 +1,224 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Tests what keeps the pauses of a snapshot short for plain Lua tables:
+-- unsharing pages, postponing garbage collection, and borrowing strings.
+
+local core = require "raft.core"
+local workshop = require "spec.workshop"
+
+local MIB = 1024 * 1024
+local SOURCE = [[
+  local M = {} M.__index = M
+  function M.new() return setmetatable({ map = {} }, M) end
+  function M:apply(command)
+    self[command[1] ](self, command[2], command[3], command[4])
+  end
+  function M:fill(count, size, letter)
+    -- Lua 5.1 hashes only some bytes of a string, so the number is repeated.
+    for n = 1, count do
+      self.map["key " .. n]
+        = ("%010d%s"):format(n, letter):rep(math.ceil(size / 11))
+    end
+  end
+  function M:litter(kib)
+    for _ = 1, kib * 4 do self.last = { 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11 } end
+  end
+  function M:collect() collectgarbage() end
+  function M:snapshot() return self.map end
+  function M:digest() return self.map end
+  function M:restore(map) self.map = map end
+]]
+
+local function open(options, more)
+  local machine = assert(workshop.open(
+    SOURCE .. (more or "") .. " return M", options))
+  finally(function()
+    machine:close()
+  end)
+  return machine
+end
+
+local function apply(machine, ...)
+  local result = assert(machine:apply { { command = { ... } } })[1]
+  assert(result.status == "ok", result.value)
+end
+
+local function fork(machine)
+  assert.same({ true, true }, { machine:snapshot(true) })
+end
+
+-- Returns the bytes and the hash of the snapshot that was begun.
+local function finish(machine)
+  local pieces = {}
+  while true do
+    local piece, progress, hash = assert(machine:pull())
+    pieces[#pieces + 1] = piece ~= "" and piece or nil
+    if piece == "" and progress == "end" then
+      return table.concat(pieces), hash
+    end
+  end
+end
+
+-- Returns the snapshot that is expected after the command "fill".
+local function filled(count, size, letter)
+  local map = {}
+  for n = 1, count do
+    map["key " .. n] = ("%010d%s"):format(n, letter):rep(math.ceil(size / 11))
+  end
+  return "v" .. select(2, assert(core.encode(map)))
+end
+
+-- Makes garbage until it was collected. Returns the highest memory use.
+local function cycle(machine)
+  local most, bytes = 0, machine:status().bytes
+  repeat
+    local before = bytes
+    apply(machine, "litter", 16)
+    bytes = machine:status().bytes
+    most = math.max(most, bytes)
+    assert(most < 32 * MIB, "the collector does not run")
+  until bytes < most * 0.75 and bytes > before
+  return most
+end
+
+describe("the garbage collector of a forked machine", function()
+  -- Returns a machine just after a cycle, and its usual highest memory use.
+  local function settled(options)
+    local machine = open(options)
+    apply(machine, "fill", 300, 4000, "a")
+    cycle(machine)
+    return machine, cycle(machine)
+  end
+
+  it("waits while pages are shared, but not without end", function()
+    local machine, usual = settled()
+    fork(machine)
+    assert.near(1.5, cycle(machine) / usual, 0.25)
+  end)
+
+  for name, ending in pairs {
+    ["is complete"] = finish,
+    ["is dropped"] = function(machine) assert(machine:snapshot()) end,
+  } do
+    it("runs at its usual time once the snapshot " .. name, function()
+      local machine, usual = settled()
+      fork(machine)
+      ending(machine)
+      assert.near(1, cycle(machine) / usual, 0.2)
+    end)
+  end
+
+  it("starts again in the middle of a command", function()
+    local machine, usual = settled()
+    fork(machine)
+    apply(machine, "litter", 12 * 1024)
+    assert.is_true(machine:status().peak < 2 * usual)
+  end)
+
+  it("may free blocks before they are unshared", function()
+    local machine = open()
+    apply(machine, "fill", 2, MIB, "a")
+    fork(machine)
+    apply(machine, "fill", 2, 1, "b")
+    cycle(machine)
+    assert.is_true(finish(machine) == filled(2, MIB, "a"))
+  end)
+
+  it("does not wait near the memory limit", function()
+    local machine, usual = settled { memory = 3.5 * MIB }
+    fork(machine)
+    assert.near(1, cycle(machine) / usual, 0.1)
+  end)
+end)
+
+describe("the pages that a child has shared #once", function()
+  local function page_faults()
+    local file = assert(io.open "/proc/self/stat")
+    local count = file:read "*a":match("%)" .. (" %S+"):rep(7) .. " (%d+)")
+    file:close()
+    return tonumber(count)
+  end
+
+  for _, size in ipairs { 20, 200 } do
+    it("cause no faults later, with tables of " .. size .. " items", function()
+      local machine = open(nil, [[
+        function M:tables(size)
+          local zeros = ("0"):rep(size)
+          for n = 1, 400000 / size do self[n] = { zeros:byte(1, -1) } end
+        end
+        function M:write() for n = 1, #self do self[n][1] = 1 end end]])
+      apply(machine, "tables", size)
+      fork(machine)
+      finish(machine)
+      collectgarbage "stop"
+      local before = page_faults()
+      apply(machine, "write") -- writes to at least 800 pages
+      local faults = page_faults() - before
+      collectgarbage "restart"
+      assert.is_true(faults < 300, faults)
+    end)
+  end
+end)
+
+describe("a snapshot with long strings", function()
+  for _, size in ipairs { 400, 3000 } do
+    it("outlives the state's strings of " .. size .. " bytes", function()
+      local machine = open { sandbox = false }
+      local count = math.floor(1.2 * MIB / size)
+      apply(machine, "fill", count, size, "a")
+      for _, letters in ipairs { "abc", "cde" } do
+        assert(machine:snapshot(true))
+        apply(machine, "fill", count, size, letters:sub(2, 2))
+        apply(machine, "collect")
+        apply(machine, "fill", count, size, letters:sub(3, 3))
+        assert.is_true(
+          finish(machine) == filled(count, size, letters:sub(1, 1)))
+      end
+      assert(machine:snapshot(true)) -- closing must free the kept strings
+      apply(machine, "fill", count, size, "f")
+      apply(machine, "collect")
+    end)
+  end
+
+  it("keeps the large heap of the child #once", function()
+    local machine = open()
+    apply(machine, "fill", 20000, 450, "a")
+    fork(machine)
+    assert.is_true(finish(machine) == filled(20000, 450, "a"))
+  end)
+end)
+
+describe("the hash that is computed in parts", function()
+  local function hash_of(snapshot, digest)
+    local machine = assert(workshop.open(SOURCE .. ([[
+      function M:snapshot() return %s end
+      M.digest = %s
+      return M]]):format(snapshot,
+        digest and "function(self) return " .. digest .. " end" or "nil"),
+      { sandbox = false }))
+    apply(machine, "fill", 2, 1, "a")
+    assert(machine:snapshot(true))
+    local _, hash = finish(machine)
+    machine:close()
+    return hash
+  end
+
+  it("equals the hash of one pass, also if a table is prefetched", function()
+    -- Deleted keys leave the table large, and the snapshot small.
+    local map = [[(function()
+      local map = {}
+      for n = 1, 33000 do map["key " .. n] = n end
+      for n = 5000, 33000 do map["key " .. n] = nil end
+      return map
+    end)()]]
+    assert.equal(hash_of("0", map), hash_of(map))
+  end)
+
+  it("is used only if digest() returns the same as snapshot()", function()
+    for _, digest in ipairs { "{ self.map, 2^60 }", "{ self.map }",
+        "{ self.map, 2^60, 1 }", "{ {}, 2^60 }",
+        "{ self.map, 1152921504606846976 }" } do
+      assert.equal(hash_of("0", digest), hash_of("{ self.map, 2^60 }", digest))
+    end
+  end)
+end)
