@@ -141,10 +141,10 @@ local HINTS = {
 -- profile from HINTS starts at that seed. Once a code change alters the
 -- simulated runs, that seed is no better than any other.
 local FIRST_SEEDS = {
-  block_out_of_order = 65, lease_of_old_round = 165,
-  believe_page_cache = 209, learner_refuses = 610, lease_forgotten = 202,
+  block_out_of_order = 162, lease_of_old_round = 165,
+  believe_page_cache = 236, learner_refuses = 619, lease_forgotten = 202,
   lease_ignores_drift = 82, position_without_start = 68, read_old_round = 438,
-  refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 378,
+  refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 434,
 }
 
 -- Runs one simulation with the bug; returns the failed check, or nil.
