@@ -28,7 +28,7 @@ local messages = require("raft.support.messages")
 local methods = require("raft.client.methods")
 
 local METHODS = methods.by_name
-local track, type = calls.track, type
+local await, track, type = calls.await, calls.track, type
 
 --- A client of one cluster.
 ---@class raft.Client
@@ -36,16 +36,16 @@ local track, type = calls.track, type
 ---@field addresses string[] addresses of the members
 ---@field deadline integer default timeout of requests, in microseconds
 ---@field calls (raft.Call|false)[] calls that are pending, by number
+---@field callbacks (function|false)[] the callbacks of 'calls', by number
 ---@field numbers integer[] ids of the successful calls whose results the C
 --- client returned in its latest batch
 ---@field results any[] the results of the calls in 'numbers'
 ---@field batch_size integer
 ---@field finished integer how many of 'results' have been delivered
 ---@field count integer how many calls have not ended
----@field refused table[] calls that the C client refused, with their results
----@field waiters table<integer|raft.Call, thread[]> the coroutines that wait
---- for each call. The key is the call's number, or the call itself if the C
---- client refused it. The lists are reused for later calls
+---@field refused table[] calls that the C client refused, with their callbacks
+---@field spare_calls raft.Call[] calls that calls.await can reuse
+---@field spare_queue table|false an empty list to replace 'ready' or 'refused'
 ---@field ready thread[] coroutines that can continue
 ---@field tasks table<thread, string> coroutines of client:go: "running" or
 --- "waiting"
@@ -209,12 +209,17 @@ end
 ---@return string? code
 ---@return table? detail
 function Client:propose(command, given, callback)
-  local o, on_end = read_arguments(self, METHODS.propose, given, callback)
-  local call = track(self, on_end, self.handle:propose(command, o.timeout))
-  if on_end then
-    return call
+  -- A callback without options is the usual form under load.
+  if given and callback == nil and type(given) == "function"
+     and is_open[self] then
+    return track(self, given, self.handle:propose(command))
   end
-  return call:wait()
+  local o, on_end = read_arguments(self, METHODS.propose, given, callback)
+  local number, message, code = self.handle:propose(command, o.timeout)
+  if on_end then
+    return track(self, on_end, number, message, code)
+  end
+  return await(self, number, message, code)
 end
 
 --- Sends a read-only query, which one member passes to machine:query, and waits
@@ -228,12 +233,12 @@ end
 ---@return table? detail
 function Client:query(question, given, callback)
   local o, on_end = read_arguments(self, METHODS.query, given, callback)
-  local call = track(self, on_end,
-    self.handle:query(question, o.read, o.timeout, o.max_age, o.index))
+  local number, message, code =
+    self.handle:query(question, o.read, o.timeout, o.max_age, o.index)
   if on_end then
-    return call
+    return track(self, on_end, number, message, code)
   end
-  return call:wait()
+  return await(self, number, message, code)
 end
 
 --- Requests the status of one member; docs/inspect.md lists its fields.
@@ -335,7 +340,8 @@ function client.new(given, level)
   end
   local self = setmetatable({
     handle = handle, addresses = list, deadline = read.timeout,
-    calls = {}, count = 0, refused = {}, ready = {}, tasks = {}, waiters = {},
+    calls = {}, count = 0, refused = {}, ready = {}, tasks = {}, callbacks = {},
+    spare_calls = {}, spare_queue = false,
     task_count = 0, numbers = {}, results = {}, batch_size = 0, finished = 0,
   }, Client)
   is_open[self] = true

@@ -47,6 +47,32 @@ describe("a client of three real members", function()
     assert.equal("apply_failed", seen[4][3])
   end)
 
+  it("allocates nothing for a call without a callback", function()
+    local question, stale = { "size" }, { read = "stale" }
+    local function bytes_per_call()
+      collectgarbage "stop"
+      local before = collectgarbage "count"
+      for _ = 1, 200 do
+        client:query(question, stale)
+      end
+      local bytes = (collectgarbage "count" - before) * 1024
+      collectgarbage "restart"
+      return bytes / 200
+    end
+    -- Later calls must neither change this call nor run its callback.
+    local answers = 0
+    local kept = client:propose({ "add", "n", 7 }, function()
+      answers = answers + 1
+    end)
+    kept:wait()
+    local blocking, in_coroutine = bytes_per_call(), nil
+    client:go(function() in_coroutine = bytes_per_call() end)
+    client:run()
+    assert.near(0, blocking, 30) -- less than an empty table
+    assert.near(0, in_coroutine, 30)
+    assert.same({ 1, true, 7 }, { answers, kept:wait() })
+  end)
+
   it("keeps 256 calls under way, and each is answered", function()
     local sum = 0
     for i = 1, 2000 do

@@ -10,18 +10,17 @@ local messages = require("raft.support.messages")
 
 local calls = {}
 
-local setmetatable = setmetatable
+local pcall, setmetatable = pcall, setmetatable
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
---- One command, query or status request that the client has accepted.
+--- One command, query or status request that the client has accepted. A new
+-- Call has only two fields, because each further one slows every request down.
 ---@class raft.Call
 ---@field client raft.Client
----@field callback function? receives the results
----@field number integer? number of the call in the C client; nil: refused at
---- once
 ---@field result any result of a call that succeeded; PENDING until the call
 --- ends
 ---@field failure table? the results of a call that failed, with their count 'n'
+---@field waiters thread[]? the coroutines that wait for the call
 local Call = {}
 Call.__index = Call
 
@@ -71,17 +70,25 @@ end
 
 -- Stores the result of one call and wakes the coroutines that wait for it. The
 -- callback runs last because it may raise an error.
-local function finish(client, call, result)
+---@param client raft.Client
+---@param call raft.Call
+---@param callback function|false|nil
+---@param result any
+local function finish(client, call, callback, result)
   call.result = result
   client.count = client.count - 1
-  local tasks = client.waiters[call.number or call]
-  if tasks then
-    client.waiters[call.number or call] = nil
-    wake_tasks(client, tasks)
+  if call.waiters then
+    wake_tasks(client, call.waiters)
   end
-  if call.callback then
-    call.callback(results_of(call))
+  if callback then
+    callback(results_of(call))
   end
+end
+
+---@param client raft.Client
+---@param refusal { call: raft.Call, callback: function? }
+local function finish_refused(client, refusal)
+  finish(client, refusal.call, refusal.callback)
 end
 
 --- Makes the Call for a request that was just passed to the C client. If the C
@@ -94,14 +101,14 @@ end
 ---@param code string? the error code of the refusal
 ---@return raft.Call
 function calls.track(client, callback, number, message, code)
-  local call = setmetatable({ client = client, callback = callback,
-    number = number, result = PENDING }, Call)
+  local call = setmetatable({ client = client, result = PENDING }, Call)
   client.count = client.count + 1
   if number then
     client.calls[number] = call
+    client.callbacks[number] = callback or false
   else
     call.failure = pack(nil, message, code)
-    client.refused[#client.refused + 1] = call
+    client.refused[#client.refused + 1] = { call = call, callback = callback }
   end
   return call
 end
@@ -112,10 +119,15 @@ end
 function Call:cancel()
   calls.check_self(self, Call, "cancel", "call")
   local handle = self.client.handle
-  if self.result ~= PENDING or not self.number or handle:is_closed() then
+  if self.result ~= PENDING or handle:is_closed() then
     return false
   end
-  return handle:cancel(self.number)
+  for number, call in pairs(self.client.calls) do
+    if call == self then
+      return handle:cancel(number)
+    end
+  end
+  return false -- the C client refused the call
 end
 
 --- Returns whether the call has ended.
@@ -123,6 +135,29 @@ end
 function Call:is_done()
   calls.check_self(self, Call, "is_done", "call")
   return self.result ~= PENDING
+end
+
+---@param client raft.Client
+---@param call raft.Call must be pending
+local function wait_for(client, call)
+  local task, tasks = coroutine.running(), client.tasks
+  if task and tasks[task] then
+    local waiters = call.waiters
+    if waiters then
+      waiters[#waiters + 1] = task
+    else
+      call.waiters = { task }
+    end
+    repeat
+      tasks[task] = "waiting"
+      coroutine.yield()
+    until call.result ~= PENDING
+    tasks[task] = "running"
+  else
+    repeat
+      calls.iterate(client, calls.WAIT_MAX_US)
+    until call.result ~= PENDING
+  end
 end
 
 --- Waits until the call ends. In a coroutine of client:go the other coroutines
@@ -133,22 +168,41 @@ end
 ---@return table? detail { leader = { … }, retry_ms = 50 }, where known
 function Call:wait()
   calls.check_self(self, Call, "wait", "call")
-  local client = self.client
-  local task = coroutine.running()
-  if task and client.tasks[task] and self.result == PENDING then
-    local key = self.number or self
-    local tasks = client.waiters[key] or {}
-    client.waiters[key], tasks[#tasks + 1] = tasks, task
-    while self.result == PENDING do
-      client.tasks[task] = "waiting"
-      coroutine.yield()
-    end
-    client.tasks[task] = "running"
-  end
-  while self.result == PENDING do
-    calls.iterate(client, calls.WAIT_MAX_US)
+  if self.result == PENDING then
+    wait_for(self.client, self)
   end
   return results_of(self)
+end
+
+--- Waits for a request that was just passed to the C client, and returns its
+-- results as call:wait does. The program never sees the Call of such a request,
+-- so the Call is reused.
+---@param client raft.Client
+---@param number integer? as for calls.track
+---@param message string?
+---@param code string?
+---@return true? ok
+---@return any result
+---@return string? code
+---@return table? detail
+function calls.await(client, number, message, code)
+  local spare = client.spare_calls
+  local call = spare[#spare]
+  if call and number then
+    spare[#spare] = nil
+    client.calls[number] = call
+    client.count = client.count + 1
+  else
+    call = calls.track(client, nil, number, message, code)
+  end
+  wait_for(client, call)
+  if call.failure then
+    return results_of(call)
+  end
+  local result = call.result
+  call.result = PENDING
+  spare[#spare + 1] = call
+  return true, result
 end
 
 -- ---- the event loop -------------------------------------------------------
@@ -159,7 +213,7 @@ end
 ---@param client raft.Client
 local function finish_batch(client)
   local pending, numbers, results = client.calls, client.numbers, client.results
-  local waiters, position = client.waiters, client.finished + 1
+  local callbacks, position = client.callbacks, client.finished + 1
   while position <= client.batch_size do
     local number, result = numbers[position], results[position]
     local call = pending[number]
@@ -169,11 +223,12 @@ local function finish_batch(client)
       pending[number] = false
       call.result = result
       client.count = client.count - 1
-      if waiters[number] then
-        wake_tasks(client, waiters[number])
+      if call.waiters then
+        wake_tasks(client, call.waiters)
       end
-      local callback = call.callback
+      local callback = callbacks[number]
       if callback then
+        callbacks[number] = false
         callback(true, result)
       end
     end
@@ -202,12 +257,13 @@ local function finish_next(client)
   if not call then
     return true
   end
-  client.calls[number] = false
+  local callback = client.callbacks[number]
+  client.calls[number], client.callbacks[number] = false, false
   if not ok then
     call.failure = pack(nil, result, code, (leader or retry_ms)
       and { leader = leader, retry_ms = retry_ms } or nil)
   end
-  finish(client, call, result)
+  finish(client, call, callback, result)
   return true
 end
 
@@ -233,26 +289,29 @@ end
 -- An error in fn propagates; the next dispatch handles the remaining items.
 local function drain(client, queue_name, fn)
   local queue = client[queue_name]
-  if #queue == 0 then
+  local count = #queue
+  if count == 0 then
     return
   end
-  client[queue_name] = {}
-  for i, item in ipairs(queue) do
-    local ok, message = pcall(fn, client, item)
+  client[queue_name], client.spare_queue = client.spare_queue or {}, false
+  for i = 1, count do
+    local ok, message = pcall(fn, client, queue[i])
     if not ok then
-      for j = i + 1, #queue do
+      for j = i + 1, count do
         table.insert(client[queue_name], queue[j])
       end
       error(message, 0)
     end
+    queue[i] = nil
   end
+  client.spare_queue = queue
 end
 
 --- Completes all calls whose results have arrived, and resumes the coroutines
 -- that waited for them. Does not wait.
 ---@param client raft.Client
 function calls.dispatch(client)
-  drain(client, "refused", finish)
+  drain(client, "refused", finish_refused)
   repeat
     finish_batch(client)
   until not (take_batch(client) or finish_next(client))
