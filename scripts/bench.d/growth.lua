@@ -22,10 +22,11 @@ end
 
 -- Prints the cost per put. 'run' sends the puts and returns their number.
 local function print_cost(cluster, title, run)
-  local before = load.processor_time(cluster)
+  local before, user_before = load.processor_time(cluster)
   local count = run()
-  print(("%-16s %7.1f us per put"):format(title,
-    (load.processor_time(cluster) - before) / count * 1e6))
+  local after, user = load.processor_time(cluster)
+  print(("%-16s %7.1f us per put, %5.1f of them outside the kernel"):format(
+    title, (after - before) / count * 1e6, (user - user_before) / count * 1e6))
   io.flush()
 end
 

@@ -49,10 +49,6 @@ void replica_answer_denied (struct replica *replica,
                             const char *method, enum raft_right right);
 
 /* ---- sender.c --------------------------------------------------------- */
-/* Returns the name of a connection's client, which is empty if it has no
-** name. */
-struct wire_view replica_sender_name (
-  const struct replica_connection *connection);
 /* Returns whether this client may receive the result of an earlier attempt in a
 ** session, without a new log entry being appended. */
 bool replica_sender_may_join (const struct replica *replica, uint64_t session,

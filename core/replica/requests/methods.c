@@ -38,6 +38,7 @@
 struct service_request {
   struct replica_connection *connection;
   struct replica_caller caller;
+  struct wire_view sender; /* the client's name; empty if it has none */
   struct wire_view params;
   uint32_t size; /* bytes of the whole request */
   bool is_check; /* a health check (serve_check_read) */
@@ -102,7 +103,7 @@ static void propose (struct replica *replica,
   size_t size;
   int status;
   why.text[0] = '\0';
-  entry->client = replica_sender_name (request->connection);
+  entry->client = request->sender;
   size = wire_entry_weight (entry) - WIRE_ENTRY_HEAD;
   status = propose_is_allowed (replica, size);
   if (status == RAFT_OK) {
@@ -132,8 +133,7 @@ static bool join_earlier (struct replica *replica,
   struct replica_commands *commands = &replica->requests->commands;
   struct replica_command *command;
   if (replica->role != RAFT_LEADER || asked->session == 0
-      || !replica_sender_may_join (replica, asked->session,
-                                   replica_sender_name (request->connection))) {
+      || !replica_sender_may_join (replica, asked->session, request->sender)) {
     return false;
   }
   if (replica_answer_applied (replica, &request->caller, asked->session,
@@ -419,6 +419,7 @@ static const struct service_method *find_method (struct wire_view name) {
 
 static void serve_request (struct replica *replica,
                            struct replica_connection *connection,
+                           const struct raft_client *client,
                            const struct wire_rpc *rpc, size_t size) {
   const struct raft_limits *limits = &replica->options.limits;
   const struct service_method *method = find_method (rpc->method);
@@ -434,13 +435,15 @@ static void serve_request (struct replica *replica,
       : method->serve == serve_query   ? &replica->requests->queried : NULL;
   request.caller.arrived = replica->now;
   request.is_check = false;
+  request.sender.data = (const uint8_t *)client->name;
+  request.sender.size = strlen (client->name);
   request.params = rpc->params;
   request.size = (uint32_t)size;
   if (method == NULL) {
     replica_answer_error (replica, &request.caller, RAFT_ENO_METHOD, NULL);
-  } else if (!raft_access_allows (connection->client.access, method->right)) {
-    replica_answer_denied (replica, &request.caller, &connection->client,
-                           method->name, method->right);
+  } else if (!raft_access_allows (client->access, method->right)) {
+    replica_answer_denied (replica, &request.caller, client, method->name,
+                           method->right);
   } else if (size > UINT32_MAX) {
     replica_answer_error (replica, &request.caller, RAFT_ETOO_LARGE, NULL);
   } else if (connection->requests >= limits->connection_requests
@@ -496,6 +499,7 @@ static void refuse_malformed (struct replica *replica,
 static int serve (struct replica *replica, uint64_t number,
                   const struct wire_view *bytes,
                   const struct raft_client *client) {
+  struct replica_calls *calls = &replica->requests->calls;
   struct replica_connection *connection;
   struct raft_detail why;
   struct wire_rpc rpc;
@@ -507,20 +511,20 @@ static int serve (struct replica *replica, uint64_t number,
   if (!is_malformed && (status != RAFT_OK || rpc.type == WIRE_RESPONSE)) {
     return status == RAFT_ENOMEM ? status : RAFT_EMALFORMED;
   }
-  if (replica_connection_find (&replica->requests->calls, number) == NULL
-      && replica->requests->calls.connection_count
-           >= replica->options.limits.connections) {
-    return RAFT_EOVERLOADED;
+  connection = replica_connection_find (calls, number);
+  if (connection == NULL) {
+    if (calls->connection_count >= replica->options.limits.connections) {
+      return RAFT_EOVERLOADED;
+    }
+    connection = replica_connection_make (calls, number);
   }
-  connection = replica_connection_make (&replica->requests->calls, number);
   if (connection == NULL) {
     return RAFT_ENOMEM;
   }
-  connection->client = *client;
   if (is_malformed) {
     refuse_malformed (replica, connection, id, &why);
   } else if (rpc.type == WIRE_REQUEST) {
-    serve_request (replica, connection, &rpc, bytes->size);
+    serve_request (replica, connection, client, &rpc, bytes->size);
   } else if (is_greeting (rpc.method)) {
     return serve_greeting (replica, connection, rpc.params);
   }

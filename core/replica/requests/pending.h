@@ -27,7 +27,6 @@ struct replica_connection {
   bool greeted;
   bool text_errors;  /* errors are plain strings */
   bool busy_errors;  /* the client retries after the error 'busy' */
-  struct raft_client client; /* sender of the request being served */
 };
 
 /* A proposal that has not been passed to the engine yet. */

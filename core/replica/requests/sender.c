@@ -12,17 +12,9 @@
 ** Rule: a leader that is about to use format 2 makes named clients retry their
 **       commands, because an entry in format 1 cannot store the name. */
 
-#include <string.h>
-
 #include "replica/inside.h"
 #include "replica/requests/inside.h"
 #include "session/keys.h"
-
-struct wire_view replica_sender_name (
-  const struct replica_connection *connection) {
-  const char *name = connection->client.name;
-  return (struct wire_view){ (const uint8_t *)name, strlen (name) };
-}
 
 static bool has_format_2 (const struct replica *replica) {
   return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0;
@@ -101,7 +93,8 @@ int replica_sender_check (struct replica *replica, struct wire_entry *entry,
     status = raft_fail (why, RAFT_EDENIED, "session %llu belongs to another "
                         "client", (unsigned long long)entry->session);
     replica_deny (replica, why->text);
-  } else if (replica_session_owner (sessions, entry->session).size > 0) {
+  } else if (entry->client.size > 0
+             && replica_session_owner (sessions, entry->session).size > 0) {
     entry->is_from_owner = true;
     entry->client.size = 0;
   }

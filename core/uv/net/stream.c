@@ -21,6 +21,9 @@
 /* The kernel closes a connection if sent data is not acknowledged for this
 ** long, even if the peer is alive and has merely stopped reading. */
 #define UNACKNOWLEDGED_MS 5000
+/* After a peer has made progress, it is not checked again for this long. Each
+** check is a system call, and there may be thousands of peers. */
+#define SAMPLE_US (10 * RAFT_SECOND)
 /* Queued slices are encrypted in steps of about this many bytes. That keeps
 ** OpenSSL's output buffer small, and avoids encrypting much data that the
 ** socket has no room for yet. */
@@ -219,10 +222,13 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
 
 raft_time real_stream_unread (struct real_stream *stream, raft_time now) {
   uint64_t waiting = 0;
-  /* The system call is skipped if all data is already acknowledged. */
-  uint64_t taken = stream->taken == stream->accepted
-                     ? stream->taken
-                     : real_stream_acknowledged (stream, &waiting);
+  uint64_t taken = stream->taken;
+  if (stream->taken_at != 0 && now - stream->taken_at < SAMPLE_US) {
+    return 0;
+  }
+  if (taken != stream->accepted) {
+    taken = real_stream_acknowledged (stream, &waiting);
+  }
   if (waiting == 0 || taken > stream->taken || stream->taken_at == 0) {
     stream->taken = taken;
     stream->taken_at = now;

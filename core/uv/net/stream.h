@@ -167,7 +167,8 @@ uint64_t real_stream_acknowledged (const struct real_stream *stream,
                                    uint64_t *waiting);
 
 /* Returns how long data has been waiting without the peer accepting any of it.
-** Progress is sampled only when this function is called. */
+** Progress is sampled only when this function is called, and the result may be
+** up to ten seconds too short. */
 raft_time real_stream_unread (struct real_stream *stream, raft_time now);
 
 /* Calls 'on_end', unless the stream is being closed. */

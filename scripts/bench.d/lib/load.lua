@@ -92,20 +92,20 @@ end
 
 --- The processor time that the threads of all members have used, in seconds.
 ---@param cluster scripts.Cluster
----@return number
+---@return number seconds
+---@return number user the part of it that was spent outside the kernel
 function load.processor_time(cluster)
-  local ticks = 0
+  local user, kernel = 0, 0
   for _, pid in pairs(cluster.pids) do
     local file = assert(io.open("/proc/" .. pid .. "/stat"))
     -- Fields 14 to 17 of proc(5): the process, and children that have ended.
-    local times = file:read("*a")
-      :match("%) " .. ("%S+ "):rep(11) .. "(%d+ %d+ %d+ %d+)")
+    local utime, stime, cutime, cstime = file:read("*a")
+      :match("%) " .. ("%S+ "):rep(11) .. ("(%d+) "):rep(4))
     file:close()
-    for time in times:gmatch("%d+") do
-      ticks = ticks + tonumber(time)
-    end
+    user = user + tonumber(utime) + tonumber(cutime)
+    kernel = kernel + tonumber(stime) + tonumber(cstime)
   end
-  return ticks / 100 -- USER_HZ
+  return (user + kernel) / 100, user / 100 -- USER_HZ
 end
 
 return load
