@@ -31,11 +31,12 @@ local function prevent_fork()
 end
 
 local function reliable_hash(restore, how)
-  local machine = assert(workshop.open(SOURCE:format(restore),
-    { sandbox = how ~= "no sandbox" }))
+  local path = workshop.write(SOURCE:format(restore))
+  local machine = assert(core.machine_open { machine = path,
+    sandbox = how ~= "no sandbox" })
   local entry = { index = 1, command = { n = 1, ("x"):rep(3e5) } }
   assert(machine:apply { entry })
-  local limit = how ~= "forked" and prevent_fork()
+  local limit = how ~= "forked" and how ~= "no sandbox" and prevent_fork()
   local _, is_forked = machine:snapshot(true, how ~= "not asked")
   if limit then
     probe.descriptor_limit(limit)
@@ -46,6 +47,7 @@ local function reliable_hash(restore, how)
     if piece == "" and progress == "end" then
       assert.equal(0, machine:apply({ entry })[1].value)
       machine:close()
+      os.remove(path)
       return evidence == "strong" and hash or restored
     elseif piece == "" and progress == "waiting" then
       core.poll({}, {}, 1000)

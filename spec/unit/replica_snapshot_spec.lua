@@ -71,23 +71,41 @@ describe("replica: a snapshot", function ()
     assert.is_nil(differing_after(10e6))
   end)
 
-  it("is normalised only for a while after hashes begin to differ", function ()
-    local made = desk.new({ members = 3, limits = SMALL }, 2)
-    local leader = desk.leader(made, 3)
-    local odd = leader % 3 + 1
-    -- The machine of the desk normalises the hashes 10 to 19 to the same value.
-    local function state_with(hash)
+  it("is normalised at once for a new difference, later rarely", function ()
+    -- One member has the hash 'earlier' for 'count' commands, and then 20. The
+    -- test machine normalises the hashes 10 to 19 to the same value. Returns
+    -- the number of further snapshots until that member stops.
+    local function snapshots_until_stop(earlier, count)
+      local made = desk.new({ members = 3, limits = SMALL }, 2)
+      local leader = desk.leader(made, 3)
+      local odd = leader % 3 + 1
       for id = 1, 3 do
-        made:set_image_hash(id, id == odd and hash or 10)
+        made:set_image_hash(id, id == odd and earlier or 10)
       end
-      fill(made, leader, 100)
-      made:run(1e6)
-      return (made:state(odd))
+      fill(made, leader, count)
+      made:run(1e5)
+      assert.equal("up", (made:state(odd)))
+      made:set_image_hash(odd, 20)
+      local before = made:status(leader).snapshots_taken
+      for _ = 1, 1000 do
+        fill(made, leader, 1)
+        made:run(1e5)
+        if made:state(odd) == "stopped" then
+          return made:status(leader).snapshots_taken - before, made, odd
+        end
+      end
+      error "the member has not stopped"
     end
-    assert.equal("up", state_with(11))
-    assert.equal("up", state_with(20)) -- the difference is not new
-    assert.equal("up", state_with(10))
-    assert.equal("stopped", state_with(20))
+    local count, made, odd = snapshots_until_stop(10, 20)
+    assert.equal(2, count)
+    for _ = 1, 4 do -- it stops after each restart, without further commands
+      made:crash(odd)
+      made:start(odd)
+      made:run(5e6)
+      assert.equal("stopped", (made:state(odd)))
+    end
+    assert.is_true(
+      snapshots_until_stop(11, 100) + snapshots_until_stop(11, 120) > 2)
   end)
 
   it("leaves two complete files and no partial file", function ()

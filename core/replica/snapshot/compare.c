@@ -18,7 +18,9 @@
 
 #include <string.h>
 
+#include "base/checksum.h"
 #include "replica/inside.h"
+#include "replica/members/peer.h"
 #include "replica/snapshot/inside.h"
 #include "replica/status_map.h"
 
@@ -34,6 +36,10 @@
 ** difference at different snapshots. The number is limited, because a harmless
 ** difference can last for good. */
 #define PROOFS_MAX 3
+/* While a difference lasts, one in this many later snapshots gets a reliable
+** hash, because a harmless difference can hide a real one. The snapshot's index
+** decides, so that all members choose the same snapshots. */
+#define PROOF_INTERVAL 8
 
 /* ---- hashes of members ------------------------------------------------- */
 
@@ -57,6 +63,11 @@ static struct compare_member *slot_of (struct replica *replica, raft_id id) {
   memset (&others[i], 0, sizeof others[i]);
   others[i].id = id;
   return &others[i];
+}
+
+static uint64_t process_of (const struct replica *replica, raft_id id) {
+  const struct replica_peer *peer = replica_peer_of (replica, id);
+  return peer != NULL ? peer->start : 0;
 }
 
 static void store (struct compare_member *member,
@@ -135,6 +146,9 @@ static void compare_with (struct replica *replica,
   bool differed = member->differs;
   if (other == NULL || own->index < member->compared) {
     return;
+  }
+  if (own->index > member->compared) {
+    member->process = process_of (replica, member->id);
   }
   member->compared = own->index;
   member->differs = other->hash != own->hash;
@@ -262,10 +276,25 @@ void replica_compare_own (struct replica *replica, raft_index index,
   send_to_all (replica);
 }
 
+/* A member that restarts with a different state requests one comparison, and
+** no other may follow for a long time. So all members need a reliable hash for
+** that comparison. */
 bool replica_compare_needs_proof (const struct replica *replica) {
   const struct replica_compare *compare = &replica->snapshots->compare;
-  return compare->proofs_left > 0
-         && compare->own.hashes[0].evidence == MACHINE_EVIDENCE_WEAK;
+  const struct wire_state_hash *own = &compare->own.hashes[0];
+  bool is_due = compare->proofs_left > 0
+                || raft_mix (replica_applied (replica)) % PROOF_INTERVAL == 0;
+  if (own->evidence != MACHINE_EVIDENCE_WEAK) {
+    return own->index == 0 && compare->requests > 0;
+  }
+  for (size_t i = 0; i < COMPARE_MEMBERS; i++) {
+    const struct compare_member *member = &compare->others[i];
+    if (member->differs && is_current (replica, member)
+        && (is_due || member->process != process_of (replica, member->id))) {
+      return true;
+    }
+  }
+  return false;
 }
 
 void replica_compare_reset (struct replica *replica) {

@@ -33,6 +33,7 @@ struct compare_member {
   struct wire_state_hash hashes[COMPARE_KEPT]; /* the newest first */
   /* The last index at which that member's hash was compared with ours. */
   raft_index compared;
+  uint64_t process;    /* random id of the process that sent that hash */
   bool differs;        /* the hashes differ at that index */
 };
 
@@ -72,7 +73,7 @@ void replica_compare_own (struct replica *replica, raft_index index,
                           const struct machine_state_request *state);
 /* Called when another member's snapshot has replaced the local state. */
 void replica_compare_reset (struct replica *replica);
-/* Returns whether this member has recently found a different state hash on
+/* Returns whether this member has found a different state hash on
 ** another member, and needs a reliable hash of its own next snapshot. */
 bool replica_compare_needs_proof (const struct replica *replica);
 bool replica_process_compare (struct replica *replica);
