@@ -44,6 +44,9 @@ local function resident_bytes()
   end
 end
 
+-- This script collects its own garbage only outside of the timed calls.
+collectgarbage "stop"
+
 local sent = 0
 local function set_batch()
   local entries = {}
@@ -54,6 +57,9 @@ local function set_batch()
       .. (">s4"):pack(("%020d"):format(sent) .. PADDING) }
   end
   timed("apply", entries)
+  if sent % (16 * BATCH) == 0 then
+    collectgarbage()
+  end
 end
 
 local function set_all()
@@ -91,6 +97,8 @@ report("pull", "snapshot read")
 report("apply", "changed meanwhile")
 set_all()
 report("apply", "changed afterwards")
+timed("snapshot", true) -- the first fork has split the huge pages
+report("snapshot", "next snapshot begun")
 timed("restore", pieces)
 report("restore", "restored")
 print(("%.0f bytes of resident memory per key"):format(resident / KEYS))

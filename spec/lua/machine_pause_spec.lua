@@ -108,6 +108,16 @@ describe("the garbage collector of a forked machine", function()
     end)
   end
 
+  it("runs no extra cycle after a snapshot", function()
+    local machine = settled()
+    apply(machine, "litter", 256)
+    fork(machine)
+    finish(machine)
+    local before = machine:status().bytes
+    apply(machine, "litter", 128)
+    assert.is_true(machine:status().bytes > before)
+  end)
+
   it("starts again in the middle of a command", function()
     local machine, usual = settled()
     fork(machine)
