@@ -13,7 +13,8 @@
 ** large message could leave a large buffer in every event. */
 #define KEPT_BYTES_MAX ((size_t)16 * 1024)
 
-#define TICK_US 64
+#define TICK_US 256
+#define SLOT_STEPS_MAX 8 /* limits the linear search in a slot */
 #define WHEEL_SLOTS (SIM_WHEEL_WORDS * 64)
 
 void sim_queue_init (struct sim_queue *queue) {
@@ -169,16 +170,27 @@ static void heap_remove (struct sim_queue *queue, struct sim_event *event) {
 
 /* ---- the wheel --------------------------------------------------------- */
 
-/* Returns false if the wheel has no free slot for the time of the event. */
+/* Returns false if the event must go into the heap. */
 static bool wheel_add (struct sim_queue *queue, struct sim_event *event) {
   uint64_t tick = event->time / TICK_US;
   size_t slot = tick % WHEEL_SLOTS;
   uint64_t bit = (uint64_t)1 << slot % 64;
-  if (tick - queue->first_tick >= WHEEL_SLOTS
-      || (queue->used_slots[slot / 64] & bit) != 0) {
+  struct sim_event **link = &queue->slots[slot];
+  if (tick - queue->first_tick >= WHEEL_SLOTS) {
     return false;
   }
-  queue->slots[slot] = event;
+  event->next = NULL;
+  /* The bitmap is more likely to be in the processor's cache than the slot. */
+  if ((queue->used_slots[slot / 64] & bit) != 0) {
+    for (unsigned i = 0; *link != NULL && (*link)->time <= event->time; i++) {
+      if (i == SLOT_STEPS_MAX) {
+        return false;
+      }
+      link = &(*link)->next;
+    }
+    event->next = *link;
+  }
+  *link = event;
   queue->used_slots[slot / 64] |= bit;
   queue->used_words |= (uint64_t)1 << slot / 64;
   event->position = SIM_IN_WHEEL;
@@ -189,7 +201,12 @@ static inline void wheel_remove (struct sim_queue *queue,
                                  const struct sim_event *event) {
   size_t slot = event->time / TICK_US % WHEEL_SLOTS;
   uint64_t *word = &queue->used_slots[slot / 64];
-  *word ^= (uint64_t)1 << slot % 64;
+  struct sim_event **link = &queue->slots[slot];
+  while (*link != event) {
+    link = &(*link)->next;
+  }
+  *link = event->next;
+  *word ^= (uint64_t)(queue->slots[slot] == NULL) << slot % 64;
   queue->used_words ^= (uint64_t)(*word == 0) << slot / 64;
 }
 

@@ -6,9 +6,10 @@
 ** time happen in the order in which they were pushed.
 **
 ** Most events are due soon. They are stored in a timing wheel: a circular array
-** with one slot for each tick of 64 microseconds. Two levels of bitmaps find
-** the first occupied slot in constant time. An event goes into a binary heap
-** instead if its slot is occupied or its time is beyond the end of the wheel.
+** with one slot for each tick of 256 microseconds. Each slot is a short sorted
+** list. Two levels of bitmaps find the first occupied slot in constant time. An
+** event goes into a binary heap instead if its time is beyond the end of the
+** wheel, or if too many events precede it in its slot.
 **
 ** Handled events are reused, so a long run allocates nothing. */
 
@@ -71,7 +72,7 @@ struct sim_event {
   uint8_t *bytes;
   size_t size;
   size_t capacity;
-  /* next event in the free list or in a paused member's backlog */
+  /* next event in a slot, in the free list or in a paused member's backlog */
   struct sim_event *next;
 };
 

@@ -131,8 +131,12 @@ static struct sim_sector_table *edit_table (struct sim_image *image,
   return table;
 }
 
-static struct sim_sector **edit_slot (struct sim_image *image,
-                                      uint64_t number) {
+static inline struct sim_sector **edit_slot (struct sim_image *image,
+                                             uint64_t number) {
+  struct sim_sector_table *table = image->table;
+  if (table != NULL && table->owners == 1 && number < table->count) {
+    return &table->sectors[number];
+  }
   return &edit_table (image, (size_t)number + 1)->sectors[number];
 }
 

@@ -67,13 +67,12 @@ static const struct sim_entries *entries_of (const struct sim_disk *disk,
 int sim_disk_names (const struct sim_disk *disk, bool durable,
                     struct raft_buffer *out) {
   const struct sim_entries *entries = entries_of (disk, durable);
-  size_t size = out->size;
+  if (raft_buffer_reserve (out, entries->count * SIM_NAME_BYTES) != RAFT_OK) {
+    return RAFT_ENOMEM;
+  }
   for (size_t i = 0; i < entries->count; i++) {
     const char *name = entries->items[i].name;
-    if (raft_buffer_append (out, name, strlen (name) + 1) != RAFT_OK) {
-      out->size = size;
-      return RAFT_ENOMEM;
-    }
+    (void)raft_buffer_append (out, name, strlen (name) + 1);
   }
   return RAFT_OK;
 }

@@ -17,30 +17,29 @@ static void name_copy (char *to, const char *from) {
   memcpy (to, from, size);
 }
 
-/* The position of 'name', or where it would be inserted. */
-static size_t position_of (const struct sim_entries *entries,
-                           const char *name) {
+/* Returns whether 'name' is in the list. Sets *at to its position, or to where
+** it would be inserted. */
+static bool locate (const struct sim_entries *entries, const char *name,
+                    size_t *at) {
   size_t low = 0, high = entries->count;
   while (low < high) {
     size_t middle = (low + high) / 2;
-    if (strcmp (entries->items[middle].name, name) < 0) {
-      low = middle + 1;
-    } else {
-      high = middle;
+    int order = strcmp (entries->items[middle].name, name);
+    if (order == 0) {
+      *at = middle;
+      return true;
     }
+    low = order < 0 ? middle + 1 : low;
+    high = order < 0 ? high : middle;
   }
-  return low;
-}
-
-static bool is_at (const struct sim_entries *entries, size_t at,
-                   const char *name) {
-  return at < entries->count && strcmp (entries->items[at].name, name) == 0;
+  *at = low;
+  return false;
 }
 
 struct sim_file *sim_entries_find (const struct sim_entries *entries,
                                    const char *name) {
-  size_t at = position_of (entries, name);
-  return is_at (entries, at, name) ? entries->items[at].file : NULL;
+  size_t at;
+  return locate (entries, name, &at) ? entries->items[at].file : NULL;
 }
 
 static void entries_remove (struct sim_entries *entries, size_t at) {
@@ -71,8 +70,8 @@ static void entries_insert (struct sim_entries *entries, size_t at,
 
 void sim_entries_set (struct sim_entries *entries, const char *name,
                       struct sim_file *file) {
-  size_t at = position_of (entries, name);
-  bool is_there = is_at (entries, at, name);
+  size_t at;
+  bool is_there = locate (entries, name, &at);
   if (file == NULL) {
     if (is_there) {
       entries_remove (entries, at);

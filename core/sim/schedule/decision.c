@@ -10,8 +10,6 @@
 #include "base/panic.h"
 #include "sim/simulation.h"
 
-#define PAIR_BITS 4 /* ids of members are below 16 */
-
 bool sim_decisions_init (struct sim_decisions *decisions, uint64_t seed) {
   decisions->salt = raft_mix (seed);
   decisions->counts = calloc ((size_t)SIM_SUBJECT_KINDS * SIM_SCOPES_MAX,
@@ -24,31 +22,20 @@ void sim_decisions_free (struct sim_decisions *decisions) {
   decisions->counts = NULL;
 }
 
-uint32_t sim_scope_pair (raft_id from, raft_id to) {
-  return (uint32_t)(from << PAIR_BITS | to);
-}
-
-uint32_t sim_scope_client (uint32_t client, raft_id member) {
-  return 256 + (client << PAIR_BITS | (uint32_t)member);
-}
-
-struct sim_subject sim_subject_next (struct sim_decisions *decisions,
+struct sim_subject sim_next_subject (struct simulation *sim,
                                      enum sim_subject_kind kind,
                                      uint32_t scope) {
   uint32_t *count;
   raft_assert (kind < SIM_SUBJECT_KINDS && scope < SIM_SCOPES_MAX);
-  count = &decisions->counts[(size_t)scope * SIM_SUBJECT_KINDS + kind];
+  /* The counters of one kind for 16 consecutive scopes are adjacent, so that a
+  ** broadcast touches one or two cache lines. */
+  count = &sim->decisions.counts[(scope / 16 * SIM_SUBJECT_KINDS + kind) * 16
+                                 + scope % 16];
   (*count)++;
   return sim_subject_of (kind, scope, *count);
 }
 
 /* ---- drawing and recording --------------------------------------------- */
-
-struct sim_subject sim_next_subject (struct simulation *sim,
-                                     enum sim_subject_kind kind,
-                                     uint32_t scope) {
-  return sim_subject_next (&sim->decisions, kind, scope);
-}
 
 /* Returns a number in [0, bound). Bounds below 2^32 use a multiplication, which
 ** is faster than a division. The resulting bias of 2^-32 does not matter for

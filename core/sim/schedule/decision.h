@@ -101,6 +101,7 @@ struct sim_subject {
 };
 
 #define SIM_SCOPES_MAX 2048
+#define SIM_ID_BITS 4 /* ids of members are below 16 */
 
 struct sim_decisions {
   uint64_t salt;
@@ -116,17 +117,18 @@ void sim_decisions_free (struct sim_decisions *decisions);
 /* These functions encode a pair of members, a client and a member, or one
 ** member as a number below SIM_SCOPES_MAX. For sim_scope_client, 'member' is 0
 ** if only the client is concerned. */
-uint32_t sim_scope_pair (raft_id from, raft_id to);
-uint32_t sim_scope_client (uint32_t client, raft_id member);
+static inline uint32_t sim_scope_pair (raft_id from, raft_id to) {
+  return (uint32_t)(from << SIM_ID_BITS | to);
+}
+
+static inline uint32_t sim_scope_client (uint32_t client, raft_id member) {
+  return 256 + (client << SIM_ID_BITS | (uint32_t)member);
+}
+
 static inline uint32_t sim_scope_member (raft_id member) {
   return (uint32_t)member;
 }
 
-/* Returns the identifier of the next event of this kind and scope, such as the
-** next AppendEntries from member 1 to member 2. */
-struct sim_subject sim_subject_next (struct sim_decisions *decisions,
-                                     enum sim_subject_kind kind,
-                                     uint32_t scope);
 /* Returns the identifier of event 'number' of this kind and scope, without
 ** changing any counter. */
 static inline struct sim_subject sim_subject_of (enum sim_subject_kind kind,
@@ -143,9 +145,10 @@ static inline uint64_t sim_decisions_bits (
   return raft_mix (raft_mix (subject.code ^ decisions->salt) + kind);
 }
 
-/* Like sim_subject_next, for a simulation. Callers make at most one decision of
-** each kind about the returned event, because a second decision would get the
-** same random bits. */
+/* Returns the identifier of the next event of this kind and scope, such as the
+** next AppendEntries from member 1 to member 2. Callers make at most one
+** decision of each kind about the returned event, because a second decision
+** would get the same random bits. */
 struct sim_subject sim_next_subject (struct simulation *sim,
                                      enum sim_subject_kind kind,
                                      uint32_t scope);
