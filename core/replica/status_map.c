@@ -12,12 +12,31 @@
 #include "wire/value.h"
 
 void map_init (struct status_map *map, struct raft_memory *memory) {
-  memset (map, 0, sizeof *map);
+  map->count = 0;
+  map->started = 0;
+  map->status = RAFT_OK;
   raft_buffer_init (&map->values, memory);
 }
 
+/* Returns the position at which a new key belongs. */
+static uint32_t place_of (const struct status_map *map, const char *key,
+                          size_t size) {
+  uint32_t low = 0, high = map->count;
+  while (low < high) {
+    uint32_t middle = (low + high) / 2;
+    const struct status_pair *pair = &map->pairs[middle];
+    if (wire_key_compare (pair->key, pair->key_size, key, size) > 0) {
+      high = middle;
+    } else {
+      low = middle + 1;
+    }
+  }
+  return low;
+}
+
 void map_add (struct status_map *map, const char *key, int status) {
-  uint32_t at = map->count;
+  size_t key_size = strlen (key);
+  uint32_t at;
   if (status != RAFT_OK) {
     map->status = RAFT_ENOMEM;
   }
@@ -25,14 +44,11 @@ void map_add (struct status_map *map, const char *key, int status) {
     return;
   }
   raft_assert (map->count < STATUS_PAIRS_MAX);
-  while (at > 0
-         && wire_key_compare (map->pairs[at - 1].key,
-                              strlen (map->pairs[at - 1].key), key,
-                              strlen (key)) > 0) {
-    map->pairs[at] = map->pairs[at - 1];
-    at--;
-  }
+  at = place_of (map, key, key_size);
+  memmove (&map->pairs[at + 1], &map->pairs[at],
+           (map->count - at) * sizeof *map->pairs);
   map->pairs[at].key = key;
+  map->pairs[at].key_size = key_size;
   map->pairs[at].offset = map->started;
   map->pairs[at].size = map->values.size - map->started;
   map->count++;
@@ -80,7 +96,7 @@ int map_end (struct status_map *map, struct raft_buffer *out) {
   }
   for (i = 0; i < map->count && status == RAFT_OK; i++) {
     const struct status_pair *pair = &map->pairs[i];
-    status = wire_value_string (out, pair->key, strlen (pair->key));
+    status = wire_value_string (out, pair->key, pair->key_size);
     if (status == RAFT_OK) {
       status = raft_buffer_append (out, map->values.data + pair->offset,
                                    pair->size);

@@ -14,6 +14,7 @@
 
 struct status_pair {
   const char *key;
+  size_t key_size;
   size_t offset; /* offset of the encoded value */
   size_t size;
 };

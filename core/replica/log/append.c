@@ -154,20 +154,24 @@ static void accept_incoming (struct replica *replica, raft_index first,
                              uint32_t count) {
   raft_index i;
   if (first <= replica->log->last) {
+    replica_unsettle (replica, PART_ALL);
     replica_fail_truncated (replica, first);
   }
   replica_cache_truncate (&replica->log->cache, first);
   replica_configuration_cut (replica, first);
   replica_first_version_cut (replica, first);
   for (i = first; i < first + count; i++) {
+    struct raft_slice entry;
     raft_assert (i >= replica->log->incoming_first
                  && i < replica->log->incoming_first
                           + replica->log->incoming_count);
-    replica_cache_push (
-      &replica->log->cache,
-      replica->log->slices[i - replica->log->incoming_first]);
-    replica_log_take_configuration (replica, i);
-    replica_first_version_note (replica, replica_log_cached (replica, i));
+    entry = replica->log->slices[i - replica->log->incoming_first];
+    replica_cache_push (&replica->log->cache, entry);
+    if (wire_entry_kind (entry.data) != RAFT_ENTRY_COMMAND) {
+      replica_unsettle (replica, PART_ALL);
+      replica_log_take_configuration (replica, i);
+      replica_first_version_note (replica, entry);
+    }
   }
 }
 

@@ -82,9 +82,11 @@ struct replica_machine {
   raft_index applied;        /* all results up to here are handled */
   raft_time applied_time;    /* time of that entry */
   struct session_table sessions;
+  bool is_diverged;          /* results differ, and no majority agrees */
+  /* These come last: replica_machine_new clears only what precedes
+  ** apply.plans, and apply.results. */
   struct replica_apply apply;
   struct replica_digest digest;
-  bool is_diverged;          /* results differ, and no majority agrees */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -16,10 +16,12 @@ struct replica_machine *replica_machine_new (const struct replica *replica) {
   const struct replica_options *options = &replica->options;
   struct session_bounds bounds = replica_session_bounds (&options->limits);
   struct replica_machine *machine
-    = raft_allocate_zeroed (replica->memory, sizeof *machine);
+    = raft_allocate (replica->memory, sizeof *machine);
   if (machine == NULL) {
     return NULL;
   }
+  memset (machine, 0, offsetof (struct replica_machine, apply.plans));
+  memset (machine->apply.results, 0, sizeof machine->apply.results);
   raft_buffer_init (&machine->apply.request.bytes, &raft_memory_plain);
   raft_buffer_init (&machine->life.bytes, &raft_memory_plain);
   machine->apply.next = machine->apply.end = 1;

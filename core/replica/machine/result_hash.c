@@ -12,7 +12,8 @@
 
 void replica_digest_init (struct replica_digest *digest, uint64_t interval) {
   raft_assert (interval > 0);
-  memset (digest, 0, sizeof *digest);
+  memset (digest, 0, offsetof (struct replica_digest, polls));
+  replica_digest_polls_clear (digest);
   digest->interval = interval;
 }
 

@@ -83,9 +83,10 @@ struct replica_digest {
   /* This member's hashes at the latest comparison indexes. */
   struct digest_point points[DIGEST_POINTS];
   /* On a leader, the hashes that members have sent for those indexes. */
-  struct digest_poll polls[DIGEST_POINTS];
   raft_index kept_from;  /* hashes of [kept_from, kept_end) are kept */
   raft_index kept_end;
+  /* replica_digest_init does not clear the large arrays from here on. */
+  struct digest_poll polls[DIGEST_POINTS];
   uint64_t kept[DIGEST_KEPT];                /* at index % DIGEST_KEPT */
 };
 

@@ -18,7 +18,7 @@ struct replaying {
   struct wal_place place;
   bool begins_segment;
   const uint8_t *body;   /* body of the current record */
-  struct wal_record record;
+  const struct wal_record *record;
   struct wal_walk *walk;
   struct wire_version own;
 };
@@ -56,11 +56,11 @@ static bool begins_log (const struct replaying *now) {
 **                              |        were truncated.
 **                              checkpoint 330, truncate from 321, 321 … */
 static int replay_beginning (struct replaying *now) {
-  if (now->record.a > WAL_BASE_MAX) {
+  if (now->record->a > WAL_BASE_MAX) {
     return corrupt (now, "invalid start index");
   }
-  wal_contents_reset (now->replay->contents, now->record.a, 0);
-  now->replay->begins_after = now->record.a;
+  wal_contents_reset (now->replay->contents, now->record->a, 0);
+  now->replay->begins_after = now->record->a;
   return RAFT_OK;
 }
 
@@ -84,17 +84,17 @@ static int replay_checkpoint (struct replaying *now, uint32_t position) {
   if (!now->begins_segment || position != 0) {
     return corrupt (now, "unexpected checkpoint");
   }
-  if (now->record.b != 0) {
+  if (now->record->b != 0) {
     return raft_fail (now->replay->detail, RAFT_EUNSUPPORTED,
                       "%s: expected snapshot mark 0 at offset %llu, got %llu",
                       now->replay->name,
                       (unsigned long long)now->place.offset,
-                      (unsigned long long)now->record.b);
+                      (unsigned long long)now->record->b);
   }
   if (begins_log (now)) {
     return replay_beginning (now);
   }
-  if (now->record.a != now->replay->contents->last_index) {
+  if (now->record->a != now->replay->contents->last_index) {
     return corrupt (now, "the checkpoint does not match the log before it");
   }
   return RAFT_OK;
@@ -102,7 +102,7 @@ static int replay_checkpoint (struct replaying *now, uint32_t position) {
 
 static int replay_peer (struct replaying *now) {
   struct wal_peer peer
-    = { .member = now->record.a, .incarnation = now->record.b };
+    = { .member = now->record->a, .incarnation = now->record->b };
   int status = reserve_one (now->replay);
   if (status != RAFT_OK) {
     return status;
@@ -122,14 +122,14 @@ static int add_configuration (struct replaying *now) {
   struct raft_slice entry;
   int status = reserve_one (now->replay);
   if (status == RAFT_OK
-      && raft_slice_copy (contents->memory, now->body, now->record.size,
+      && raft_slice_copy (contents->memory, now->body, now->record->size,
                           &entry) != RAFT_OK) {
     status = raft_fail (now->replay->detail, RAFT_ENOMEM,
                         "%s: out of memory in recovery", now->replay->name);
   }
   if (status == RAFT_OK) {
-    wal_contents_configure (contents, now->record.a, entry,
-                            now->record.kind == WAL_MEMBERS);
+    wal_contents_configure (contents, now->record->a, entry,
+                            now->record->kind == WAL_MEMBERS);
     raft_slice_release (&entry);
   }
   return status;
@@ -144,12 +144,12 @@ static int replay_configuration (struct replaying *now) {
   ** later segment, if a truncation brought back a configuration whose own
   ** segment has been removed. */
   if (begins_log (now)
-      || (latest == NULL && now->record.a <= now->replay->begins_after)) {
+      || (latest == NULL && now->record->a <= now->replay->begins_after)) {
     return add_configuration (now);
   }
-  if (latest == NULL || latest->index != now->record.a
-      || latest->entry.size != now->record.size
-      || memcmp (latest->entry.data, now->body, now->record.size) != 0) {
+  if (latest == NULL || latest->index != now->record->a
+      || latest->entry.size != now->record->size
+      || memcmp (latest->entry.data, now->body, now->record->size) != 0) {
     return corrupt (now, "the configuration does not match the log before it");
   }
   return RAFT_OK;
@@ -159,8 +159,8 @@ static int replay_configuration (struct replaying *now) {
 ** when a snapshot is installed, and repeated at the start of each segment until
 ** the log has a configuration entry. The repetitions are ignored. */
 static int replay_members (struct replaying *now) {
-  if (now->record.a < 1
-      || now->record.a > now->replay->contents->base_index) {
+  if (now->record->a < 1
+      || now->record->a > now->replay->contents->base_index) {
     return corrupt (now, "configuration with an invalid index");
   }
   return wal_contents_configuration (now->replay->contents) != NULL
@@ -168,7 +168,7 @@ static int replay_members (struct replaying *now) {
 }
 
 static int replay_start (struct replaying *now) {
-  struct wal_start start = { now->record.a, now->record.b };
+  struct wal_start start = { now->record->a, now->record->b };
   return wal_contents_start (now->replay->contents, &start)
            ? RAFT_OK : corrupt (now, "a start out of order");
 }
@@ -178,29 +178,26 @@ static int replay_start (struct replaying *now) {
 ** these records at the start of a segment. */
 static int replay_position (struct replaying *now) {
   struct wal_peer *peer
-    = wal_contents_find_peer (now->replay->contents, now->record.a);
-  if (peer != NULL && now->record.kind == WAL_PEER_START) {
-    peer->noted.start = now->record.b;
+    = wal_contents_find_peer (now->replay->contents, now->record->a);
+  if (peer != NULL && now->record->kind == WAL_PEER_START) {
+    peer->stored.start = peer->noted.start = now->record->b;
   } else if (peer != NULL) {
-    peer->noted.batch = now->record.b;
-  }
-  if (peer != NULL) {
-    peer->stored = peer->noted;
+    peer->stored.batch = peer->noted.batch = now->record->b;
   }
   return RAFT_OK;
 }
 
 static int replay_retired (struct replaying *now) {
-  now->replay->contents->retired_by = now->record.a;
-  now->replay->contents->retired_batch = now->record.b;
+  now->replay->contents->retired_by = now->record->a;
+  now->replay->contents->retired_batch = now->record->b;
   return RAFT_OK;
 }
 
 static int replay_reset (struct replaying *now) {
-  if (now->record.a < 1 || now->record.a > WAL_BASE_MAX) {
+  if (now->record->a < 1 || now->record->a > WAL_BASE_MAX) {
     return corrupt (now, "reset to an invalid index");
   }
-  wal_contents_reset (now->replay->contents, now->record.a, now->record.b);
+  wal_contents_reset (now->replay->contents, now->record->a, now->record->b);
   now->replay->begins_after = 0;
   return RAFT_OK;
 }
@@ -208,16 +205,16 @@ static int replay_reset (struct replaying *now) {
 static int replay_truncate (struct replaying *now) {
   struct wal_contents *contents = now->replay->contents;
   if (contents->base_index == now->replay->begins_after
-      && now->record.a >= 1 && now->record.a <= contents->base_index) {
-    wal_contents_shorten (contents, now->record.a - 1);
-    now->replay->begins_after = now->record.a - 1;
+      && now->record->a >= 1 && now->record->a <= contents->base_index) {
+    wal_contents_shorten (contents, now->record->a - 1);
+    now->replay->begins_after = now->record->a - 1;
     return RAFT_OK;
   }
-  if (now->record.a <= contents->base_index
-      || now->record.a > contents->last_index) {
+  if (now->record->a <= contents->base_index
+      || now->record->a > contents->last_index) {
     return corrupt (now, "truncation after the end of the log");
   }
-  wal_contents_truncate (contents, now->record.a);
+  wal_contents_truncate (contents, now->record->a);
   return RAFT_OK;
 }
 
@@ -229,9 +226,9 @@ static int append (struct replaying *now, const struct wire_entry *envelope) {
   entry.term = envelope->term;
   entry.time = envelope->time;
   entry.is_configuration = envelope->kind == RAFT_ENTRY_CONFIGURATION;
-  entry.bytes = raft_slice_borrowed (now->body, now->record.size);
+  entry.bytes = raft_slice_borrowed (now->body, now->record->size);
   if (entry.is_configuration) {
-    status = raft_slice_copy (contents->memory, now->body, now->record.size,
+    status = raft_slice_copy (contents->memory, now->body, now->record->size,
                               &entry.bytes);
   } else if (envelope->kind == RAFT_ENTRY_VERSION) {
     status = wal_contents_note_version (contents, entry.index, entry.bytes);
@@ -251,10 +248,10 @@ static int replay_entry (struct replaying *now) {
   if (status != RAFT_OK) {
     return status;
   }
-  if (envelope == NULL || envelope->size != now->record.size) {
+  if (envelope == NULL || envelope->size != now->record->size) {
     return corrupt (now, "an entry with an invalid envelope");
   }
-  if (envelope->index != now->record.a || envelope->term != now->record.b
+  if (envelope->index != now->record->a || envelope->term != now->record->b
       || envelope->index != now->replay->contents->last_index + 1) {
     return corrupt (now, "an entry out of order");
   }
@@ -270,10 +267,10 @@ static int replay_entry (struct replaying *now) {
 
 static int replay_record (struct replaying *now, uint32_t position) {
   if (now->begins_segment && position == 0
-      && now->record.kind != WAL_CHECKPOINT) {
+      && now->record->kind != WAL_CHECKPOINT) {
     return corrupt (now, "expected a checkpoint");
   }
-  switch (now->record.kind) {
+  switch (now->record->kind) {
     case WAL_CHECKPOINT: return replay_checkpoint (now, position);
     case WAL_PEER: return replay_peer (now);
     case WAL_CONFIGURATION: return replay_configuration (now);
@@ -287,14 +284,14 @@ static int replay_record (struct replaying *now, uint32_t position) {
     case WAL_PEER_START:
     case WAL_PEER_BATCH: return replay_position (now);
     default:
-      if (now->record.kind >= WAL_MUST_UNDERSTAND) {
+      if (now->record->kind >= WAL_MUST_UNDERSTAND) {
         return RAFT_OK;
       }
       return raft_fail (now->replay->detail, RAFT_EUNSUPPORTED,
                         "%s: expected records of kinds 1 to %d at offset "
                         "%llu, got kind %d", now->replay->name, WAL_ENTRIES,
                         (unsigned long long)now->place.offset,
-                        now->record.kind);
+                        now->record->kind);
   }
 }
 
@@ -309,6 +306,7 @@ static int replay_batch (struct wal_replay *replay,
   struct wal_walk walk;
   now.replay = replay;
   now.walk = &walk;
+  now.record = &walk.record;
   now.own = wire_version_own ();
   now.place.first = 0;
   now.place.segment = replay->head.number;
@@ -322,7 +320,6 @@ static int replay_batch (struct wal_replay *replay,
   wal_walk_begin (&walk, head, data);
   while (wal_walk_next (&walk)) {
     int status;
-    now.record = walk.record;
     now.body = walk.body;
     status = replay_record (&now, walk.position);
     if (status != RAFT_OK) {
