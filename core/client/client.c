@@ -478,8 +478,8 @@ static raft_time waiting_deadline (const struct client *client,
                                    raft_time deadline) {
   const struct client_call *request = client_first (client, CLIENT_WAITING);
   if (request != NULL) {
-    deadline = deadline < client_endpoints_deadline (client)
-                 ? deadline : client_endpoints_deadline (client);
+    raft_time due = client_endpoints_deadline (client);
+    deadline = due < deadline ? due : deadline;
   }
   for (; request != NULL; request = client_next (client, request)) {
     raft_time due = request->deadline;

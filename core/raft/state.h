@@ -56,7 +56,6 @@ struct raft {
   ** entries may still be pending. */
   uint64_t hard_ticket_done;
   struct raft_log log;
-  struct raft_membership membership;
   raft_index written_from; /* first entry changed by this step; 0: none */
   bool hard_changed;       /* this step has changed term or vote */
 
@@ -79,7 +78,6 @@ struct raft {
   raft_term gave_way_in;
   /* When this member last campaigned at a leader's request; 0: never. */
   raft_time took_over;
-  struct raft_timing timing;
   struct raft_idle idle;
   raft_index commit;
   raft_index applied;
@@ -94,7 +92,6 @@ struct raft {
   raft_index snapshot_index;   /* last index in the newest snapshot; 0: none */
   bool awaits_snapshot;        /* see raft_recovered */
   bool is_installing;
-  struct raft_snapshot installing; /* valid until INSTALLED */
   bool disk_full;
   bool stalled;
 
@@ -143,6 +140,9 @@ struct raft {
   size_t read_capacity;
 
   struct raft_outbox outbox;
+  struct raft_membership membership; /* large fields last: fewer cache misses */
+  struct raft_timing timing;
+  struct raft_snapshot installing; /* valid until INSTALLED */
 };
 
 RAFT_HIDDEN_BEGIN

@@ -155,15 +155,6 @@ static void perform_one (struct replica *replica,
   }
 }
 
-static unsigned parts_affected (enum raft_effect_kind kind) {
-  switch (kind) {
-    case RAFT_EFFECT_PERSIST: return PART_STALL;
-    case RAFT_EFFECT_COMMIT: return PART_STALL | PART_MEMBERS;
-    case RAFT_EFFECT_APPLY: return PART_APPLY;
-    default: return PART_ALL;
-  }
-}
-
 void replica_perform (struct replica *replica) {
   size_t count, i;
   const struct raft_effect *effects = raft_effects (replica->raft, &count);
@@ -173,7 +164,7 @@ void replica_perform (struct replica *replica) {
     } else if (effects[i].kind == RAFT_EFFECT_SEND) {
       perform_send (replica, &effects[i]);
     } else {
-      replica_unsettle (replica, parts_affected (effects[i].kind));
+      replica_unsettle (replica);
       perform_one (replica, &effects[i]);
     }
   }

@@ -23,7 +23,6 @@
 #include "replica/log/log.h"
 #include "replica/machine/machine.h"
 #include "replica/members/members.h"
-#include "replica/pending.h"
 #include "replica/probe.h"
 #include "replica/replica.h"
 #include "replica/requests/requests.h"
@@ -61,7 +60,8 @@ struct replica {
   raft_time now;         /* when the current call from the runtime began */
   /* When to retry after running out of memory; RAFT_TIME_MAX: never. */
   raft_time retry_at;
-  struct replica_pending pending;
+  /* No part has pending work before this time (pending.c); 0: unknown. */
+  raft_time settled_until;
 
   /* Which callbacks to invoke when the outermost call from the runtime ends. */
   bool report_opened;
@@ -70,7 +70,6 @@ struct replica {
   /* If a callback frees the member, replica_free sets *gone to true. */
   bool *gone;
   int status;            /* passed to the callback 'opened' or 'stopped' */
-  struct raft_detail detail;
   void (*closed) (void *owner);
 
   struct wal_identity identity;
@@ -93,12 +92,15 @@ struct replica {
   struct wire_message_scratch decoder;
 
   struct replica_snapshots *snapshots;
-  struct replica_stall stall;
   struct replica_probes probes;
-  struct replica_trouble trouble;
   struct replica_counts counts;
   uint64_t malformed;            /* messages refused */
   uint64_t dropped;              /* messages dropped: out of memory */
+
+  /* Large fields come last, so that the others share few cache lines. */
+  struct replica_stall stall;
+  struct replica_trouble trouble;
+  struct raft_detail detail;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -111,8 +113,8 @@ static inline bool replica_is_running (const struct replica *replica) {
 ** replica_leave. */
 void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);
-/* Replaces replica_enter in frequent calls. It unsettles no part (pending.c),
-** so the caller must name the parts that it affects. */
+/* Replaces replica_enter in a frequent call that usually leaves no pending
+** work. If it does leave work, the call must use replica_unsettle. */
 void replica_enter_routine (struct replica *replica);
 /* Stops the member: answers all waiting requests, then reports 'stopped'. If
 ** 'text' is NULL, the standard text of 'status' is used. */
@@ -149,13 +151,10 @@ int replica_step (struct replica *replica, struct raft_event *event);
 bool replica_step_or_retry (struct replica *replica, struct raft_event *event);
 
 /* ---- pending.c: work that events leave -------------------------------- */
-/* Makes replica_process_pending test 'parts', a set of enum replica_part. */
-static inline void replica_unsettle (struct replica *replica, unsigned parts) {
-  replica->pending.unsettled |= parts;
-  replica->pending.is_flushed = false;
+/* Makes the next replica_process_pending look at every part of the member. */
+static inline void replica_unsettle (struct replica *replica) {
+  replica->settled_until = 0;
 }
-/* Returns whether replica_flush has no work. */
-bool replica_is_flushed (struct replica *replica);
 /* Passes the results of completed operations to the engine until no work is
 ** left. */
 void replica_process_pending (struct replica *replica);

@@ -3,16 +3,16 @@
 ** pending.c - finds the work that an event has left, and the next deadline.
 **
 ** Each part of a member has a function replica_process_PART and a cheap test
-** replica_PART_may_work (in work.h of its directory). A part whose test is
-** false is settled: it is not looked at again until replica_unsettle names it,
-** or a deadline passes. So a heartbeat touches none of the parts.
+** replica_PART_may_work (in work.h of its directory). If all tests are false,
+** the member is settled. It stays settled during routine events, such as
+** heartbeats and probes, which then need neither the tests nor the deadlines
+** of the parts.
 **
 ** Rule: if the test of a part is false, its function would do nothing.
 ** Rule: a test does not read the engine. A test that reads the time stays
 **       false until the deadline of its part.
-** Rule: code that can change the test or the deadline of a part unsettles it.
-**       Calls from the runtime, effects and working parts unsettle all parts,
-**       except for the most frequent ones, which name the parts they affect.
+** Rule: each call from the runtime unsettles the member, unless it begins with
+**       replica_enter_routine. So does each effect except SEND and TRACE.
 **
 ** A build with RAFT_CROSS_CHECK asserts these rules at every event. */
 
@@ -28,22 +28,11 @@
 #define RAFT_CROSS_CHECK 0
 #endif
 
-/* The parts in the order in which they are processed, each with the other
-** parts that its work affects. Effects and log writes unsettle more. */
-#define PARTS(X)                                                      \
-  X (log, PART_LOG, 0)                                                \
-  X (peers, PART_PEERS, 0)                                            \
-  X (loads, PART_LOADS, PART_ALL)                                     \
-  X (snapshots, PART_SNAPSHOTS, PART_ALL)                             \
-  X (apply, PART_APPLY, PART_SNAPSHOTS | PART_SESSIONS | PART_STALL)  \
-  X (sessions, PART_SESSIONS, PART_ALL)                               \
-  X (reads, PART_READS, PART_ALL)                                     \
-  X (stall, PART_STALL, PART_ALL)                                     \
-  X (change, PART_CHANGE, PART_ALL)                                   \
-  X (transfer, PART_TRANSFER, PART_ALL)                               \
-  X (members, PART_MEMBERS, PART_ALL)                                 \
-  X (features, PART_FEATURES, PART_ALL)                               \
-  X (upgrade, PART_UPGRADE, PART_ALL)
+/* The parts, in the order in which they are processed. */
+#define PARTS(X)                                                            \
+  X (log) X (peers) X (loads) X (snapshots) X (apply) X (sessions)          \
+  X (reads) X (stall) X (change) X (transfer) X (members) X (features)      \
+  X (upgrade)
 
 static raft_time earlier (raft_time a, raft_time b) { return a < b ? a : b; }
 
@@ -70,102 +59,64 @@ static void assert_no_work (struct replica *replica,
 }
 
 static void assert_settled (const struct replica *replica) {
-  const struct replica_pending *pending = &replica->pending;
-#define X(name, part, affected)                 \
-  raft_assert ((pending->unsettled & part) != 0 \
-               || !replica_##name##_may_work (replica));
+#define X(part) raft_assert (!replica_##part##_may_work (replica));
   PARTS (X)
 #undef X
-  raft_assert (pending->unsettled != 0
-               || pending->until == parts_deadline (replica));
+  raft_assert (replica->settled_until == parts_deadline (replica));
 }
 
 /* ---- processing ------------------------------------------------------- */
 
-static inline void settle (struct replica *replica, enum replica_part part) {
-  struct replica_pending *pending = &replica->pending;
-  pending->unsettled &= ~(unsigned)part;
-  if (part == PART_SNAPSHOTS) {
-    pending->snapshots_at = replica_snapshots_deadline (replica);
-  } else if (part == PART_STALL) {
-    pending->stall_at = replica_stall_deadline (replica);
-  } else if (part == PART_UPGRADE) {
-    pending->upgrade_at = replica_upgrade_deadline (replica);
-  }
-}
-
 /* Makes one pass over the parts, each of which may stop the member. Returns
 ** true if another pass is needed. */
 static bool process_once (struct replica *replica) {
+  bool is_settled = true;
   bool moved = false;
-#define X(name, part, affected)                                       \
-  if ((replica->pending.unsettled & part) != 0                        \
-      && !replica_##name##_may_work (replica)) {                      \
-    settle (replica, part);                                           \
-  }                                                                   \
-  if (__builtin_expect (replica->pending.unsettled & part, 0)) {      \
-    replica_unsettle (replica, affected);                             \
-    moved |= replica_process_##name (replica);                        \
-    if (!replica_is_running (replica)) {                              \
-      return false;                                                   \
-    }                                                                 \
-  } else if (RAFT_CROSS_CHECK) {                                      \
-    assert_no_work (replica, replica_process_##name);                 \
+#define X(part)                                                    \
+  if (__builtin_expect (replica_##part##_may_work (replica), 0)) { \
+    is_settled = false;                                            \
+    moved |= replica_process_##part (replica);                     \
+    if (!replica_is_running (replica)) {                           \
+      return false;                                                \
+    }                                                              \
+  } else if (RAFT_CROSS_CHECK) {                                   \
+    assert_no_work (replica, replica_process_##part);              \
   }
   PARTS (X)
 #undef X
+  if (is_settled) {
+    replica->settled_until = parts_deadline (replica);
+  }
   return moved;
 }
 
 /* Inlining would make every caller save registers, even if there is no work. */
 __attribute__ ((noinline))
 static void process_parts (struct replica *replica) {
-  struct replica_pending *pending = &replica->pending;
+  replica_unsettle (replica);
   if (replica->now >= replica->retry_at) {
     replica->retry_at = RAFT_TIME_MAX;
   }
   while (process_once (replica)) {
   }
-  pending->until = earlier (earlier (pending->snapshots_at, pending->stall_at),
-                            earlier (pending->upgrade_at, replica->retry_at));
 }
 
 void replica_process_pending (struct replica *replica) {
-  if (replica->now >= replica->pending.until) {
-    replica_unsettle (replica, PART_ALL);
-  }
-  if (replica->pending.unsettled != 0) {
+  if (replica->now >= replica->settled_until) {
     process_parts (replica);
-  }
-  if (RAFT_CROSS_CHECK && replica_is_running (replica)) {
+  } else if (RAFT_CROSS_CHECK) {
     assert_settled (replica);
   }
   replica->stall.apply_age = replica_stall_age (&replica->stall, replica->now);
 }
 
-/* A configuration change counts because the engine may have refused its next
-** step as busy, so it is retried in each loop iteration. */
-static bool has_to_flush (const struct replica *replica) {
-  return replica_has_requests (replica) || replica_log_is_cache_full (replica)
-         || replica_is_changing (replica);
-}
-
-bool replica_is_flushed (struct replica *replica) {
-  if (!replica->pending.is_flushed) {
-    replica->pending.is_flushed = !has_to_flush (replica);
-  } else if (RAFT_CROSS_CHECK) {
-    raft_assert (!has_to_flush (replica));
-  }
-  return replica->pending.is_flushed;
-}
-
 raft_time replica_deadline (const struct replica *replica) {
   raft_time deadline = replica_log_deadline (replica);
-  raft_time engine, parts = replica->pending.until;
+  raft_time engine, parts = replica->settled_until;
   if (replica->state != REPLICA_OPEN) {
     return deadline;
   }
-  if (replica->pending.unsettled != 0 || replica->now >= parts) {
+  if (replica->now >= parts) {
     parts = parts_deadline (replica);
   } else if (RAFT_CROSS_CHECK) {
     assert_settled (replica);

@@ -23,11 +23,11 @@ void replica_enter_routine (struct replica *replica) {
 
 void replica_enter (struct replica *replica) {
   replica_enter_routine (replica);
-  replica_unsettle (replica, PART_ALL);
+  replica_unsettle (replica);
 }
 
 void replica_retry (struct replica *replica) {
-  replica_unsettle (replica, PART_ALL);
+  replica_unsettle (replica);
   if (replica->retry_at == RAFT_TIME_MAX) {
     replica->retry_at = replica->now + REPLICA_RETRY_US;
   }

@@ -16,7 +16,6 @@ struct replica_mark {
 };
 
 struct replica_stall {
-  struct replica_mark marks[REPLICA_MARKS]; /* a ring, oldest first */
   uint32_t mark_first;
   uint32_t mark_count;
   /* When to look at the sync of an overdue write again; MAX: never. */
@@ -26,6 +25,7 @@ struct replica_stall {
   bool is_apply;
   bool is_sync;
   bool is_reported;          /* the engine knows of the stall */
+  struct replica_mark marks[REPLICA_MARKS]; /* a ring, oldest first */
 };
 
 /* Returns the age of the oldest unapplied commit, or 0 if there is none. */

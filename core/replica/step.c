@@ -155,7 +155,7 @@ static int on_message (struct replica *replica, raft_id from,
     step_message (replica, &message);
     return RAFT_OK;
   }
-  replica_unsettle (replica, PART_ALL);
+  replica_unsettle (replica);
   return RAFT_OK;
 }
 
@@ -199,6 +199,13 @@ static void flush_cache (struct replica *replica) {
   replica_log_evict (replica, below);
 }
 
+/* A configuration change counts because the engine may have refused its next
+** step as busy, so it is retried in each loop iteration. */
+static bool has_to_flush (const struct replica *replica) {
+  return replica_has_requests (replica) || replica_log_is_cache_full (replica)
+         || replica_is_changing (replica);
+}
+
 /* Every call into the member ends by processing pending work, so this is
 ** repeated only if the clock has advanced since. */
 static void follow_clock (struct replica *replica) {
@@ -210,14 +217,11 @@ static void follow_clock (struct replica *replica) {
 }
 
 void replica_flush (struct replica *replica) {
-  if (replica_is_flushed (replica)) {
+  if (!has_to_flush (replica)) {
     follow_clock (replica);
     return;
   }
-  replica_enter_routine (replica);
-  if (replica_has_requests (replica)) {
-    replica_unsettle (replica, PART_ALL);
-  }
+  replica_enter (replica);
   if (replica->state == REPLICA_OPEN) {
     replica_flush_proposals (replica);
   }

@@ -86,7 +86,6 @@ struct wal {
   struct port_fs *fs;
   enum wal_state state;
   struct wal_identity identity;
-  struct wal_contents contents;
 
   struct wal_segment current;
   struct wal_segment spare;
@@ -113,15 +112,11 @@ struct wal {
   raft_index queued_last;   /* last index after all queued batches */
   /* Memory in 'contents' reserved for queued batches. */
   struct wal_reservation reserved;
-  struct fs_request write_request;
-  struct fs_request sync_request;
-  struct fs_request close_request;
   /* The sequence number (wal_write.ticket) to pass to the callback 'voted' when
   ** the current write is durable, or 0. */
   uint64_t voted;
   raft_time sync_started;
 
-  struct wal_maker maker;
   /* Creating the spare segment ran out of memory, and is retried at
   ** 'retry_at'. */
   bool spare_lacks_memory;
@@ -136,15 +131,22 @@ struct wal {
   raft_index compact_to; /* a snapshot covers entries up to here */
   bool is_removing;
   char remove_name[WAL_NAME_BYTES];
-  struct fs_request remove_request;
 
-  struct wal_reader reader;
   struct wal_recovery *recovery;
 
   void (*closed) (void *owner);
   bool is_closing;      /* wal_close was called */
   bool is_closing_file; /* close_request is pending */
   bool is_ending;       /* the files are being closed */
+
+  /* Large fields come last, so that the others share few cache lines. */
+  struct wal_contents contents;
+  struct fs_request write_request;
+  struct fs_request sync_request;
+  struct fs_request close_request;
+  struct wal_maker maker;
+  struct fs_request remove_request;
+  struct wal_reader reader;
   struct raft_detail detail;
   struct wal_status status;
 };

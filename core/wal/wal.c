@@ -153,7 +153,7 @@ void wal_close (struct wal *wal, void (*done) (void *owner)) {
 /* ---- inspection --------------------------------------------------------- */
 
 bool wal_is_full (const struct wal *wal) {
-  return wal->status.full;
+  return wal->is_full;
 }
 
 struct wal_syncs wal_get_syncs (const struct wal *wal) {

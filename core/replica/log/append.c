@@ -154,7 +154,6 @@ static void accept_incoming (struct replica *replica, raft_index first,
                              uint32_t count) {
   raft_index i;
   if (first <= replica->log->last) {
-    replica_unsettle (replica, PART_ALL);
     replica_fail_truncated (replica, first);
   }
   replica_cache_truncate (&replica->log->cache, first);
@@ -168,7 +167,6 @@ static void accept_incoming (struct replica *replica, raft_index first,
     entry = replica->log->slices[i - replica->log->incoming_first];
     replica_cache_push (&replica->log->cache, entry);
     if (wire_entry_kind (entry.data) != RAFT_ENTRY_COMMAND) {
-      replica_unsettle (replica, PART_ALL);
       replica_log_take_configuration (replica, i);
       replica_first_version_note (replica, entry);
     }

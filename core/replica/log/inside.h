@@ -33,7 +33,6 @@ struct replica_log {
   bool is_usable;
   bool is_closing;
   bool is_closed;
-  struct wal_recovered recovered; /* the log's state when opened */
   struct raft_term_run *runs;     /* owns the array recovered.runs */
   size_t runs_size;        /* size of 'runs' in bytes */
   raft_index last;         /* index of the last entry */
@@ -60,10 +59,13 @@ struct replica_log {
   uint32_t incoming_count;
   struct raft_slice *slices;      /* scratch array for writes and messages */
   size_t slice_capacity;
-  struct replica_load loads[REPLICA_LOADS];
   uint32_t load_count;     /* number of slots of 'loads' in use */
   /* Load slots at or above this index were never used. */
   uint32_t load_end;
+
+  /* Large fields come last, so that the others share few cache lines. */
+  struct wal_recovered recovered; /* the log's state when opened */
+  struct replica_load loads[REPLICA_LOADS];
   struct replica_export export;
 };
 

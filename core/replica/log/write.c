@@ -15,7 +15,6 @@ static uint64_t begin_write (struct replica *replica) {
   if (log->ticket == log->durable) {
     log->write_since = replica->now;
   }
-  replica_unsettle (replica, PART_STALL);
   return ++log->ticket;
 }
 
@@ -73,8 +72,7 @@ int replica_log_retire (struct replica *replica, raft_id member,
 
 void replica_log_on_durable (void *owner, uint64_t ticket) {
   struct replica *replica = owner;
-  replica_enter_routine (replica);
-  replica_unsettle (replica, PART_LOG | PART_STALL);
+  replica_enter (replica);
   raft_assert (ticket >= replica->log->durable
                && ticket <= replica->log->ticket);
   replica->log->durable = ticket;

@@ -127,10 +127,7 @@ static bool plan_one (struct replica *replica, raft_index index,
   if (entry.kind == RAFT_ENTRY_COMMAND) {
     replica->machine->last_command = index;
     replica_plan_command (replica, &entry, plan);
-    return true;
-  }
-  replica_unsettle (replica, PART_ALL);
-  if (entry.kind == RAFT_ENTRY_SESSION_OPEN) {
+  } else if (entry.kind == RAFT_ENTRY_SESSION_OPEN) {
     replica_plan_open (replica, &entry, plan);
   } else if (entry.kind == RAFT_ENTRY_SESSION_CLOSE) {
     replica_plan_close (replica, &entry, plan);
@@ -161,8 +158,7 @@ static int keep_first (struct replica *replica) {
 
 static void on_applied (struct machine_request *request) {
   struct replica *replica = request->owner;
-  replica_enter_routine (replica);
-  replica_unsettle (replica, PART_APPLY);
+  replica_enter (replica);
   replica->machine->apply.is_answered = true;
   if (replica->state != REPLICA_OPEN) {
     replica->machine->apply.batch_end = 0; /* the results are not needed any
@@ -435,7 +431,6 @@ static bool apply_results (struct replica *replica) {
     replica->machine->applied_time = plan->time;
     replica_snapshots_on_applied (replica, plan->size);
     if (replica_digest_reached (&replica->machine->digest, i)) {
-      replica_unsettle (replica, PART_ALL);
       replica_report_hash (replica);
     }
   }

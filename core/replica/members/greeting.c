@@ -409,7 +409,7 @@ void replica_on_link_down (struct replica *replica, raft_id member,
     note_down (peer, why);
     if (peer->link != peer->reported) {
       replica->members->peers.has_work = true;
-      replica_unsettle (replica, PART_PEERS);
+      replica_unsettle (replica);
     }
   }
   replica_leave (replica);

@@ -73,10 +73,7 @@ struct replica_positions {
 
 /* All state of this directory. */
 struct replica_members {
-  struct wire_configuration configuration; /* the latest in the log */
   raft_index configuration_index;
-  /* Applies again if the latest configuration is truncated. */
-  struct wire_configuration previous;
   raft_index previous_index;          /* 0: there is none */
   struct raft_id_set voters;          /* voters of the latest configuration */
   bool is_joint;                      /* the latest configuration is joint */
@@ -85,11 +82,16 @@ struct replica_members {
   struct raft_slice first;
   struct replica_dialled dialled;
   struct replica_positions positions;
+  struct replica_features features;
+
+  /* Large fields come last, so that the others share few cache lines. */
   struct replica_peers peers;
+  struct wire_configuration configuration; /* the latest in the log */
+  /* Applies again if the latest configuration is truncated. */
+  struct wire_configuration previous;
   struct replica_rejections rejections;
   struct replica_unreachable unreachable;
   struct replica_admin admin;
-  struct replica_features features;
 };
 
 RAFT_HIDDEN_BEGIN

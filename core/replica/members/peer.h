@@ -49,7 +49,6 @@ struct replica_peer {
 };
 
 struct replica_peers {
-  struct replica_peer list[REPLICA_PEERS_MAX];
   uint32_t count;
   /* Where in 'list' a member was last found, by the low bits of its id. A hint
   ** may be wrong, so it is checked at each use. */
@@ -61,6 +60,7 @@ struct replica_peers {
   /* Ticket of the pending write that empties the log after a snapshot; 0:
   ** none. */
   uint64_t reset_ticket;
+  struct replica_peer list[REPLICA_PEERS_MAX];
 };
 
 RAFT_HIDDEN_BEGIN

@@ -206,7 +206,8 @@ void sim_check_disk (struct simulation *sim, struct sim_member *member,
   options.full = ignore_full;
   options.voted = ignore_durable;
   if (wal_open (&wal, &options) == RAFT_OK) {
-    sim_disk_drain (copy);
+    while (!inspection.is_opened && sim_disk_step (copy)) {
+    }
     if (!inspection.is_opened) {
       sim_violate (sim, "durable_ack",
                    "the durable log of member %llu cannot be opened",
