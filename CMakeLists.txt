@@ -14,6 +14,7 @@
 #   -DRAFT_OPTIMIZE="-O1 -g1"      in place of -O2 -g
 #   -DRAFT_FUZZ=ON                 with clang: ninja fuzz, for spec/fuzz
 #   -DRAFT_JOINED=ON               unity build: faster for a full rebuild
+#   -DRAFT_LTO=ON                  link-time optimisation: faster code
 
 cmake_minimum_required (VERSION 3.18)
 project (luaraft C)
@@ -23,6 +24,7 @@ set (RAFT_LUA "5.1;5.3;5.4;jit" CACHE STRING "the Lua versions to build for")
 set (RAFT_OPTIMIZE "-O2 -g" CACHE STRING "flags of a release build")
 set (RAFT_FUZZ OFF CACHE BOOL "targets of libFuzzer")
 set (RAFT_JOINED OFF CACHE BOOL "several files are compiled as one")
+set (RAFT_LTO OFF CACHE BOOL "link-time optimisation")
 
 # ---- sources: one file per line, sorted -----------------------------------
 
@@ -443,6 +445,22 @@ if (RAFT_SANITIZE)
   add_compile_options (-fsanitize=${RAFT_SANITIZE} -fno-omit-frame-pointer)
   add_compile_options (-fno-sanitize-recover=all)
   add_link_options (-fsanitize=${RAFT_SANITIZE})
+endif ()
+
+# One event passes through many small functions in different files, so inlining
+# across files pays. It is off by default, because linking each module then
+# takes longer than compiling all sources.
+if (RAFT_LTO)
+  set (CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
+  add_compile_options (-fno-plt -fno-strict-aliasing)
+  if (CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    add_compile_options (--param=max-inline-insns-auto=80
+      --param=inline-unit-growth=150 --param=early-inlining-insns=14)
+    if (CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+      # The C library clears and copies structs faster than "rep stos" does.
+      add_compile_options (-mstringop-strategy=libcall)
+    endif ()
+  endif ()
 endif ()
 
 # ---- third-party libraries ------------------------------------------------
