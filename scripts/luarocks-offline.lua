@@ -5,7 +5,8 @@
 --
 -- It uses no server, and lists the dependencies that Debian 12 packages
 -- provide. Environment variables: RAFT_LUAJIT=1 makes luarocks-5.1 build for
--- LuaJIT, RAFT_CC is the compiler, RAFT_INCDIR the directory of Lua's headers.
+-- LuaJIT, RAFT_CC is the compiler, RAFT_CFLAGS its flags, RAFT_INCDIR the
+-- directory of Lua's headers.
 rocks_servers = {}
 rocks_provided = {
   argparse = "0.7.1-1",
@@ -13,6 +14,7 @@ rocks_provided = {
 }
 variables = {
   CC = os_getenv "RAFT_CC", LUA_INCDIR = os_getenv "RAFT_INCDIR",
+  CFLAGS = os_getenv "RAFT_CFLAGS",
 }
 if os_getenv "RAFT_LUAJIT" then
   lua_interpreter = "luajit"

@@ -24,9 +24,9 @@ describe("link-time optimisation #full #once", function()
     assert_same_run "build/lto/lua-5.4"
   end)
 
-  it("is used by the rock if CFLAGS asks for it", function()
-    assert(shell.run("mkdir -p build && CFLAGS='-O2 -flto' scripts/rock 5.4"
-      .. " build/rock-lto > build/rock-lto.log 2>&1"))
+  it("is used by the rock if RAFT_CFLAGS asks for it", function()
+    assert(shell.run("mkdir -p build && RAFT_CFLAGS='-O2 -flto -fPIC'"
+      .. " scripts/rock 5.4 build/rock-lto > build/rock-lto.log 2>&1"))
     assert(shell.run "grep -q -e '-O2 -flto' build/rock-lto.log")
     assert_same_run "build/rock-lto/tree/lib/lua/5.4"
   end)
