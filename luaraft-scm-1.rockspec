@@ -220,6 +220,7 @@ build = {
     ["raft.client.calls"] = "lua/raft/client/calls.lua",
     ["raft.client.methods"] = "lua/raft/client/methods.lua",
     ["raft.compat.moved"] = "lua/raft/compat/moved.lua",
+    ["raft.compat.preload"] = "lua/raft/compat/preload.lua",
     ["raft.compat.reasons"] = "lua/raft/compat/reasons.lua",
     ["raft.history"] = "lua/raft/history.lua",
     ["raft.history.edn"] = "lua/raft/history/edn.lua",

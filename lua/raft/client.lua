@@ -198,8 +198,8 @@ local function start_status(self, at, o, callback)
     o.state_hash and { "state_hash" } or {}, o.timeout))
 end
 
---- Sends a command, which each member applies to its machine, and waits for
--- the result of machine:apply.
+--- client:propose sends a command, which each member applies to its machine,
+-- and waits for the result of machine:apply.
 ---@param command any
 ---@param given raft.client.ProposeOptions?
 ---@param callback function? receives the results; if it is given, the method

@@ -69,7 +69,7 @@ local function is_exposed(before)
 end
 
 local function check_writes(file, variable, name, directory, found)
-  local bare = source.bare_c(file.text)
+  local bare = source.bare_c(file.text):gsub("%(%*([%w_]+)%)%.", "%1->")
   local at = 1
   while true do
     local first, last, field
@@ -99,7 +99,7 @@ function owner.check(files)
       check_includes(file, found)
     end
     local seen = {}
-    local is_core = file.path:find("^core/.*%.c$")
+    local is_core = file.path:find("^core/.*%.[ch]$")
     for name, variable in (is_core and source.bare_c(file.text) or "")
       :gmatch("struct ([%w_]+) %*([%w_]+)") do
       local directory = structs[name]

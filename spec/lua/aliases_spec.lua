@@ -69,6 +69,20 @@ describe("an earlier name means the same:", function ()
     end
   end)
 
+  it("options and machine_options, of admin:upgrade", function ()
+    assert.error_matches(function ()
+      raft.admin("d"):upgrade { machine = "raft.kv", options = {},
+        machine_options = {} }
+    end, "are the same: expected one of them")
+  end)
+
+  it("nodes and members, of chaos runs", function ()
+    assert.error_matches(function ()
+      require("raft.chaos").run(raft.scenario { run = function () end },
+        { nodes = 3, members = 4 })
+    end, "are the same: expected one of them")
+  end)
+
   it("nodes and members, options and sim_options, of scenarios", function ()
     local function hash(given, run)
       function given.run(cluster)

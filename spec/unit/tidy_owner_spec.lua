@@ -33,10 +33,16 @@ describe("tidy: owners of state", function ()
       check("spec/probe/b.c", line))
   end)
 
+  it("checks the inline functions of headers", function ()
+    assert.matches("only core/a changes 'count'",
+      check("core/a/b/b.h", body("it->count = 1;")))
+  end)
+
   it("lets only the owner change a struct", function ()
     for _, statement in ipairs {
       "it->count = 1;", "it->count += 1;", "it->count++;", "--it->count;",
       "it->list[2].count |= x;", "int *p = &it->count;", "g (&it->count);",
+      "(*it).count = 1;",
     } do
       assert.equal("", check("core/a/a.c", body(statement)))
       assert.is_truthy(check("core/a/b/b.c", body(statement))
