@@ -2,9 +2,10 @@
 **
 ** machine.c - one Lua state, which runs one version of a machine's code.
 **
-** Each request runs in protected calls. The values that they need (enum
-** machine_slot) are always on the stack and are passed to each call, so that
-** no memory is allocated outside of a protected call. */
+** All Lua code runs inside lua_pcall. Running out of memory outside lua_pcall
+** would abort the process. So the values that the calls need (enum
+** machine_slot) stay on the Lua stack, from where they can be passed without an
+** allocation. */
 
 #include "bindings/machine/machine.h"
 
@@ -41,8 +42,8 @@ static void on_count (lua_State *L, lua_Debug *debug) {
   binding_time_limit_check (L);
   if (self->cancelled != NULL && *self->cancelled) {
     machine_halt (self, RAFT_ECANCELLED, "the conversion was cancelled");
-    /* Without the sandbox, pcall can catch this error, so raise it again at
-    ** every instruction. */
+    /* A machine without the sandbox can catch the cancellation error with
+    ** pcall, so make the hook raise it again at every instruction. */
     lua_sethook (L, on_count, LUA_MASKCOUNT, 1);
     lua_pushstring (L, self->why);
     (void)lua_error (L);
@@ -90,8 +91,9 @@ static int run (lua_State *L) {
   return 0;
 }
 
-/* Returns RAFT_OK, RAFT_EAPPLY_FAILED when the machine has raised an error (it
-** is in slot ERROR), or the reason why the machine has halted. */
+/* Returns RAFT_OK, RAFT_EAPPLY_FAILED when the machine has raised an error
+** (left at stack index MACHINE_SLOT_ERROR), or the error code that halted the
+** machine. */
 int machine_protected_call (struct machine_job *job,
                             void (*body) (lua_State *, struct machine_job *)) {
   struct lua_machine *self = job->self;
@@ -105,8 +107,9 @@ int machine_protected_call (struct machine_job *job,
   for (slot = 1; slot <= MACHINE_SLOT_COUNT; slot++) {
     lua_pushvalue (L, slot);
   }
-  /* The job is not passed as light userdata, because LuaJIT may allocate memory
-  ** to push one. */
+  /* The job is passed in a field instead of as a light userdata argument.
+  ** LuaJIT may allocate memory to push a light userdata, and outside lua_pcall
+  ** a failure could not be caught. */
   self->job = job;
   status = lua_pcall (L, MACHINE_SLOT_COUNT, 0, MACHINE_SLOT_HANDLER);
   self->in_apply = false;
@@ -127,7 +130,7 @@ static void *allocate (void *context, void *block, size_t old_size,
   struct lua_machine *self = context;
   void *moved;
   if (block == NULL) {
-    old_size = 0; /* for a new block Lua passes its type here */
+    old_size = 0; /* for a new block, 'old_size' holds a Lua type tag */
   }
   if (size > old_size
       && (self->bytes > self->limit
@@ -146,8 +149,9 @@ static void *allocate (void *context, void *block, size_t old_size,
   return moved;
 }
 
-/* The first call into a new state: opens the libraries, and sets the slots
-** that every protected call needs. Its argument is the machine. */
+/* Initialises a new Lua state: opens the standard libraries, and stores the
+** message handler and the entry function that machine_protected_call uses. The
+** Lua argument is the struct lua_machine. */
 static int prepare (lua_State *L) {
   struct lua_machine *self = lua_touserdata (L, 1);
   luaL_openlibs (L);
@@ -217,7 +221,7 @@ static bool is_lack_of_memory (lua_State *L) {
          && strcmp (text + size - (sizeof words - 1), words) == 0;
 }
 
-/* Writes the error in slot ERROR as one line into the request. Allocates no
+/* Copies the last Lua error to request->message, as one line. Allocates no
 ** memory. */
 void machine_report_error (struct lua_machine *self,
                            struct machine_request *request) {

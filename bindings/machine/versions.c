@@ -20,8 +20,9 @@
 #include "bindings/machine/state.h"
 #include "wire/machine_version.h"
 
-/* An upgrade can afford a test save and restore of an encoded state up to this
-** size, because that takes only milliseconds. */
+/* If the encoded state has at most this size, an upgrade tests the new code's
+** snapshot() and restore() even without a migrate(), because the test takes
+** only milliseconds. */
 #define SMALL_IMAGE_BYTES ((size_t)256 * 1024)
 
 struct versioned_machine {
@@ -72,9 +73,10 @@ static bool open_state (struct lua_machine *state,
                     open.message);
 }
 
-/* Exports the state when the old version has files of its own and the new
-** version has none. That is known only after the new version is opened, so the
-** old version may already be closed and is then reopened for the export. */
+/* Encodes the old state for an upgrade from a version that keeps its state in
+** files to a version that keeps it in memory. The old version may already have
+** been closed to let the new version open those files. In that case it is
+** reopened for the export. */
 static bool export_files (struct machine_upgrade *upgrade) {
   struct machine_request *request = upgrade->request;
   bool ok;
@@ -88,7 +90,8 @@ static bool export_files (struct machine_upgrade *upgrade) {
   return ok;
 }
 
-/* Returns whether to run check_restart. It is skipped for a large state without
+/* Returns whether to test that the new code can restore its own snapshot
+** (check_restart). The check is skipped for a large state without
 ** migrate(), because the conversion already exercises restore() and the check
 ** would double the time needed. It is also skipped for a machine with its
 ** own files, which a restore would overwrite. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** signal.c - signals while a node runs.
+** signal.c - handles process signals while a node runs.
 **
 ** SIGINT, SIGTERM and SIGHUP (unless ignored because of nohup) ask the node to
 ** stop; a second signal ends the process at once. SIGPIPE is ignored: if the

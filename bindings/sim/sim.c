@@ -2,9 +2,9 @@
 **
 ** sim.c - the userdata raft.world: a simulation.
 **
-** Calls into members run inside sim_guarded, which catches failed assertions
-** with longjmp. Lua must not be called inside the guard, so arguments are read
-** before it and results are pushed after it. */
+** All calls into members run inside sim_guarded, which catches failed
+** assertions with longjmp. Lua must not be called inside the guard, so
+** arguments are read before it and results are pushed after it. */
 
 #include "bindings/sim/sim.h"
 
@@ -334,8 +334,8 @@ static int method_trace (lua_State *L) {
   return 4;
 }
 
-/* records (first, last) -> a list of the trace records in that range. Records
-** are numbered from 1. */
+/* records (first, last) -> a list of the trace records in that range. The
+** records are numbered from 1. */
 static int method_records (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   size_t first = (size_t)check_number (L, 2, 1, UINT32_MAX);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** access.c - the table of roles. */
+** access.c - defines the client roles and the rights of each. */
 
 #include "base/access.h"
 

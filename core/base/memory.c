@@ -10,8 +10,8 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-/* Blocks are neither rounded up nor reused under AddressSanitizer, which must
-** see the exact size and lifetime of every block. */
+/* Memory blocks are neither rounded up nor reused under AddressSanitizer, which
+** must see the exact size and lifetime of every block. */
 #ifdef __SANITIZE_ADDRESS__
 #define ARENA_SMALL_MAX ((size_t)0)
 #elif defined(__has_feature)

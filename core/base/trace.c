@@ -3,7 +3,7 @@
 ** trace.c - formats and hashes trace records.
 **
 ** Formatting follows the field types in the table RAFT_TRACES, so a new record
-** kind needs no code here. Names and reasons never need escaping in JSON,
+** kind needs no code here. The names and reasons never need escaping in JSON,
 ** since they are constants of this project; only the text field of a record is
 ** escaped.
 **

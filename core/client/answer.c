@@ -190,8 +190,8 @@ static bool is_last_attempt (const struct client_call *request,
 
 /* The session has expired on all members, so this attempt was not applied. If
 ** there was no earlier attempt, the command is sent again in a new session.
-** That is unsafe after an earlier attempt, which may have been applied before
-** the session expired. */
+** Resending is unsafe after an earlier attempt, which may have been applied
+** before the session expired. */
 static void session_expired (struct client *client,
                              struct client_call *request,
                              unsigned endpoint) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** message.c - the bytes of a request.
+** message.c - encodes a client's requests.
 **
 ** The body of a request (its command, question or params) is copied once, into
 ** the middle of a block. Each attempt writes the rest of the message around the

@@ -4,8 +4,8 @@
 ** disk, or makes writes and syncs fail.
 **
 ** The wrapped disk ('below') can be the real disk, the simulated disk, or the
-** wrapper in fault/fs.h. Requests reach it in the order of their submission,
-** and complete in that order, never inside submit().
+** wrapper in fault/fs.h. The requests reach it in the order of their
+** submission, and complete in that order, never inside submit().
 **
 ** A request with an injected failure never reaches the wrapped disk. A callback
 ** (fault_disk_on_sync_failed) therefore reports failed syncs to fault/fs.h,

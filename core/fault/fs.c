@@ -4,7 +4,7 @@
 **
 ** Each request of the caller ('above') becomes one or more requests to the
 ** wrapped disk ('below'), and completes when the last of these completes.
-** Requests therefore complete in the order of their submission. For a write
+** The requests therefore complete in the order of their submission. For a write
 ** that is held back, an empty read is submitted to preserve that order. If
 ** memory runs out, an assertion fails, since this code is for tests only. */
 
@@ -60,7 +60,7 @@ static void copy_name (char *to, const char *from) {
 
 /* ---- completions ------------------------------------------------------- */
 
-/* Copies held writes into the result of a read, which may get longer.
+/* Copies the held writes into the result of a read, which may get longer.
 **
 **   offset        ... + size
 **   |--- requested ---|

@@ -3,8 +3,8 @@
 ** fs.h - a disk that loses unsynced changes when the process is killed. It
 ** wraps another port_fs ('below').
 **
-** Writes and renames are held in memory until they are synced, and only then
-** submitted to the wrapped disk. The caller sees its own changes at once.
+** All writes and renames are held in memory until they are synced, and only
+** then submitted to the wrapped disk. The caller sees its own changes at once.
 ** SIGKILL alone does not test durability, because the page cache survives the
 ** process. With this wrapper, a killed process loses its unsynced changes as in
 ** a power loss.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** held.c - lists of files, handles and writes. */
+** held.c - tracks the files, handles and unsynced writes of fs.c. */
 
 #include "fault/held.h"
 

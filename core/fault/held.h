@@ -73,10 +73,10 @@ struct held_write *held_copy (uint64_t offset, const uint8_t *data,
                               size_t size);
 void held_append (struct held_file *file, struct held_write *write);
 void held_free_writes (struct held_write *first);
-/* Removes and returns the writes that a sync must perform. Writes whose earlier
-** sync failed stay in the list, because reads must still see them. If such a
-** write exists, a copy of each later write stays as well, or else reads would
-** see the failed write in place of newer data at the same offset. */
+/* Removes and returns the writes that a sync must perform. Any writes whose
+** earlier sync failed stay in the list, because reads must still see them. If
+** such a write exists, a copy of each later write stays as well, or else reads
+** would see the failed write in place of newer data at the same offset. */
 struct held_write *held_take (struct held_file *file);
 /* Marks all held writes of the file so that they never reach the disk. Returns
 ** their total size in bytes. */

@@ -132,7 +132,7 @@ static void put (struct fault_net *fault, const struct fault_late *given,
   fault->late_count++;
 }
 
-/* Returns the arrival time of a message. Replies to clients go to many
+/* Returns the arrival time of a message. The replies to clients go to many
 ** different connections, so their order is not preserved. */
 static raft_time arrival (struct fault_net *fault, struct fault_peer *peer,
                           raft_time now) {

@@ -43,7 +43,7 @@ static bool is_nil (const struct wire_view *value) {
   return value->size == 1 && value->data[0] == 0xc0;
 }
 
-/* Returns whether a value has the form [nil X]. Calls on a register with
+/* Returns whether a value has the form [nil X]. The calls on a register with
 ** versions have this form: [VERSION VALUE], with the version still unknown. */
 static bool is_without_version (const struct wire_view *value) {
   return value->size > 2 && value->data[0] == 0x92 && value->data[1] == 0xc0;

@@ -8,7 +8,7 @@
 ** member uses. The runtime connects the two, with an apply thread or with a
 ** simulated delay.
 **
-** Requests are performed in the order of submission. Each 'done' is called
+** All requests are performed in the order of submission. Each 'done' is called
 ** exactly once, on the member's thread, and never from inside submit(). At
 ** most one MACHINE_APPLY is pending at a time. The machine receives log
 ** entries in order and without gaps.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** commit.c - the commit index and the applied index.
+** commit.c - advances the commit index and the applied index.
 **
 ** A leader commits only entries of its own term by counting replicas. Older
 ** entries are committed with them (Paper 5.4.2, Fig. 8).
@@ -76,7 +76,7 @@ void raft_maybe_commit (struct raft *raft) {
   }
   before = raft->commit;
   raft_commit_to (raft, index);
-  /* Reads may have been waiting for this term's no-op to be committed. */
+  /* Some reads may have been waiting for this term's no-op to be committed. */
   raft_maybe_start_round (raft);
   raft_on_change_committed (raft, before);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** inspect.c - status, copy and hash of an engine. */
+** inspect.c - reports an engine's status, and copies or hashes its state. */
 
 #include <string.h>
 

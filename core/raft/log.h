@@ -113,7 +113,7 @@ uint64_t raft_log_write_begin (struct raft_log *log, raft_term term,
 bool raft_log_write_covers (const struct raft_log *log, uint64_t ticket,
                             struct raft_log_write *newest);
 /* Records that all writes up to 'ticket' are durable, and copies the newest of
-** them to *done. Returns false if that was already known. */
+** them to *done. Returns false if they were already known to be durable. */
 bool raft_log_write_end (struct raft_log *log, uint64_t ticket,
                          struct raft_log_write *done);
 /* Evicts the oldest cached entries until at most 'bytes' bytes remain. Entries

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** outbox.c - the effects of a step, and messages that wait for the disk. */
+** outbox.c - collects the effects of a step, and holds messages back until the
+** writes that they depend on are durable. */
 
 #include "raft/outbox.h"
 
@@ -120,8 +121,8 @@ static void outbox_withhold (struct raft *raft, const struct raft_message *m,
 }
 
 /* Returns the ticket (sequence number) of the disk write that must finish
-** before a message with this 'need' is sent. Changes made by the current step
-** belong to the next write. */
+** before a message with this 'need' is sent. Any changes made by the current
+** step belong to the next write. */
 static uint64_t outbox_ticket (const struct raft *raft, enum raft_need need) {
   switch (need) {
     case RAFT_NEED_TERM:

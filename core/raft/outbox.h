@@ -47,7 +47,7 @@ int raft_outbox_reserve (struct raft *raft, size_t reads);
 struct raft_effect *raft_outbox_add (struct raft *raft,
                                      enum raft_effect_kind kind);
 /* Sends a message, or withholds it until 'need' is satisfied. Sets its sender,
-** and also its term if that is 0. */
+** and also its term if the message's term is 0. */
 void raft_outbox_send (struct raft *raft, struct raft_message *message,
                        enum raft_need need);
 /* Sends the withheld messages whose write has finished. */

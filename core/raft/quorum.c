@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** quorum.c - what a majority of voters has reached or decided. */
+** quorum.c - counts votes and finds the value that a majority has reached. */
 
 #include "raft/quorum.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** quorum.h - what a majority of voters has reached or decided.
+** quorum.h - counts votes and finds the value that a majority has reached.
 **
 ** Pure functions over small arrays, each for one set of voters. In a joint
 ** configuration the caller combines the results of both sets (Diss. 4.3). The

@@ -78,7 +78,9 @@ struct raft_effect {
       raft_term term;
       raft_time time;
       uint64_t random;
-      uint8_t kind; /* NOOP, CONFIGURATION, or 0: as proposed */
+      /* RAFT_ENTRY_NOOP or RAFT_ENTRY_CONFIGURATION, or 0 if the entries are
+      ** the commands of the PROPOSE event. */
+      uint8_t kind;
     } append;
     /* Write the term and vote durably, after all earlier PERSIST effects. If
     ** first > 0, also remove all entries from 'first' on, and append the cached

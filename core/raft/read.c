@@ -5,13 +5,13 @@
 ** When a read arrives, the leader notes its commit index and starts a
 ** heartbeat round. Once a majority has answered, no newer leader can have
 ** committed anything before the read arrived, and the read may be served as
-** soon as that index is applied. Reads also wait until the no-op of the
+** soon as that index is applied. The reads also wait until the no-op of the
 ** leader's term is committed, because until then the leader may not know
 ** everything that earlier leaders have committed.
 **
 ** Heartbeat rounds are numbered within a term. An answer confirms its own
-** round and earlier ones, never a later one (etcd-raft#397). Reads that arrive
-** during a round wait for the next one, which serves them all:
+** round and earlier ones, never a later one (etcd-raft#397). Any reads that
+** arrive during a round wait for the next one, which serves them all:
 **
 **   reads   a b        c d e
 **   round   ──7──────┐ ──8──────┐
@@ -181,7 +181,7 @@ void raft_on_read_result (struct raft *raft, const struct raft_message *m) {
 /* ---- reads of this member ----------------------------------------------- */
 
 /* Returns the index at which the reads can be served immediately, or
-** RAFT_INDEX_MAX if that is not possible. */
+** RAFT_INDEX_MAX if they have to wait. */
 static raft_index read_immediate_index (const struct raft *raft,
                                         const struct raft_event *event) {
   enum raft_read_kind kind = event->as.read.kind;

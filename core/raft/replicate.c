@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** replicate.c - proposals, AppendEntries and their results on a leader.
+** replicate.c - appends proposals on a leader, sends AppendEntries messages,
+** and handles the responses.
 **
 ** - A leader never overwrites or truncates its own log (Paper 5.3).
 ** - It sends AppendEntries before its own entries are durable. It counts
@@ -227,8 +228,8 @@ void raft_replicate (struct raft *raft) {
   }
 }
 
-/* Sends loaded entries to the follower they are for. They are dropped if that
-** has become unnecessary, for example because the follower has them by now. */
+/* Sends loaded entries to the follower they are for. They are dropped if they
+** are no longer needed, for example because the follower has them by now. */
 int raft_on_loaded_for (struct raft *raft, const struct raft_event *event) {
   uint64_t bytes = 0;
   for (uint32_t i = 0; i < raft->progress_count; i++) {

@@ -68,8 +68,8 @@ struct raft {
   /* The leader's process has ended: a connection to it was refused. */
   bool leader_has_ended;
   raft_time election_deadline; /* unused by a leader */
-  /* When this member entered the current term. It is 0 if that was before this
-  ** process started, or once the term has a known leader. */
+  /* When this member entered the current term. It is 0 if it entered the term
+  ** before this process started, or once the term has a known leader. */
   raft_time term_began;
   /* True if this member has already delayed its election for a better candidate
   ** since it last had a leader. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** timing.c - timeouts that follow measured round trips and syncs.
+** timing.c - adapts timeouts to measured round-trip and disk sync times.
 **
 ** Raft needs an election timeout well above the time of a round of messages
 ** (Paper 5.6). Heartbeats do not wait for a disk, but votes do. So there are
@@ -73,8 +73,8 @@ static raft_time responds_us (const struct raft *raft) {
   return RESPONDS_US + (was_idle ? 2 * RAFT_IDLE_PROBE_US : 0);
 }
 
-/* Older builds answer no probes. Such a member counts as responding from its
-** greeting until its link goes down. */
+/* Older builds answer no probes. A member that runs an older build counts as
+** responding from its greeting until its link goes down. */
 static inline bool responds (const struct raft *raft,
                              const struct raft_measured *other) {
   return other != NULL && other->answered != 0

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** timing.h - measured round trips and syncs, and the timeouts that follow them.
+** timing.h - adapts timeouts to measured round-trip and disk sync times.
 **
 ** Measurements decide when a member starts an election and which member is
 ** asked to lead. They never decide who may win or how long a lease lasts, so a

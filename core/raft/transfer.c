@@ -3,10 +3,10 @@
 ** transfer.c - transfers leadership to another member (Diss. 3.10).
 **
 ** The leader stops accepting commands, waits until the other member has all
-** entries, and tells it to start an election immediately. If this has not
-** succeeded after a vote timeout, the leader continues as before. The
-** vote requests of that election are marked, so that members vote although
-** they still receive messages from the leader (Diss. 4.2.3).
+** entries, and tells it to start an election immediately. If the transfer has
+** not succeeded after a vote timeout, the leader continues as before. The vote
+** requests of that election are marked, so that members vote although they
+** still receive messages from the leader (Diss. 4.2.3).
 **
 ** A leader with a full disk, or with a stalled disk or state machine,
 ** transfers leadership by itself to a member without these problems. If there

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** message.c - encodes and sends messages, with one buffer for all. */
+** message.c - encodes messages in one shared buffer and sends them. */
 
 #include "replica/inside.h"
 

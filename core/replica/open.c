@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** open.c - opens a member: log, machine, snapshot, engine.
+** open.c - starts a member by opening its log and state machine, restoring a
+** snapshot, and creating the Raft engine.
 **
 ** The log is opened first, because it locks the directory: no machine may open
 ** its files there while another process uses them. The engine is created last,

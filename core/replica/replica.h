@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** replica.h - one member of a cluster: engine, log, machine and clients.
+** replica.h - one cluster member, which connects the Raft engine to the log,
+** the state machine and the clients.
 **
 ** A runtime (core/uv, core/sim) calls these functions. The member uses disk,
 ** network, machine and clock through core/port, and has no files, sockets or

@@ -7,8 +7,9 @@
 ** is traced, shown in the status page and reported to the engine, which then
 ** transfers leadership.
 **
-** Each commit is recorded with its time. Commits within a short time share a
-** record, so that REPLICA_MARKS records span the time limit apply_stall_us. */
+** Each commit is recorded with its time. All commits within a short time share
+** a record, so that REPLICA_MARKS records span the time limit
+** apply_stall_us. */
 
 #include <string.h>
 

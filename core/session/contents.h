@@ -23,8 +23,8 @@
 **
 ** 'first' is entry 1, which identifies the cluster. The snapshot keeps this
 ** entry so that joining members can still get it after the log was compacted.
-** Sessions are sorted by last use, the oldest first. Records are in the order
-** in which their commands were applied. */
+** Sessions are sorted by last use, the oldest first. The records are in the
+** order in which their commands were applied. */
 
 #ifndef RAFT_SESSION_CONTENTS_H
 #define RAFT_SESSION_CONTENTS_H

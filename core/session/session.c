@@ -3,7 +3,7 @@
 ** session.c - the session table: which commands of which clients were applied
 ** (Diss. 6.3).
 **
-** Records and sessions are allocated from pools that exist as long as the
+** All records and sessions are allocated from pools that exist as long as the
 ** table. The member holds pointers to records while the machine applies a
 ** batch. A record that is dropped during that time is therefore kept in the
 ** list 'limbo' until the batch ends. */
@@ -415,9 +415,9 @@ static struct session_record *record_new (struct session_table *table,
 }
 
 /* Drops results with a sequence number below 'first', which the client has
-** received. Records are dropped only from the front of the list, and at most
-** SESSION_ACKNOWLEDGED_MAX per call. Keeping a record longer costs memory but
-** is safe. */
+** received. The records are dropped only from the front of the list, and at
+** most SESSION_ACKNOWLEDGED_MAX per call. Keeping a record longer costs memory
+** but is safe. */
 static void session_acknowledge (struct session_table *table,
                                  struct session *session, uint64_t first) {
   if (first > session->first_unacknowledged) {

@@ -126,7 +126,8 @@ struct session_table {
   size_t free_session_count;
   struct session_record *free_records;
   size_t free_record_count;
-  /* Records dropped during the current batch, which may still point to them. */
+  /* The records dropped during the current batch, which may still point to
+  ** them. */
   struct session_record *limbo;
   struct session_record *limbo_last;
   struct session_record *garbage; /* dropped records that may be freed */

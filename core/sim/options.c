@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** options.c - options and counters by name. */
+** options.c - looks up the simulator's options and counters by name. */
 
 #include "sim/options.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** queue.c - the timing wheel, the heap, and the reuse of events. */
+** queue.c - orders future events by time, using a timing wheel and a heap. */
 
 #include "sim/queue.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** simulation.c - the event loop, and making and freeing a simulation. */
+** simulation.c - creates and frees a simulation, and runs its event loop. */
 
 #include "sim/simulation.h"
 

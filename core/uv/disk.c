@@ -389,8 +389,8 @@ static uint64_t link_count (int descriptor) {
   return fstat (descriptor, &about) == 0 ? about.st_nlink : 1;
 }
 
-/* Writes and syncs of a deleted file still succeed, but its data is lost when
-** it is closed (unlink(2)). The link count detects this case, and is not
+/* Any writes and syncs of a deleted file still succeed, but its data is lost
+** when it is closed (unlink(2)). The link count detects this case, and is not
 ** affected by renaming the file. */
 int real_disk_check_linked (struct real_disk *disk, int descriptor) {
   if (link_count (descriptor) == 0) {

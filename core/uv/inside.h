@@ -2,9 +2,9 @@
 **
 ** inside.h - the internal structs and functions of a server.
 **
-** Unless stated otherwise, everything here runs on the member's thread. Calls
-** into the member go through real_server_enter, which installs the guard that
-** catches failed assertions. When the member sends a message or closes a
+** Unless stated otherwise, everything here runs on the member's thread. All
+** calls into the member go through real_server_enter, which installs the guard
+** that catches failed assertions. When the member sends a message or closes a
 ** client's connection (port/net.h), the action is only queued. It is carried
 ** out at the end of the loop iteration. */
 

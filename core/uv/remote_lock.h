@@ -3,9 +3,9 @@
 ** remote_lock.h - a lock that the server of a network file system sees.
 **
 ** On Linux, a lock on a directory is visible only on the local computer, so two
-** computers could run a member in the same shared directory. Locks on regular
-** files go to the server, unless the mount has the option nolock or local_lock
-** (nfs(5), "Using file locks with NFS"). */
+** computers could run a member in the same shared directory. A lock on a
+** regular file goes to the server, unless the mount has the option nolock or
+** local_lock (nfs(5), "Using file locks with NFS"). */
 
 #ifndef RAFT_UV_REMOTE_LOCK_H
 #define RAFT_UV_REMOTE_LOCK_H

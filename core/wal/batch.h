@@ -2,7 +2,7 @@
 **
 ** batch.h - records that are written together, and their encoding.
 **
-** Records are added in order and keep references to their bodies, which are
+** The records are added in order and keep references to their bodies, which are
 ** never copied. wal_batch_seal then creates the slices for one FS_WRITE.
 ** Sealing cannot fail, because its memory is reserved when records are added.
 **

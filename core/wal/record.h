@@ -121,8 +121,8 @@
 **   segment, the invalid batch was damaged after it had become durable. The
 **   same is true for a segment that is shorter than its header says. The log is
 **   then refused with RAFT_ECORRUPT.
-** - An invalid batch without such a proof is assumed to be a write that a crash
-**   interrupted, and is removed.
+** - An invalid batch with no sign of having been durable is assumed to be a
+**   write that a crash interrupted, and is removed.
 **
 ** Sources: LogCabin Storage/SegmentedLog.h; SQLite wal.c; Alagappan et al.,
 ** "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018. */

@@ -4,11 +4,11 @@
 **
 ** - Each batch takes one write and one sync (Diss. 10.2.1). The next batch is
 **   encoded only after that sync has returned, so its existence proves that
-**   the previous one is durable. Writes that arrive in the meantime are
+**   the previous one is durable. Any writes that arrive in the meantime are
 **   combined in the next batch, up to batch_bytes.
 ** - A failed sync is final (Rebello et al., USENIX ATC 2020).
-** - On a full disk only entries wait for space. Votes are written before them,
-**   since otherwise no leader could be elected.
+** - On a full disk only entries wait for space. A vote is written before the
+**   waiting entries, since otherwise no leader could be elected.
 ** - The last sector of a segment is reserved for an empty batch (a mark), so
 **   that the last batch can always be proven durable when the log is idle or
 **   closed. */

@@ -2,8 +2,8 @@
 **
 ** value.h - the canonical MessagePack encoding of values.
 **
-** Logs and hashes require that a value has exactly one encoding, whichever Lua
-** version produced it:
+** The log and the hashes require that a value has exactly one encoding,
+** whichever Lua version produced it:
 **
 **   number   if integral and |n| < 2^53: the shortest int (-0 becomes 0);
 **            a larger Lua 5.3 integer: int; all others: float 64, with a

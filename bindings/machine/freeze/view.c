@@ -56,8 +56,8 @@ static void name_place (lua_State *L, struct machine_request *request,
 
 /* Encodes the result of digest(), or else of snapshot(), for hashing. A machine
 ** whose snapshot() returns an iterator can be hashed only with digest(). Once
-** that is known, snapshot() is not called here again, because the call could
-** disturb a snapshot in progress. */
+** snapshot() has returned an iterator, it is not called here again, because the
+** call could disturb a snapshot in progress. */
 static void body_hash (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   if (machine_push_method (L, "digest")) {

@@ -72,8 +72,9 @@ void machine_collector_release (struct lua_machine *self) {
 }
 
 /* The allocator must be able to restart the collector, because one command can
-** make any amount of garbage. That is safe on every supported Lua, where
-** LUA_GCRESTART only sets the threshold of the next step and a flag. */
+** make any amount of garbage. Restarting it from the allocator is safe on every
+** supported Lua, where LUA_GCRESTART only sets the threshold of the next step
+** and a flag. */
 void machine_collector_restart (struct machine_collector *collector,
                                 lua_State *L) {
   if (collector->restart_at != 0) {

@@ -24,8 +24,8 @@
 
 /* A zeroed struct is a valid, empty heap. */
 struct machine_heap {
-  /* Lists of pages that have a free block, indexed by block size / HEAP_STEP.
-  ** List 0 holds the empty pages. */
+  /* The lists of pages that have a free block, indexed by block size /
+  ** HEAP_STEP. List 0 holds the empty pages. */
   struct heap_page *pages[HEAP_SMALL_MAX / HEAP_STEP + 1];
   struct heap_page *chunks; /* the first page of each chunk, newest first */
   size_t bytes;             /* total size of all chunks */

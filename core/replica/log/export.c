@@ -11,8 +11,8 @@
 #include "replica/inside.h"
 #include "replica/log/inside.h"
 
-/* Limits of one answer. They are small because a log write may have to wait for
-** the read to finish. */
+/* The limits of one answer. They are small because a log write may have to wait
+** for the read to finish. */
 #define EXPORT_BYTES (256 * 1024)
 #define EXPORT_ENTRIES 4096
 

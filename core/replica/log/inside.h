@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the state of the log.
+** inside.h - private declarations of a member's log module.
 **
 ** Each log write has a sequence number, its ticket. Besides the writes that the
 ** engine requests, these include writes that record a peer's incarnation or

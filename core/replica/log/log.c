@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** log.c - the log as a whole: opening, closing, what it contained when it was
-** opened, status. */
+** log.c - opens and closes a member's log, and reports its recovered contents
+** and its status. */
 
 #include "replica/log/log.h"
 

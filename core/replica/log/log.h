@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** log.h - the log of one member: writes, a cache of the latest entries,
-** reading older ones. Other directories call these functions; the state,
-** struct replica_log, is private (inside.h). */
+** log.h - writes a member's log, caches the latest entries, and reads older
+** entries from disk. Other directories call these functions; the state, struct
+** replica_log, is private (inside.h). */
 
 #ifndef RAFT_REPLICA_LOG_LOG_H
 #define RAFT_REPLICA_LOG_LOG_H

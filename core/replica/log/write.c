@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** write.c - writes of the log, and what the engine learns about them. */
+** write.c - writes to the log and reports the outcome to the engine. */
 
 #include <string.h>
 

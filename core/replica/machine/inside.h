@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the state of the state machine, and of applying entries. */
+** inside.h - private declarations of the module that applies entries. */
 
 #ifndef RAFT_REPLICA_MACHINE_INSIDE_H
 #define RAFT_REPLICA_MACHINE_INSIDE_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** machine.c - the state machine of one member as a whole: opening, closing, its
-** state after a snapshot, status. */
+** machine.c - opens and closes a member's state machine, updates the module's
+** state after a snapshot is restored, and reports its status. */
 
 #include "replica/machine/machine.h"
 

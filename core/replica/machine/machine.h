@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** machine.h - the state machine of one member: applying entries, sessions,
-** result hashes. Other directories call these functions; the state, struct
-** replica_machine, is private (inside.h). */
+** machine.h - applies entries to a member's state machine, and tracks client
+** sessions and the hashes of results. Other directories call these functions;
+** the state, struct replica_machine, is private (inside.h). */
 
 #ifndef RAFT_REPLICA_MACHINE_MACHINE_H
 #define RAFT_REPLICA_MACHINE_MACHINE_H

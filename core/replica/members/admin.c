@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** admin.c - requests of operators about members.
+** admin.c - handles operators' requests about cluster membership.
 **
 **   members      []                     -> configuration and progress
 **   set_members  [{ voters = [m, …], learners = [m, …], expected = n,

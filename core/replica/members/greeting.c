@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** greeting.c - other members: greetings, links, incarnations.
+** greeting.c - handles greetings (connection handshakes) and link changes, and
+** checks each peer's incarnation (data directory id).
 **
 ** Rule: a peer's incarnation, which identifies its data directory, is durable
 **       in the local log before the engine gets the first message of that peer.
@@ -254,9 +255,10 @@ static bool has_accepted (struct replica *replica, raft_id member) {
 }
 
 /* Returns whether so many voters refuse this member that the rest cannot form a
-** majority. One refusal is not enough, since the refusing voter may be
-** misconfigured. Also, a member that has just joined knows only the addresses
-** of the initial configuration, which may belong to another cluster by now. */
+** majority. Fewer refusals are tolerated, since the refusing voters may be
+** misconfigured. A member that has just joined ignores "wrong cluster"
+** refusals, because it knows only the addresses of the initial configuration,
+** which may belong to another cluster by now. */
 static bool is_shut_out (struct replica *replica) {
   const struct raft_id_set *voters = &replica->members->voters;
   bool has_joined = !replica_is_member (replica, replica->identity.member);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the state about the members of the cluster.
+** inside.h - private declarations of the membership module.
 **
 ** Invariant: one configuration change and one transfer of leadership at a
 **            time. The requested configuration is not in the log: after a

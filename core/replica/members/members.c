@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** members.c - the members as a whole: creation, recovery from the log, status.
+** members.c - allocates the membership module's state, restores it from the
+** log, and reports its status.
 */
 
 #include "replica/members/members.h"

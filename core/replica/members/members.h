@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** members.h - the members of the cluster: configuration, peers, features,
-** requests of operators. Other directories call these functions; the state,
-** struct replica_members, is private (inside.h). */
+** members.h - tracks the cluster's configuration, the peers and their protocol
+** features, and handles operators' membership requests. Other directories call
+** these functions; the state, struct replica_members, is private (inside.h). */
 
 #ifndef RAFT_REPLICA_MEMBERS_MEMBERS_H
 #define RAFT_REPLICA_MEMBERS_MEMBERS_H

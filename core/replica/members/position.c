@@ -2,11 +2,12 @@
 **
 ** position.c - recognises that a directory was replaced by an older copy.
 **
-** Such a member has lost votes and entries that others have counted. Members
-** therefore send the position of their log (wal/record.h) with each message,
-** and record the newest position of each other member. When member A connects
-** to member B, B replies with the position that it has recorded for A. If A's
-** log lacks this position, A stops permanently.
+** A member that starts from an older copy has lost votes and entries that
+** others have counted. Members therefore send the position of their log
+** (wal/record.h) with each message, and record the newest position of each
+** other member. When member A connects to member B, B replies with the position
+** that it has recorded for A. If A's log lacks this position, A stops
+** permanently.
 **
 ** Rule: after a start, messages are ignored until each other member has
 **       answered, has refused the connection, or has been silent for AWAIT_US.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** rejections.c - refused greetings, and which of them to trace. */
+** rejections.c - remembers refused greetings and decides which to trace. */
 
 #include "replica/members/rejections.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the state about requests of clients and operators. */
+** inside.h - private declarations of the module that serves requests. */
 
 #ifndef RAFT_REPLICA_REQUESTS_INSIDE_H
 #define RAFT_REPLICA_REQUESTS_INSIDE_H
@@ -11,7 +11,8 @@
 #include "replica/requests/requests.h"
 #include "replica/requests/retries.h"
 
-/* Counts denied requests, and limits how many of them are traced (access.c). */
+/* Counts the denied requests, and limits how many of them are traced
+** (access.c). */
 struct replica_denials {
   uint64_t count;
   raft_time period_end;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** query.c - reads.
+** query.c - serves clients' read-only queries.
 **
 ** Rule (Diss. 6.4): the machine gets a linear read after the engine has
 **            confirmed leadership, and after all entries up to the confirmed

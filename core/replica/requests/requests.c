@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** requests.c - requests as a whole: creation, the end of the member, status. */
+** requests.c - allocates the request module's state, ends pending requests when
+** the member stops, and reports request statistics. */
 
 #include "replica/requests/requests.h"
 

@@ -4,7 +4,7 @@
 ** directories call these functions; the state, struct replica_requests, is
 ** private (inside.h).
 **
-** Invariant: a request is answered once. Answers to closed connections are
+** Invariant: a request is answered once. An answer to a closed connection is
 **            dropped. */
 
 #ifndef RAFT_REPLICA_REQUESTS_REQUESTS_H

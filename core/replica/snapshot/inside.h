@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the state about snapshots: choosing, restoring, taking, sending,
-** receiving and installing.
+** inside.h - private declarations of the snapshot module.
 **
 ** Rule: disk and machine callbacks only record their result. The process_…
 **       functions act on it.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** snapshot.c - the snapshots as a whole: creation, pending work, deadlines,
-** closing, status. */
+** snapshot.c - allocates and frees the snapshot module's state, runs its
+** pending work and timers, and reports its status. */
 
 #include "replica/snapshot/inside.h"
 

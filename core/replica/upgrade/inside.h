@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the state of versions and upgrades. Each struct is changed by the
-** file that its comment names. */
+** inside.h - private declarations of the module that upgrades machine code.
+** Each struct is changed by the file that its comment names. */
 
 #ifndef RAFT_REPLICA_UPGRADE_INSIDE_H
 #define RAFT_REPLICA_UPGRADE_INSIDE_H

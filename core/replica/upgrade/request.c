@@ -7,7 +7,7 @@
 **               limits = { sessions = n, … } }]
 **            -> { number, hash, index, changed }
 **
-** Only 'code' is required. Limits that are not named stay as they are. With
+** Only 'code' is required. Any limits that are not named stay as they are. With
 ** 'forward', a follower or learner sends the request to the leader. */
 
 #include <string.h>

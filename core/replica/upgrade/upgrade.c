@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** upgrade.c - versions as a whole: pending work, deadlines, and when the
-** machine may be used. */
+** upgrade.c - runs the upgrade module's pending work and timers, and decides
+** when the state machine may be used. */
 
 #include "replica/upgrade/inside.h"
 

@@ -132,7 +132,7 @@ static bool has_pending_change (const struct simulation *sim) {
 }
 
 /* Returns false while another running member still considers itself leader.
-** Calls that reach that member cannot succeed until it steps down (Diss.
+** Any calls that reach that member cannot succeed until it steps down (Diss.
 ** 6.2). */
 static bool is_sole_leader (const struct simulation *sim,
                             const struct sim_member *leader) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** leadership.c - leases and leadership transfers.
+** leadership.c - checks leader leases and leadership transfers.
 **
 ** Lease (Diss. 6.4.1): a leader with a lease answers reads without asking the
 ** others. So no later term may have a leader meanwhile, whatever the clocks

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** log.c - log matching, commits and leader completeness.
+** log.c - checks log matching, commits and leader completeness.
 **
 **   index      1    2    3    4
 **   member 1  t1   t1   t2        contents of each log (members[].log),

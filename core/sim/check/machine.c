@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** machine.c - the commands that state machines apply, and their results. */
+** machine.c - checks the commands that machines apply, and their results. */
 
 #include "base/checksum.h"
 #include "sim/check/internal.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** members.c - configuration changes.
+** members.c - checks that configuration changes follow Raft's rules.
 **
 ** Diss. 4.1: a leader appends a configuration only after the previous
 ** configuration is committed. Each change adds or removes at most one voter, or

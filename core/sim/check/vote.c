@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** vote.c - votes, and messages that promise durability.
+** vote.c - checks votes and other messages that promise durability.
 **
 ** A vote, a vote request and an acknowledgement promise that something is
 ** durable. These messages are decoded from the bytes that a member sends, and

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** client.c - connections, operations and events of a simulated client. */
+** client.c - connects a simulated client and runs its operations. */
 
 #include "sim/client/client.h"
 

@@ -17,7 +17,7 @@
 enum sim_operation_kind { SIM_WRITE, SIM_READ, SIM_STALE_READ, SIM_LEASE_READ,
                           SIM_FOLLOWER_READ, SIM_BOUNDED_READ };
 
-/* Limits of one operation. */
+/* The limits of one operation. */
 struct sim_terms {
   raft_time deadline_us; /* 0: the client's default */
   raft_time max_age_us;  /* for a bounded read; 0: option max_age_us */
@@ -91,7 +91,8 @@ struct sim_client {
 
 RAFT_HIDDEN_BEGIN
 
-/* Names of the operation kinds: "write", … "bounded"; NULL after the last. */
+/* The names of the operation kinds: "write", … "bounded"; NULL after the
+** last. */
 extern const char *const sim_operation_words[];
 
 /* Makes a client with the addresses of all members. Returns NULL when there

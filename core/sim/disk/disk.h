@@ -109,8 +109,8 @@ uint32_t sim_disk_unsynced (const struct sim_disk *disk);
 /* Whether there are no unsynced changes, as after a crash. */
 bool sim_disk_is_synced (const struct sim_disk *disk);
 
-/* Selects the process that performs the following requests. Locks and files of
-** the earlier process stay open until sim_disk_release. */
+/* Selects the process that performs the following requests. The locks and files
+** of the earlier process stay open until sim_disk_release. */
 void sim_disk_become (struct sim_disk *disk, uint64_t process);
 void sim_disk_release (struct sim_disk *disk, uint64_t process);
 

@@ -2,9 +2,9 @@
 **
 ** image.h - the contents of a simulated file.
 **
-** Copies of an image share their sectors and their table of sector pointers.
-** Both are copied on write, so copying an image takes constant time. Sectors
-** that were never written are NULL, and read as zeros. */
+** All copies of an image share their sectors and their table of sector
+** pointers. Both are copied on write, so copying an image takes constant time.
+** Sectors that were never written are NULL, and read as zeros. */
 
 #ifndef RAFT_SIM_DISK_IMAGE_H
 #define RAFT_SIM_DISK_IMAGE_H

@@ -172,7 +172,7 @@ void sim_storage_set_back (struct sim_storage *storage, uint32_t number) {
 }
 
 /* Returns whether this write or sync fails, either as scheduled or at random.
-** Writes and syncs have separate failure probabilities. */
+** A write and a sync have separate failure probabilities. */
 static bool fails_now (struct sim_storage *storage,
                        const struct fs_request *request,
                        struct sim_subject subject) {

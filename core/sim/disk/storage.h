@@ -53,7 +53,7 @@ struct sim_storage {
   ** failure */
   uint32_t decided;
   enum sim_keep keeps; /* what survives a crash */
-  /* Copies of the disk taken after earlier syncs, oldest first, to which a
+  /* The copies of the disk taken after earlier syncs, oldest first, to which a
   ** fault can roll the disk back (faults/set_back.h). When the array is full,
   ** every second copy is dropped and copies are taken less often. */
   struct sim_older older[SIM_OLDER_MAX];

@@ -203,10 +203,10 @@ void sim_partial_heal_begin (struct simulation *sim) {
                     ? SIM_HEAL_ALL
                     : (enum sim_heal)(1 + draw (sim, SIM_HEAL_SOME - 1));
   }
-  /* A flapping member is disconnected and reconnected repeatedly. If each
-  ** disconnection is shorter than the check-quorum timeout, such a leader never
-  ** steps down and serves clients slowly. In that case, cut the members off
-  ** permanently instead. */
+  /* A flapping member is disconnected and reconnected repeatedly. If that
+  ** member is the leader, and its disconnections are on average shorter than
+  ** the check-quorum timeout, it may remain leader while serving clients only
+  ** slowly. In that case, cut the members off permanently instead. */
   if (state->heal == SIM_HEAL_FLAPPING
       && sim->options.check_quorum_us > FLAP_MEAN_US) {
     state->heal = SIM_HEAL_SILENT;

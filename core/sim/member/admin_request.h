@@ -3,9 +3,9 @@
 ** admin_request.h - simulates the requests that an operator sends to a running
 ** member through admin.sock.
 **
-** Answers are counted as successes or failures. Only the answer to the latest
-** upgrade request is stored. A member that is down, recovering or paused does
-** not receive the request. */
+** The answers are counted as successes or failures. Only the answer to the
+** latest upgrade request is stored. A member that is down, recovering or paused
+** does not receive the request. */
 
 #ifndef RAFT_SIM_MEMBER_ADMIN_REQUEST_H
 #define RAFT_SIM_MEMBER_ADMIN_REQUEST_H

@@ -2,7 +2,7 @@
 **
 ** machine.h - a member's state machine with simulated delays and failures.
 **
-** Requests are performed in the order of their submission. By default the
+** All requests are performed in the order of their submission. By default the
 ** state machine is the register machine. It stores with each value the index
 ** of the entry that wrote it, so that the checks can compare reads and writes
 ** by index:

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** net.c - partitions, and messages between members. */
+** net.c - simulates message delivery between members, and partitions. */
 
 #include "sim/net/net.h"
 
@@ -203,7 +203,7 @@ static void send_now (struct sim_net *net, struct sim_member *from,
   if (flip > 0) {
     flip_bits (event, flip);
   }
-  /* A latency probe never delays the messages behind it. Runs that were
+  /* A latency probe never delays the messages behind it. Any runs that were
   ** recorded before probes existed therefore replay with the same timing. */
   time = sim_net_arrival (net, subject, net->slow[from->id][to],
                           is_probe ? &unchanged : arrived);

@@ -84,8 +84,8 @@ void sim_net_free (struct sim_net *net);
 /* Sets the callbacks of 'port' to those of the simulated network. */
 void sim_net_port (struct port_net *port);
 
-/* Block and unblock the messages from 'from' to 'to'. Calls nest, so two blocks
-** need two unblocks. The id 0 stands for all clients. */
+/* Block and unblock the messages from 'from' to 'to'. The calls nest, so two
+** blocks need two unblocks. The id 0 stands for all clients. */
 void sim_net_block (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_unblock (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_heal (struct sim_net *net); /* removes all blocks and delays */

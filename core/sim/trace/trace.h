@@ -4,10 +4,10 @@
 ** operations of clients.
 **
 ** The trace hash is a fingerprint of the run. It covers the trace records that
-** members emit and the events that members and clients handle. Records of the
-** simulator itself (sim_trace_event, sim_trace_fields) and the kept operations
-** are not hashed, so keeping them does not change the hash. Records and
-** operations are kept only if option keep_traces is above 0. */
+** members emit and the events that members and clients handle. The records of
+** the simulator itself (sim_trace_event, sim_trace_fields) and the kept
+** operations are not hashed, so keeping them does not change the hash. The
+** records and operations are kept only if option keep_traces is above 0. */
 
 #ifndef RAFT_SIM_TRACE_TRACE_H
 #define RAFT_SIM_TRACE_TRACE_H

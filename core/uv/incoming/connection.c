@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** connection.c - incoming connections: creation, sending and closing. */
+** connection.c - creates and closes incoming connections, and sends on them. */
 
 #include <stdlib.h>
 #include <string.h>

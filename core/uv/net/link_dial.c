@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** link_dial.c - connects to another member: address, TLS, greetings.
+** link_dial.c - resolves another member's address, connects to it, and performs
+** the TLS handshake and the exchange of greetings.
 **
 ** After a failure there is a pause before the next attempt, which grows up to
 ** BACKOFF_MOST_US. If the other member connects to us, it is running, and we
@@ -345,7 +346,7 @@ static void connect_to (struct real_link *link,
 }
 
 /* With a simulated partition, pretends to connect until the timeout. Returns
-** false if there is no such partition. */
+** false if no partition blocks this link. */
 static bool wait_in_vain (struct real_link *link) {
   if (real_faults_can_reach (link->server, link->member)) {
     return false;

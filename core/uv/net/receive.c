@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** receive.c - the receiving half of a stream: socket, TLS, objects. */
+** receive.c - reads a stream's socket, decrypts TLS, and splits the bytes into
+** MessagePack objects. */
 
 #include <errno.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** stream.c - a stream's socket, and the sending half. */
+** stream.c - manages a stream's socket and sends data on it. */
 
 #include "uv/net/stream.h"
 

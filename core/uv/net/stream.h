@@ -67,7 +67,8 @@ struct real_stream {
   bool is_closing;
   bool is_finishing;         /* close after all data is sent */
   /* If set, the owner decides how long the peer may go without reading. If not
-  ** set, the kernel closes such a connection after 5 s. */
+  ** set, the kernel closes the connection once the peer has not read for 5
+  ** s. */
   bool may_stop_reading;
   /* Bytes that the peer had acknowledged when real_stream_unread last saw
   ** progress. */

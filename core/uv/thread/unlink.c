@@ -19,10 +19,10 @@
 /* With less free disk space than this, the blocks of a removed file are freed
 ** at once. */
 #define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024)
-/* Limits on the removed files that wait for the background thread, because each
-** holds a descriptor. Beyond the limit, a file's blocks are freed at once. Huge
-** files have a higher limit, because freeing them at once would delay log syncs
-** the most. */
+/* The limits on the removed files that wait for the background thread, because
+** each holds a descriptor. Beyond the limit, a file's blocks are freed at once.
+** Huge files have a higher limit, because freeing them at once would delay log
+** syncs the most. */
 #define WAITING_MAX 12u
 #define WAITING_HUGE_MAX 16u
 

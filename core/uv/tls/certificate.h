@@ -22,8 +22,8 @@ RAFT_HIDDEN_BEGIN
 void tls_library_init (void);
 
 /* These functions read all certificates, all revocation lists (in PEM, or a
-** single list in DER), or one key. They fail if the input has no such item. The
-** caller frees the result, even after an error. */
+** single list in DER), or one key. They fail if the input has no item of the
+** requested kind. The caller frees the result, even after an error. */
 int tls_read_certificates (BIO *in, STACK_OF (X509) **certificates,
                            struct raft_detail *why);
 int tls_read_lists (BIO *in, STACK_OF (X509_CRL) **lists,

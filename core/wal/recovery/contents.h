@@ -8,8 +8,8 @@
 **            |-- 17 --|  |18|  |-- 19 --|    entries. Index i is in the last
 **   places   1           4     6             place with first <= i.
 **
-** Changes cannot fail, because their memory is reserved in advance. If memory
-** runs out, the state is therefore unchanged.
+** The changes cannot fail, because their memory is reserved in advance. If
+** memory runs out, the state is therefore unchanged.
 **
 ** Invariant: 'places' and 'configurations' are sorted by index and contain
 ** none above last_index. All places are above base_index. */

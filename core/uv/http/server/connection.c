@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** connection.c - connections of the HTTP thread: phases, deadlines, closing.
+** connection.c - tracks the phase and deadline of each HTTP connection, and
+** closes connections.
 **
 ** The timeout of libmicrohttpd restarts with every byte, so a client that sends
 ** slowly would never time out. This file therefore gives each phase of a

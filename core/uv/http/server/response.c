@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** response.c - responses: their statuses, headers, and the JSON of errors. */
+** response.c - builds HTTP responses, including JSON error bodies. */
 
 #include <stdarg.h>
 #include <stdio.h>
