@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- helper.lua - seeded random numbers and property tests. Runs with the same
+-- helper.lua - seeded random numbers and property tests. Two runs with the same
 -- SPEC_SEED generate the same inputs.
 --
 --   helper.random  generates the same numbers on every Lua

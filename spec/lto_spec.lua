@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Builds with link-time optimisation must simulate the same runs as others.
+-- Link-time optimisation must not change the course of any simulation.
 
 local shell = require "raft.support.shell"
 local sim = require "raft.sim"

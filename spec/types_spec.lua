@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- scripts/types, with stand-ins for lua-language-server and micromamba. The
--- stage "types" of scripts/test runs the real server.
+-- Tests scripts/types with stand-ins for lua-language-server and micromamba.
+-- The stage "types" of scripts/test runs the real server.
 
 local Cluster = require "spec.real.cluster"
 

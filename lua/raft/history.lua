@@ -19,7 +19,7 @@
 -- After "invoke" an operation has at most one further event: "ok" (it took
 -- effect, and 'value' is what was seen), "fail" (it had no effect) or "info"
 -- (unknown: it may take effect at any later time, or never). An operation
--- without such an event counts as "info".
+-- with none of these three events counts as "info".
 
 local options = require "raft.support.options"
 local messages = require "raft.support.messages"
@@ -153,8 +153,8 @@ local function finish(self, number, time_us, what)
 end
 
 --- Allows a stale read to see old data. The read is correct if its result was
---- current at some point within 'age_us' before the call. All events in such a
---- history need timestamps.
+--- current at some point within 'age_us' before the call. If you call this
+--- method, all events in the history need timestamps.
 ---@param number integer number of the operation
 ---@param age_us integer microseconds
 function History:allow_age(number, age_us)

@@ -104,7 +104,7 @@ local function check_weights(where, weights, count, level)
 end
 
 -- Each nemesis has a function lack(cluster) that says why it cannot run, such
--- as too few members. Returns such a function for a whole list, which gives the
+-- as too few members. Returns a lack function for a whole list, which gives the
 -- first reason, and whether none of the nemeses can run.
 local function lack_of(list)
   return function (cluster)

@@ -75,8 +75,8 @@
 --   settle                                faults end, the cluster must settle
 --
 -- A random decision has a kind ("drop"), a subject ("append"), its members or
--- client, and a number: nth = 17 is the 17th such message.
--- core/sim/schedule/decision.h lists kinds and subjects.
+-- client, and a number: nth = 17 is the 17th message with that subject between
+-- them. core/sim/schedule/decision.h lists kinds and subjects.
 
 local chances = require "raft.schedule.chances"
 local core = require "raft.core"

@@ -78,10 +78,10 @@ local function connect(address)
   return socket
 end
 
--- Puts on one connection share the leader's socket reads and writes, and puts
--- on different connections cannot. So only measurements with the same 'burst'
--- (puts per write) are comparable. Each measurement starts a new cluster, so
--- that all begin with an empty log.
+-- The leader can handle several put requests with one socket read and one
+-- write, but only if they arrive on the same connection. So only measurements
+-- with the same 'burst' (puts per write) are comparable. Each measurement
+-- starts a new cluster, so that all begin with an empty log.
 local function measure_clients(count, burst)
   local cluster = start(("clients%d-%d"):format(count, burst), 3,
     '{"connections":11000}')

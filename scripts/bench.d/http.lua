@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- http.lua [ROUNDS [CONNECTIONS]] - puts over HTTP, compared with etcd's JSON
+-- http.lua [ROUNDS [CONNECTIONS]] - compares HTTP puts with etcd's JSON
 -- gateway.
 --
 -- Each system has three members. wrk sends the same keys and values to their

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- snapshots.lua [KEYS [BYTES [FORM]]] - a client's waits during snapshots.
+-- snapshots.lua [KEYS [BYTES [FORM]]] - client latency during snapshots.
 --
 -- Three members get a million keys, with values of BYTES bytes. One member is
 -- killed at first, so that it needs a snapshot later. After the keys are

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- state.lua [FORM [KEYS [BYTES]]] - memory and pauses of one machine.
+-- state.lua [FORM [KEYS [BYTES]]] - measures a machine's memory and pauses.
 --
 -- FORM selects the machine (lib/forms.lua). Keys have 20 bytes and come in a
 -- scattered order. Values have BYTES bytes, at least 20.

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- upgrade.lua [KEYS] - the pause of an upgrade, and the dry run's prediction.
+-- upgrade.lua [KEYS] - compares an upgrade's real and predicted pause.
 --
 -- The machine keeps its keys in a plain table, and has a migrate(). There is
 -- one member, because several would convert at once and share the processors.

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** snapshot.c - libFuzzer target: sessions and keys in a snapshot or backup.
+** snapshot.c - libFuzzer target for the decoder of the session table (client
+** sessions and idempotency keys) that snapshots and backups contain.
 **
 ** The first byte chooses the format, and the size of the parts in which the
-** other bytes arrive. A table that decodes is encoded and decoded again. */
+** other bytes arrive. If those bytes are a valid session table, encoding that
+** table and decoding the result must give an equal table. */
 
 #include "base/panic.h"
 #include "session/contents.h"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_spec.lua - history:check: models, verdicts, counterexamples.
+-- check_spec.lua - tests the verdicts and counterexamples of history:check.
 
 local check_report = require "raft.check.report"
 local history = require "raft.history"

@@ -2,7 +2,7 @@
 local raft = require "raft"
 
 describe('require "raft"', function ()
-  -- Must run first, before other specs load the modules.
+  -- This spec must run before other specs load luaraft's modules.
   it("makes no global", function ()
     local before = {}
     for name in pairs(_G) do

@@ -14,7 +14,7 @@
 --   t:settle()              -- delivers all queued messages
 --   assert.same({ 1, 1, 1, 1 }, t:terms(2))
 --
--- Logs are written as lists of terms, as in the paper's figures. Entry 1 is
+-- A log is written as a list of terms, as in the paper's figures. Entry 1 is
 -- always the configuration, of term 1.
 
 local core = require("raft").core

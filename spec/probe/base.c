@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** base.c - core/base for specs.
+** base.c - lets specs call the functions of core/base.
 **
 ** This file exposes checksums, error names, limits and the catching of failed
 ** assertions to Lua. The userdata raft.probe.store holds an arena, a buffer and

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** client.c - core/client for specs. The spec plays the network and the clock.
+** client.c - lets specs drive a client of core/client. The spec plays the
+** network and the clock.
 **
 **   local client = probe.client { addresses = { "a:1", "b:1" },
 **                                 no_session = false, retry_us = 10000 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** cluster_run.c - running the test cluster: links, messages, disks, state
-** machines and deadlines. */
+** cluster_run.c - advances the test cluster: delivers messages, runs disks and
+** state machines, and handles deadlines. */
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** disk.c - core/sim/disk and core/fault for specs.
+** disk.c - exposes core/sim/disk and core/fault to specs.
 **
 **   local disk = probe.disk { forgets = false }
 **   disk:submit { operation = "write", file = 1, offset = 0, bytes = "…" }

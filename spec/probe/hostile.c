@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** hostile.c - hostile input for everything that parses bytes.
+** hostile.c - feeds malformed input to the decoders.
 **
 ** A seed gives a sequence of inputs: random bytes, valid messages with a few
 ** changes, message bodies with changes and a new checksum (otherwise the

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** log_bytes.c - the bytes of a log of core/wal, for specs.
+** log_bytes.c - lets specs encode and parse the file format of core/wal.
 **
 **   probe.wal_entry { index, term, kind, time, payload } -> bytes
 **   probe.wal_scan (bytes) -> { size, number, segment, batches = { … } }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** message.c - core/wire for specs: entries, messages between members,
-** greetings, configurations.
+** message.c - lets specs encode and decode entries, messages between members,
+** greetings and configurations.
 **
 ** Messages are Lua tables as raft.engine:step uses them. Decoded messages are
 ** in a userdata with its own arena. */

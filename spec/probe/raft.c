@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** raft.c - quorum, membership, log and progress of core/raft for specs.
+** raft.c - lets specs call the quorum, membership, log and progress modules of
+** core/raft.
 **
 ** Plain functions, and the userdata raft.probe.log and raft.probe.progress,
 ** each with a struct of core/raft. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** scenario.c - the log scenario, and a simple model of the log. */
+** scenario.c - defines the log writes that crash tests perform, and models the
+** log's expected contents. */
 
 #include "spec/probe/scenario.h"
 

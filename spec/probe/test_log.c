@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** test_log.c - a log for specs, with its callbacks. */
+** test_log.c - wraps a log of core/wal and records what its callbacks
+** report. */
 
 #include "spec/probe/test_log.h"
 

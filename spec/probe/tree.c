@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** tree.c - the B-tree of compact maps, with allocations that fail. */
+** tree.c - lets specs use the B-tree of compact maps while allocations fail. */
 
 #include "bindings/compat.h"
 #include "bindings/machine/compact/node.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** wire.c - core/wire for specs: the scanner, values, requests.
+** wire.c - lets specs scan, encode and decode values and requests (core/wire).
 **
 ** Encoders return bytes; decoders return a table, or nil, message, code. Views
 ** are strings. Numbers of 64 bits are as in bindings/value/field.h. */

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- backup_spec - backups of running members, and clusters made from them.
+-- backup_spec - tests backing up running members and restoring the backups.
 
 local Cluster = require "spec.real.cluster"
 local Site = require "spec.real.tls.site"
@@ -9,7 +9,7 @@ local raft = require "raft"
 
 local backup, core = raft.backup, raft.core
 
--- Three such values make a backup too large to download in one request.
+-- Three values of this size make a backup too large to download in one request.
 local LARGE = ("0123456789"):rep(80000)
 
 local function read(path)

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A member on a full copy-on-write file system: btrfs in a file. Needs root.
+-- Tests a member on a full copy-on-write file system: btrfs in a file. Needs
+-- root.
 
 local Cluster = require "spec.real.cluster"
 

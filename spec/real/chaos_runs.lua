@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- chaos_runs.lua - the command luaraft chaos, run by specs.
+-- chaos_runs.lua - runs the command luaraft chaos for specs.
 --
 -- A Runs object has a temporary folder for scenarios and their results. It
 -- reports the command's exit code, its output and any leftover processes. The

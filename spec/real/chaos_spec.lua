@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- luaraft chaos: scenarios on processes of this computer.
+-- Tests luaraft chaos, which runs scenarios on processes of this computer.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"

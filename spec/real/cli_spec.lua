@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The command luaraft with real members: what it prints, its exit codes.
+-- Tests the output and exit codes of the command luaraft with real members.
 
 local Cluster = require("spec.real.cluster")
 

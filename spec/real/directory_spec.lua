@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Data directories that are removed, read-only, or shared between computers.
+-- Tests data directories that are removed, read-only, or shared between
+-- computers.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"

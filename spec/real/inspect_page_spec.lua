@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- docs/inspect.md: its commands, run one after another in one shell.
+-- Runs the commands of docs/inspect.md one after another in one shell.
 
 local page = require "spec.real.page"
 

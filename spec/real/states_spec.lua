@@ -16,8 +16,8 @@ describe("real: states of members", function()
     end)
   end
 
-  -- Writes to trigger snapshots until holds() is true. One snapshot may not
-  -- suffice, because a busy member can skip it.
+  -- Sends commands to trigger snapshots until holds() is true. One snapshot may
+  -- not suffice, because a busy member can skip it.
   local function write_until(what, holds)
     cluster:wait(what, function()
       return holds() or not assert(client:propose(("x"):rep(1000)))

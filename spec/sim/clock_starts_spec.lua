@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Runs that differ only in the initial clock value must have the same counters,
--- and the same trace records at the same relative times.
+-- Two runs that differ only in the initial clock value must have the same
+-- counters, and the same trace records at the same relative times.
 
 local sim = require "raft.sim"
 

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- queue_spec.lua - the order of the simulator's events.
+-- queue_spec.lua - tests the order in which the simulator's queue returns
+-- events.
 
 local probe = require "raft.probe"
 

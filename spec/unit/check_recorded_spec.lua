@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- check_recorded_spec.lua - histories recorded by other projects.
+-- check_recorded_spec.lua - checks histories recorded by other projects.
 
 local history = require "raft.history"
 

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- replica_sender_spec - names of clients and idempotency keys in the log.
+-- replica_sender_spec - tests how log entries carry client names and
+-- idempotency keys.
 --
 -- The test machine answers "who" with entry.client, "big…" with 1000 bytes for
 -- each byte of the command, and other commands with the number of commands so

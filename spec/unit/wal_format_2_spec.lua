@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- wal_format_2_spec - compact entries, and the record that holds a run of them.
+-- wal_format_2_spec - tests the compact encoding of entries, and the log record
+-- that holds consecutive compact entries.
 
 local desk = require "spec.wal_desk"
 local members = require "spec.desk"

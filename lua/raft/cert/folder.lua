@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- folder.lua - the files of a certificate authority.
+-- folder.lua - reads and writes the files of a certificate authority.
 --
 -- Besides the files listed in core/uv/tls/files.h, the folder contains ca.key
 -- and issued/. issued/ keeps a copy of each certificate, so that revoking a

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- names.lua - checks what goes into a certificate. Each function returns the
--- value, or nil and a message.
+-- names.lua - checks the names and other values to be put in a certificate.
+-- Each function returns the value, or nil and a message.
 
 local address = require "raft.support.address"
 local list = require "raft.support.list"

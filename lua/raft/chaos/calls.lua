@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- calls.lua - the clients of a cluster of real processes.
+-- calls.lua - sends the requests of clients to a cluster of real processes.
 --
 -- The interface is the same as the simulator's. Clients and calls are
 -- identified by numbers, and finished calls are collected with take(). Every

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- certificates.lua - the certificates of a run with TLS. They are renewed one
--- at a time during the run, so that connections reopened after a fault use new
--- certificates.
+-- certificates.lua - creates the certificates for a chaos run with TLS. They
+-- are renewed one at a time during the run, so that connections reopened after
+-- a fault use new certificates.
 
 local cert = require "raft.cert"
 

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- clock.lua - the time and the events of a run on real processes.
+-- clock.lua - lets a scenario read the time and wait for events in a run on
+-- real processes.
 --
 -- These methods mirror the simulator's interface. They are shared by
 -- chaos/cluster.lua (luaraft members) and chaos/service/cluster.lua (other

@@ -107,7 +107,7 @@ end
 --- is missing.
 ---@param name string|table "redis", "etcd", a file that returns a driver, or a
 ---  driver
----@param folder string? the directory of such a file, with a slash at the end
+---@param folder string? the driver file's directory, with a slash at the end
 ---@return table
 function driver.load(name, folder)
   local made = name

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- process.lua - one member as a process of this computer.
+-- process.lua - controls one member that runs as a process of this computer.
 --
 -- A Process tracks the member's directory, its last reported state, and the
 -- faults that must be injected again after each restart. Methods that end the
@@ -166,7 +166,7 @@ local function clean_up(self)
   self.process, self.state, self.role, self.paused = nil, "down", nil, false
 end
 
---- Ends the process. Writes that were not synced are lost, because the member
+--- Ends the process. All unsynced writes are lost, because the member
 --- buffers them in memory until the sync.
 ---@return boolean is_done false: the process was not running
 function Process:kill()

@@ -207,9 +207,9 @@ local function free_some(self, last, left, freed)
   end
 end
 
--- Finds the operations that are irrelevant to the failure. Reads are tried
--- first, because dropping a read shrinks the search, whereas letting a write
--- take effect at any time multiplies the possible orders.
+-- Finds the operations that are irrelevant to the failure. The read operations
+-- are tried first, because dropping a read shrinks the search, whereas letting
+-- a write take effect at any time multiplies the possible orders.
 local function free_operations(self, last)
   local looks, changes, freed = {}, {}, {}
   for i = 1, last do

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- user.lua - models that a user writes in Lua.
+-- user.lua - lets the checker use models that a user writes in Lua.
 --
 --   return {                                -- a file, or a table given
 --     init = function () return { a = 10, b = 0 } end,

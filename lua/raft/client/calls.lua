@@ -32,7 +32,7 @@ calls.WAIT_MAX_US = 100 * 1000
 --- Raises an error unless 'self' is an instance of the class. This catches
 -- method calls written with a dot instead of a colon.
 ---@param self any
----@param class table metatable of such objects
+---@param class table the metatable that 'self' must have
 ---@param name string name of the method
 ---@param noun string what the object is: "client"
 ---@param level integer? stack level at which the error is reported, as for

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- methods.lua - the options of the client's methods that start a request.
+-- methods.lua - checks the options that a program gives with a client request.
 
 local options = require("raft.support.options")
 

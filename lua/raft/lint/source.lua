@@ -7,7 +7,7 @@
 
 local lint_source = {}
 
--- Names that a machine without a sandbox should not use, and why.
+-- The names that a machine without a sandbox should not use, and why.
 local UNSTEADY = {
   { "os", "the system differs between members; for the time use entry.time" },
   { "io", "files differ between members" },

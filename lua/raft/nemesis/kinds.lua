@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- kinds.lua - the single faults: how each one begins and ends.
+-- kinds.lua - defines how each kind of fault begins and ends.
 --
 -- nemesis.lua decides when a fault begins and how long it lasts. A fault uses
 -- only the methods of a cluster, so it is the same in the simulator and on

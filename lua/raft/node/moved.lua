@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- moved.lua - new addresses for the members of a stopped cluster.
+-- moved.lua - assigns new addresses to the members of a stopped cluster.
 --
 -- Addresses are stored in the log, which only a leader may extend. If a tool
 -- appended entries to each directory, the logs could differ at the same index

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- html.lua - a run as one HTML file that works without a network.
+-- html.lua - renders a run as one HTML file that works without a network.
 --
 -- The page has the data of the run as JSON, and the scripts of
 -- lua/raft/report, which draw it. All text of a run is escaped, so that it
@@ -80,8 +80,8 @@ local function kinds_json(kinds, encode)
 end
 
 -- Encodes each message as [from, to, kind, term, sent, record, text, [arrival,
--- record, …], lost, lost at]. Records are referred to by zero-based index, and
--- -1 means no record.
+-- record, …], lost, lost at]. A record is referred to by its zero-based index,
+-- and -1 means no record.
 local function messages_json(run, encode)
   local parts, place = {}, {}
   for i, record in ipairs(run.records) do

@@ -4,8 +4,8 @@
 -- cluster:note and at the violation, drawn as in the Raft paper: a box for each
 -- entry, with its term.
 --
--- Real processes do not report their logs, so the section is hidden for such
--- runs.
+-- Real processes do not report their logs, so the page hides this section for
+-- runs of luaraft chaos.
 
 return [==[
 function logCell(log, index) {

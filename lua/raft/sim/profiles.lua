@@ -249,7 +249,7 @@ profiles.everything = {
   limits = SMALL,
 }
 
--- Changes of membership and leadership transfers, together with other faults.
+-- Combines membership changes and leadership transfers with other faults.
 local function changing(more)
   local profile = {
     members = 3, spares = 6, clients = 4, burst = 2, sessionless = 100,
@@ -279,8 +279,8 @@ profiles.members = changing { obey = 1, heal = "some", wrong_expected = 1 }
 profiles.priorities = changing { priorities = 1 }
 
 --- Upgrades the state machine while faults occur. The machine versions answer
---- differently, so a member that runs the wrong version is detected. Runs are
---- short, with quick elections.
+--- differently, so a member that runs the wrong version is detected. Each run
+--- is short, with quick elections.
 profiles.upgrades = changing {
   format = 2, editions = 1, upgrade = 50, short_memory = 8, uses = 1,
   spares = 2, clients = 3, stale_reads = 200, operation_us = 30 * MS,
@@ -298,8 +298,8 @@ profiles.upgrades = changing {
 profiles.forwards = changing(profiles.upgrades)
 profiles.forwards.forwards = 1
 
---- Requests are rare, so that faults of all kinds hit members while they are
--- idle.
+--- Clients rarely send requests, so that faults of all kinds hit members while
+--- they are idle.
 profiles.idle = changing {
   idle_after_us = 200 * MS, uses = 1, spares = 2, clients = 2, burst = 1,
   operation_us = 4000 * MS, duration_us = 40000 * MS, calm_us = 12000 * MS,

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- clients.lua - the clients of a workload, and the check of their results.
+-- clients.lua - runs the clients of a workload and checks their results.
 --
 -- workload/kinds.lua says which operations a workload has. Each client repeats
 -- them and writes them to the history of the cluster. When faults have ended,

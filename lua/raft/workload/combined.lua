@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- combined.lua - several workloads on one cluster, made by workload.all.
+-- combined.lua - runs several workloads on one cluster, for workload.all.
 --
 -- In the history, each operation name is prefixed with the name of its
 -- workload: "bank.transfer".

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** relay DIR OUTSTANDING SECONDS - only the system calls of replicated puts.
+** relay DIR OUTSTANDING SECONDS - a baseline that makes only the system calls
+** that a replicated put needs.
 **
 **   client ─► leader ─┬─► follower: write, sync ─┐ the first answer
 **                     ├─► follower: write, sync ─┤

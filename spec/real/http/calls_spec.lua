@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The HTTP calls of a cluster without TLS, made by curl and Python.
+-- Tests the HTTP API of a cluster without TLS, using curl and Python.
 
 local exposition = require "spec.exposition"
 local raft = require "raft"

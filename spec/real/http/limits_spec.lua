@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Slow, endless, oversized and malformed HTTP requests.
+-- Tests how a member handles slow, endless, oversized and malformed HTTP
+-- requests.
 
 local web = require "spec.real.http.web"
 

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- The commands of docs/http.md and docs/kubernetes.md.
+-- Runs the commands shown in docs/http.md and docs/kubernetes.md.
 
 local Cluster = require "spec.real.cluster"
 local web = require "spec.real.http.web"

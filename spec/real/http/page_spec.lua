@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- The live page in headless Chromium. SPEC_SCREENSHOTS=DIR keeps a picture of
--- each state.
+-- Tests a member's status page in headless Chromium. SPEC_SCREENSHOTS=DIR keeps
+-- a picture of each state.
 
 local core = require "raft.core"
 local web = require "spec.real.http.web"

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- web.lua - curl and the Python programs of this directory, for specs.
+-- web.lua - runs curl and the Python programs of this directory, for specs.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"

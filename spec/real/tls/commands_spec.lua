@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- TLS with processes: the commands of docs/secure.md, and luaraft chaos.
+-- Tests TLS between processes by running the commands of docs/secure.md and
+-- luaraft chaos.
 
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Upgrades of real members under load: with SIGKILL at random moments, and
--- from the first released build to this one.
+-- Tests upgrades of real members under load: with SIGKILL at random moments,
+-- and from the first released build to this one.
 
 local Cluster = require "spec.real.cluster"
 local helper = require "spec.helper"

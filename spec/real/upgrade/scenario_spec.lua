@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- cluster:upgrade, with simulated and with real members.
+-- Tests cluster:upgrade with simulated and with real members.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"

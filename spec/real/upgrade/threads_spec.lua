@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Upgrades of a member in this process, where ThreadSanitizer sees them.
+-- Upgrades a member in this process, so that ThreadSanitizer can check its
+-- threads.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"

@@ -2,7 +2,7 @@
 --
 -- etcd.lua - a driver for etcd, through the JSON gateway of its API v3.
 --
--- The driver supports the commands get, set and cas of raft.kv. Reads are
+-- The driver supports the commands get, set and cas of raft.kv. All reads are
 -- linearizable, which is etcd's default.
 
 local json = require "raft.support.json"

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- operators.lua - the leader of a service that does not elect one itself.
+-- operators.lua - appoints the leader of a service that does not elect one
+-- itself.
 --
 -- The test chooses the leader, as an operator would. The driver's function
 -- 'promote' returns the requests that announce the new leader. Each member is

@@ -41,7 +41,7 @@ local function difference(operation, call)
 end
 
 --- For each operation of a counterexample, finds the client call in the trace
---- and sets call.marked, so that reports highlight it. Calls are matched by
+--- and sets call.marked, so that reports highlight it. The calls are matched by
 --- start and end time. On real processes the history's timestamps lie slightly
 --- outside those of the call, so the closest match is used.
 ---@param run Run
