@@ -13,10 +13,10 @@ local calls = {}
 local pcall, setmetatable = pcall, setmetatable
 local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
---- One command, query or status request that the client has accepted. A new
--- Call has only two fields, because each further one slows every request down.
+--- One command, query or status request that the client has accepted.
 ---@class raft.Call
 ---@field client raft.Client
+---@field number integer? identifies the call for cancel; nil: it was refused
 ---@field result any result of a call that succeeded; PENDING until the call
 --- ends
 ---@field failure table? the results of a call that failed, with their count 'n'
@@ -101,7 +101,8 @@ end
 ---@param code string? the error code of the refusal
 ---@return raft.Call
 function calls.track(client, callback, number, message, code)
-  local call = setmetatable({ client = client, result = PENDING }, Call)
+  local call = setmetatable(
+    { client = client, number = number, result = PENDING }, Call)
   client.count = client.count + 1
   if number then
     client.calls[number] = call
@@ -122,12 +123,7 @@ function Call:cancel()
   if self.result ~= PENDING or handle:is_closed() then
     return false
   end
-  for number, call in pairs(self.client.calls) do
-    if call == self then
-      return handle:cancel(number)
-    end
-  end
-  return false -- the C client refused the call
+  return self.number ~= nil and handle:cancel(self.number)
 end
 
 --- Returns whether the call has ended.
