@@ -72,7 +72,7 @@ describe("an earlier name means the same:", function ()
   it("options and machine_options, of admin:upgrade", function ()
     assert.error_matches(function ()
       raft.admin("d"):upgrade { machine = "raft.kv", options = {},
-        machine_options = {} }
+        machine_options = { 1 } }
     end, "are the same: expected one of them")
   end)
 
