@@ -278,6 +278,7 @@ static void perform_preflight (struct versioned_machine *self,
   }
   if (request->status != RAFT_EBUSY) {
     end_preflight (self);
+    machine_collector_release (self->running);
   }
 }
 

@@ -134,8 +134,8 @@ describe("the garbage collector of a forked machine", function()
     assert.is_true(finish(machine) == filled(2, MIB, "a"))
   end)
 
-  it("does not wait near the memory limit", function()
-    local machine, usual = settled { memory = 3.5 * MIB }
+  it("does not wait if that needs a quarter of the limit", function()
+    local machine, usual = settled { memory = 12 * MIB }
     fork(machine)
     assert.near(1, cycle(machine) / usual, 0.1)
   end)

@@ -8,10 +8,6 @@
 
 /* A smaller state has so few pages that its collector is left alone. */
 #define OBSERVED_BYTES ((uint64_t)1024 * 1024)
-/* The collector is never held beyond this many quarters of the memory limit.
-** Lua 5.1 and LuaJIT need more room, because they do not collect garbage when
-** an allocation fails. */
-#define LIMIT_QUARTERS (LUA_VERSION_NUM >= 502 ? 3 : 2)
 #define PART_PAGES 256 /* this many page faults take about a millisecond */
 
 static bool is_observed (const struct lua_machine *self) {
@@ -40,14 +36,16 @@ static uint64_t with_garbage (const struct lua_machine *self, unsigned times) {
   return least + times * (least > maps ? least - maps : 0);
 }
 
+/* The collector is held only while three quarters of the memory limit stay
+** free, because garbage could otherwise make a command fail. Lua 5.1, LuaJIT
+** and the string buffers of later versions do not collect garbage when an
+** allocation fails. */
 void machine_collector_hold (struct lua_machine *self) {
-  uint64_t ceiling = self->options.memory_bytes / 4 * LIMIT_QUARTERS;
+  uint64_t ceiling = with_garbage (self, 2);
   machine_heap_share (&self->heap);
-  if (with_garbage (self, 2) < ceiling) {
-    ceiling = with_garbage (self, 2);
-  }
   if (is_observed (self) && ceiling > self->bytes
-      && ceiling > with_garbage (self, 1)) {
+      && ceiling > with_garbage (self, 1)
+      && ceiling <= self->options.memory_bytes / 4) {
     self->collector.restart_at = ceiling;
     (void)lua_gc (self->L, LUA_GCSTOP, 0);
   }
