@@ -34,7 +34,8 @@ void binding_node_open (lua_State *L);
 ** for an invalid option. */
 void binding_node_read_options (lua_State *L, int index,
                                 struct real_server_options *options);
-/* Reads { dir = "…", id = 1, name = "…", members = { { id, address } … } }. */
+/* Reads the table at 'index': { dir = "…", id = 1, name = "…", limits = { … },
+** members = { { id = 1, address = "…" }, … } }. */
 void binding_node_read_init (lua_State *L, int index,
                              struct node_init_options *options);
 

@@ -9,8 +9,8 @@
 ** detect reads after its end. It is passed to every parser, and results that
 ** must be equal are compared.
 **
-** The Lua codec runs in a separate Lua state. Its heap is small, so that leaks
-** of the codec are visible. */
+** The Lua codec runs in a separate Lua state. That state holds almost nothing
+** else, so a leak in the codec stands out in the process's memory use. */
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -14,8 +14,9 @@
 ** (see has_damaged_length). */
 #define OPENINGS_MAX 16u
 /* A message that arrives at this rate (in bytes per millisecond) or faster is
-** never suspected of a corrupt length field. Even a wrong length would soon be
-** reached at this rate. */
+** never suspected of a corrupt length field. At this rate a corrupt length
+** does not stall the connection for long, because as many bytes as it announces
+** soon arrive. */
 #define BRISK_RATE 256u
 
 /* ---- objects ------------------------------------------------------------ */
