@@ -253,10 +253,10 @@ static int method_begins_with_zero (lua_State *L) {
   return 1;
 }
 
-/* counts () -> { operations, events, bytes, has_ages, back_us, back_line,
-** is_sorted }. If the timestamps jump backwards significantly, back_us is the
-** size of the jump and back_line is its line in the file. Otherwise both are
-** nil. */
+/* counts () -> { operations = …, events = …, bytes = …, has_ages = …,
+** back_us = …, back_line = …, is_sorted = … }. If the timestamps jump backwards
+** significantly, back_us is the size of the jump and back_line is its line in
+** the file. Otherwise both are nil. */
 static int method_counts (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history *history = &handle->history;

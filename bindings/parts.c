@@ -256,8 +256,8 @@ static int fill (struct check *check, const void *context) {
   return parts_fill (filling->parts, filling->part, check);
 }
 
-/* search (part, { initial, states, bytes, fail_at, exact }) -> search; or nil,
-** message, code */
+/* search (part, { initial = …, states = …, bytes = …, fail_at = …, exact = … })
+** -> search; or nil, message, code */
 static int method_search (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   struct filling filling = { .parts = &handle->parts };

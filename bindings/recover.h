@@ -11,8 +11,8 @@
 RAFT_HIDDEN_BEGIN
 
 /* Adds these functions to the table on top of the stack:
-**   directory_look { dir, limits } -> survivor
-**   directory_recover { dir, into, limits } -> survivor
+**   directory_look { dir = …, limits = … } -> survivor
+**   directory_recover { dir = …, into = …, limits = … } -> survivor
 **   directory_is_within (path, outer) -> boolean
 **   backup_read (directory, name [, options of node_init]) -> survivor
 **   backup_create (path) -> name of a new, private file next to 'path'

@@ -18,11 +18,13 @@
 **     of pull is restored_hash
 **   machine:restore (pieces) -> true
 **     snapshot, pull and restore return nil, message, code on failure
-**   machine:status () -> { hash, vm, held_index, bytes, peak, instructions }
+**   machine:status () -> { hash = …, vm = …, held_index = …, bytes = …,
+**       peak = …, instructions = … }
 **   machine:close (); machine:reopen (), as machine_open
 **   core.machine_open (options, code, number): runs 'code', not the file
 **   machine:code () -> the encoded code that it runs; core.machine_hash (code)
-**   machine:prepare { code, number, index, time, random, closes_first, trial }
+**   machine:prepare { code = …, number = …, index = …, time = …, random = …,
+**       closes_first = …, trial = … }
 **     -> hash of the old state; then machine:switch () or machine:discard ()
 **   machine:preflight (as prepare) -> a true value, or nil, message, code.
 **     While the code is "busy", call machine:preflight () for the result

@@ -6,8 +6,9 @@
 **   local replay = core.replay { cluster = "16 digits" }
 **   replay:read (contents of a snapshot) -> the machine's state, versions;
 **       or nil, message, code. 'versions' holds the VERSION entries of the
-**       running code and of a pending upgrade: { current = { index, payload },
-**       proposed = { index, payload, time, random } }
+**       running code and of a pending upgrade:
+**       { current = { index = …, payload = … },
+**         proposed = { index = …, payload = …, time = …, random = … } }
 **   replay:limit { sessions = , session_bytes = , session_expire_us = }
 **   replay:admit (encoded entry) -> whether to apply the entry, and the name
 **       of its client. If it returns true, call 'keep' with the result.

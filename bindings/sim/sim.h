@@ -29,7 +29,8 @@ void binding_sim_read_options (lua_State *L, int index,
                                struct sim_options *options);
 /* Pushes { { name = "seed", value = 1, unit = "…", meaning = "…" }, … }. */
 void binding_sim_push_options (lua_State *L);
-/* Pushes { ok, violation = { name, text, time }, trace_hash, now, … }. */
+/* Pushes { ok = …, violation = { name = …, text = …, time = … },
+** trace_hash = …, now = …, … }. */
 void binding_sim_push_result (lua_State *L, const struct simulation *sim);
 /* Pushes the status of a member. */
 void binding_sim_push_status (lua_State *L, struct simulation *sim,
@@ -39,20 +40,21 @@ void binding_sim_push_operation (lua_State *L,
 
 /* ---- trace.c ----------------------------------------------------------- */
 
-/* Pushes { { number, time, member, term, kind, level, fields }, … } for the
-** trace records from 'first' to 'last', which are numbered from 1. */
+/* Pushes { { number = …, time = …, member = …, term = …, kind = …, level = …,
+** fields = … }, … } for the trace records from 'first' to 'last', which are
+** numbered from 1. */
 void binding_sim_push_records (lua_State *L, const struct simulation *sim,
                                size_t first, size_t last);
-/* Pushes { { number, client, kind, from, to, code, bytes, result_bytes }, … }.
-** Operations that have not completed lack the fields 'to', 'code' and
-** 'result_bytes'. */
+/* Pushes { { number = …, client = …, kind = …, from = …, to = …, code = …,
+** bytes = …, result_bytes = … }, … }. Operations that have not completed lack
+** the fields 'to', 'code' and 'result_bytes'. */
 void binding_sim_push_operations (lua_State *L,
                                   const struct simulation *sim);
-/* Pushes { { member, first, last, terms, commit, down }, … }. 'terms' covers a
-** window of the latest 'most' log indexes, which is the same for all members. A
-** member's log may start inside the window because of a snapshot, or end before
-** it because the member lags. The data comes from the invariant checker's copy
-** of each log. */
+/* Pushes { { member = …, first = …, last = …, terms = …, commit = …,
+** down = … }, … }. 'terms' covers a window of the latest 'most' log indexes,
+** which is the same for all members. A member's log may start inside the window
+** because of a snapshot, or end before it because the member lags. The data
+** comes from the invariant checker's copy of each log. */
 void binding_sim_push_logs (lua_State *L, const struct simulation *sim,
                             raft_index most);
 /* Returns the simulation of the first argument. Raises an error when it is
@@ -90,11 +92,12 @@ bool binding_sim_is_interrupted (void);
 
 /* ---- turn_limit.c: limits for one turn of a user's coroutine ----------- */
 
-/* sim_watch (thread, prefix, { instructions, bytes, patience } [, source]):
-** sets limits for the coroutine 'thread', which apply until it next yields.
-** Exceeding a limit raises an error in the coroutine. The error names the
-** innermost line in a file whose name does not begin with 'prefix'. If 'source'
-** is given, sim_followed reports the line of that file that ran last. */
+/* sim_watch (thread, prefix, { instructions = …, bytes = …, patience = … } [,
+** source]): sets limits for the coroutine 'thread', which apply until it next
+** yields. Exceeding a limit raises an error in the coroutine. The error names
+** the innermost line in a file whose name does not begin with 'prefix'. If
+** 'source' is given, sim_followed reports the line of that file that ran
+** last. */
 int binding_sim_begin_turn (lua_State *L);
 /* sim_unwatch () removes the limits that sim_watch set, and returns whether the
 ** coroutine exceeded its instruction or memory limit. */

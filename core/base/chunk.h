@@ -15,8 +15,9 @@
 #include "base/memory.h"
 #include "base/slice.h"
 
-/* A chunk holds about 100 small replies. It is kept this small because a single
-** slice can keep the whole block alive. */
+/* A block of this size holds about 100 small replies. A block cannot be freed
+** while any slice of it is in use, so with larger blocks one long-lived slice
+** would waste more memory. */
 #define RAFT_CHUNK_BYTES 16384
 
 struct raft_chunk {

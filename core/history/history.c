@@ -10,8 +10,9 @@
 #include "base/panic.h"
 #include "wire/value.h"
 
-/* Backward jumps in time of up to 1/TOLERANCE of the history's duration are
-** ignored, because events are recorded slightly later than they happen. */
+/* Events are recorded slightly later than they happen, so their timestamps can
+** be a little out of order. Backward jumps in time of up to 1/TOLERANCE of the
+** history's duration are therefore ignored. */
 #define TOLERANCE 1000
 
 void history_init (struct history *history, struct raft_memory *memory) {

@@ -19,8 +19,8 @@
 /* The assumed time to apply one entry, typical of a small Lua state machine. */
 #define APPLY_ENTRY_US 10
 /* A wrong clock is reported only after this many consecutive rounds of probes.
-** A single round can mislead, because a process that was suspended first reads
-** outdated reports. */
+** A process that was suspended first reads outdated reports of its peers'
+** clocks, so for one round its own clock can seem to be ahead. */
 #define WARN_AFTER_PROBES 2
 
 /* ---- measuring ---------------------------------------------------------- */

@@ -56,8 +56,9 @@ bool replica_meta_free_some (struct replica_meta *meta) {
 
 /* ---- encoding ---------------------------------------------------------- */
 
-/* Number of buffers of encoded metadata that are freed per iteration of the
-** event loop. A buffer may hold the last reference to a large result. */
+/* Maximum number of buffers of encoded metadata that are freed per iteration of
+** the event loop. Freeing a buffer may also free a large result, so freeing all
+** at once could stall the loop. */
 #define SHED_PARTS 64
 
 static int put_configuration (struct raft_buffer *out,

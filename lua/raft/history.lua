@@ -136,7 +136,8 @@ function History:invoke(process, f, key, value, time_us)
                                 time = time_us })
 end
 
--- Records the completion of an operation. 'what' is { type, value, reason }.
+-- Records the completion of an operation. 'what' is { type = …, value = …,
+-- reason = … }.
 local function finish(self, number, time_us, what)
   local where = "history:" .. what.type
   local operation = self.operations[number]
@@ -230,10 +231,10 @@ function History:each()
   end
 end
 
---- Returns an operation: { number, process, f, key, input, outcome, output,
---- line, call, finish, … }. 'outcome' is "ok", "fail", "info" or nil; 'call'
---- and 'finish' are the indexes of its invocation and completion in
---- history:events().
+--- Returns an operation: { number = …, process = …, f = …, key = …, input = …,
+--- outcome = …, output = …, line = …, call = …, finish = …, … }. 'outcome' is
+--- "ok", "fail", "info" or nil; 'call' and 'finish' are the indexes of its
+--- invocation and completion in history:events().
 ---@param number integer from 1
 ---@return table
 function History:operation(number)

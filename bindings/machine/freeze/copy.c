@@ -10,8 +10,10 @@
 #include "bindings/value/value.h"
 #include "wire/value.h"
 
-/* Borrowing makes the heap keep garbage too. So it begins only after this many
-** bytes of long strings were copied. */
+/* A copy can borrow a long string, that is, store only its address and size.
+** The heap must then keep freed blocks readable, even those that were not
+** borrowed. Because that costs memory, borrowing begins only after this many
+** bytes of long strings. */
 #define BORROW_AFTER_BYTES ((size_t)1024 * 1024)
 /* The limits of one machine_copy_free_part. */
 #define PART_BLOCKS 1024

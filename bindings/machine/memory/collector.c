@@ -6,7 +6,9 @@
 
 #include "bindings/machine/state.h"
 
-/* A smaller state has so few pages that its collector is left alone. */
+/* After a fork, garbage collection is postponed because it would cause a page
+** fault on nearly every page. A Lua state below this size has too few pages for
+** that to matter, so its collection is not postponed. */
 #define OBSERVED_BYTES ((uint64_t)1024 * 1024)
 #define PART_PAGES 256 /* this many page faults take about a millisecond */
 

@@ -11,8 +11,9 @@
 #include "replica/inside.h"
 #include "replica/log/inside.h"
 
-/* The limits of one answer. They are small because a log write may have to wait
-** for the read to finish. */
+/* The limits of one answer to read_log. Its entries are read from disk, and a
+** log write may have to wait for that read. Small limits keep the wait
+** short. */
 #define EXPORT_BYTES (256 * 1024)
 #define EXPORT_ENTRIES 4096
 

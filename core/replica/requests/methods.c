@@ -3,9 +3,10 @@
 ** methods.c - the requests that a member serves, as MessagePack-RPC.
 **
 **   propose        [command] or [command, session, sequence, first] or that
-**                  and a checksum, or [command, { key }]
+**                  and a checksum, or [command, { key = … }]
 **   query          [question], [question, "linear" | "lease" | "follower" |
-**                  "stale"] or [question, "stale", { max_age_us, index }]
+**                  "stale"] or [question, "stale", { max_age_us = …,
+**                      index = … }]
 **   check_read     as query           -> nil, when the machine could be asked
 **   open_session   []                  -> the session's id
 **   close_session  [id]
@@ -17,11 +18,12 @@
 ** the member's directory:
 **
 **   members        []
-**   set_members    [{ voters, learners, expected, lease_us, drift_ppm }]
+**   set_members    [{ voters = …, learners = …, expected = …, lease_us = …,
+**                     drift_ppm = … }]
 **   transfer       [] or [id]
 **   step_down      []
 **   snapshot       []
-**   upgrade        [{ code, … }]
+**   upgrade        [{ code = …, … }]
 **   version        []
 **   open_snapshot, read_log  [index]
 **

@@ -5,7 +5,7 @@
 **   upgrade  [{ code = bytes, replaces = n, close_first = false,
 **               forward = false, timeout_us = n,
 **               limits = { sessions = n, … } }]
-**            -> { number, hash, index, changed }
+**            -> { number = …, hash = …, index = …, changed = … }
 **
 ** Only 'code' is required. Any limits that are not named stay as they are. With
 ** 'forward', a follower or learner sends the request to the leader. */

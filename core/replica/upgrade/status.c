@@ -3,8 +3,9 @@
 ** status.c - what operators see of versions: keys of the status page, and the
 ** admin request 'version'.
 **
-**   version  [] -> { number, hash, index, code, vm, limits, semantics,
-**                    code_max, earlier = [{ number, index, hash }, …] } */
+**   version  [] -> { number = …, hash = …, index = …, code = …, vm = …,
+**                    limits = …, semantics = …, code_max = …,
+**                    earlier = [{ number = …, index = …, hash = … }, …] } */
 
 #include <string.h>
 

@@ -44,7 +44,8 @@ local function moment_of(result)
 end
 
 -- If the failure is older than the trace records still in memory, returns the
--- time window { from, to } that the report should show. Otherwise returns nil.
+-- time window { from = …, to = … } that the report should show. Otherwise
+-- returns nil.
 local function window_of(result, since)
   local first, last = moment_of(result)
   if last and math.max(first, last - LONGEST_US) - BEFORE_US < since then

@@ -60,7 +60,7 @@ local function each_batch(bytes, fn)
 end
 
 -- Locates the entry bodies in all write batches of a log segment but the last.
--- Returns { { at, size }, … }, where 'at' is the offset in the segment.
+-- Returns { { at = …, size = … }, … }, where 'at' is the offset in the segment.
 local function proven_entries(bytes)
   local list, last = {}, 0
   each_batch(bytes, function (batch)

@@ -229,7 +229,8 @@ end
 
 --- Returns the latest trace records, sorted by time.
 ---@param most integer the maximum number of records
----@return table[] { { number, time, member, term, kind, level, fields }, … }
+---@return table[] { { number = …, time = …, member = …, term = …, kind = …,
+--- level = …, fields = … }, … }
 ---@return number since no record after this time is missing from the list
 function Records:merged(most)
   local list = {}

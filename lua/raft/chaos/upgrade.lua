@@ -22,7 +22,7 @@ function upgrade.close(member)
 end
 
 ---@param member MemberProcess
----@param request table { code, close_first, timeout }
+---@param request table { code = …, close_first = …, timeout = … }
 function upgrade.start(member, request)
   upgrade.close(member)
   os.remove(member.dir .. ".outcome")

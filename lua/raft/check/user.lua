@@ -16,10 +16,10 @@
 --     looks = { read = true },                -- optional: operations that
 --   }                                         -- never change the state
 --
--- input is { f, key, value }. output is { value = … }, or nil if the outcome of
--- the operation is unknown; then 'step' returns the state as if the operation
--- had taken effect. Each call of 'step' gets a new copy of the state, which it
--- may change and return.
+-- input is { f = …, key = …, value = … }. output is { value = … }, or nil if
+-- the outcome of the operation is unknown; then 'step' returns the state as if
+-- the operation had taken effect. Each call of 'step' gets a new copy of the
+-- state, which it may change and return.
 
 local user_line = require "raft.support.user_line"
 local core = require "raft.core"

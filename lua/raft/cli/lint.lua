@@ -70,7 +70,8 @@ end
 
 --- Runs the subcommand.
 ---@param console raft.cli.Console
----@param given table { machine, commands, seed, time, no_sandbox, json }
+---@param given table { machine = …, commands = …, seed = …, time = …,
+--- no_sandbox = …, json = … }
 ---@return integer exit_code
 function cli_lint.run(console, given)
   local progress = console.progress or function() end

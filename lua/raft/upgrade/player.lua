@@ -146,7 +146,7 @@ end
 
 --- Applies the next entry.
 ---@param entry table a raw log record from raft.inspect
----@return table? result { status, value }, if the machine got a command
+---@return table? result { status = …, value = … }, if the machine got a command
 function Player:apply(entry)
   need(entry.index == self.index + 1 or nil, ("expected entry %.0f, which the"
     .. " member has just removed: try again"):format(self.index + 1), "busy")
