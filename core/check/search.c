@@ -11,8 +11,9 @@
 **
 ** These rules keep the search small without missing an order:
 ** (1) Operations take effect only when a return event requires it (Lowe's
-**     just-in-time linearization). So the next event and a few bits identify a
-**     configuration.
+**     just-in-time linearization). So a configuration needs only the next
+**     event, the state of each component, and one bit per pending operation
+**     that says whether it has taken effect.
 ** (2) Only operations on the component of the waiting operation are tried.
 **     Others do not affect it, and are tried when their own return is next.
 ** (3) If all changes of a component commute and no read-only operation is

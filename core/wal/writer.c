@@ -449,8 +449,8 @@ static bool mark_fits (const struct wal *wal) {
            : wal->current.size - wal->current.offset >= WAL_SECTOR;
 }
 
-/* Returns whether the batch fits into the spare segment. Switching to it
-** closes a file, and only one file can be closed at a time. */
+/* Returns whether the batch can go into the spare segment now. It must fit, and
+** no file may be closing, because switching segments closes a file too. */
 static bool fits_spare (const struct wal *wal,
                         const struct wal_batch *batch) {
   return wal->spare_is_made && !wal->is_closing_file

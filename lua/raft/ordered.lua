@@ -251,7 +251,7 @@ function ordered.sort(list, less)
   end
 end
 
---- The number of keys of a table. Unlike a loop with pairs, this sorts nothing.
+--- Counts the keys of a table. Unlike ordered.pairs, it does not sort them.
 ---@param t table
 ---@param kind string? only keys whose value has this type, such as "string"
 ---@return integer
