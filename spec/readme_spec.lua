@@ -2,7 +2,8 @@
 --
 -- Runs every code block of README.md and docs/building.md. Shell commands must
 -- succeed, and Lua code must print the text that follows "-->". The Lua
--- examples of the pages on simulation and reading are run as well.
+-- examples of the pages on simulation and reading are run as well, and the
+-- links of all pages are checked.
 
 -- These commands are skipped here. scripts/test is what runs this spec, and it
 -- covers setup and demo in other stages.
@@ -144,20 +145,52 @@ describe("README.md #once", function ()
     local _, code = read("docs/examples/counter.lua"):match "^([^\n]*\n)(.*)$"
     assert.equal(code, example)
   end)
+end)
 
-  it("links every page, and none that is missing", function ()
-    local pipe = assert(io.popen "ls docs/*.md")
-    for page in pipe:lines() do
-      assert.truthy(text:find("(" .. page .. ")", 1, true), page)
-    end
+describe("links #once", function ()
+  local function pages(pattern)
+    local pipe = assert(io.popen("ls " .. pattern))
+    local names = pipe:read("*a")
     pipe:close()
-    for page, anchor in text:gmatch "%]%(([%w_/.]+)#?([%w-]*)%)" do
-      local headings = { [""] = true }
-      for heading in ("\n" .. read(page)):gmatch "\n##* ([^\n]+)" do
-        heading = heading:lower():gsub("[^%w -]", ""):gsub(" ", "-")
-        headings[heading] = true
+    assert(names ~= "", pattern)
+    return names:gmatch "[^\n]+"
+  end
+
+  local function prose_of(page)
+    return (("\n" .. read(page)):gsub("\n```.-\n```", ""))
+  end
+
+  local function has_anchor(page, anchor)
+    for heading in prose_of(page):gmatch "\n##* ([^\n]+)" do
+      if heading:lower():gsub("[^%w_ -]", ""):gsub(" ", "-") == anchor then
+        return true
       end
-      assert.is_true(headings[anchor], page .. "#" .. anchor)
+    end
+    return false
+  end
+
+  it("lead from the README to every page of the manual", function ()
+    for page in pages "docs/*.md" do
+      assert.truthy(read "README.md":find("(" .. page .. ")", 1, true), page)
+    end
+  end)
+
+  it("lead from the architecture to every page on internals", function ()
+    for page in pages "docs/internals/*.md" do
+      local link = "(" .. page:match "^docs/(.*)" .. ")"
+      assert.truthy(read "docs/architecture.md":find(link, 1, true), page)
+    end
+  end)
+
+  it("name only files and headings that exist", function ()
+    for page in pages "README.md docs/*.md docs/internals/*.md" do
+      local directory = page:match "^.*/" or ""
+      for file, anchor in prose_of(page):gmatch "%]%(([^:#)]*)#?([%w_-]*)%)" do
+        local target = file == "" and page or directory .. file
+        local link = page .. ": " .. file .. "#" .. anchor
+        assert(io.open(target), link):close()
+        assert(anchor == "" or has_anchor(target, anchor), link)
+      end
     end
   end)
 end)
