@@ -104,7 +104,7 @@ describe("a real member that the others refuse", function ()
 end)
 
 describe("two real processes with copies of one directory", function ()
-  it("are reported, and one stops or reconnects with backoff", function ()
+  it("are reported, and the one with the older log stops", function ()
     local cluster = Cluster.new { member = { machine = "raft.kv" } }
     finally(function ()
       cluster:close()
@@ -117,29 +117,29 @@ describe("two real processes with copies of one directory", function ()
     local copy = cluster.dir .. "/copy"
     cluster.sh(("cp -r %s %s"):format(cluster:dir_of(3), copy))
     cluster:start(3)
+    cluster:ready()
+    local client = cluster:client()
+    assert(client:propose { "set", "a", 1 })
+    client:close()
+    cluster:settle()
     local node = assert(raft.node { dir = copy, machine = "raft.kv",
       listen = Cluster.host() .. ":7103" })
-    local began = Cluster.now()
     finally(function ()
       node:close()
       cluster:close()
     end)
-    -- If the process on the copied directory writes first, the original member
-    -- 3 looks rolled back, and the other members refuse it.
-    cluster:wait("the warning, or the end", function ()
+    cluster:wait("the warning, and the end of the copy", function ()
       return cluster:log_of(3):find("another process with the id 3", 1, true)
-        or cluster:log_of(3):find("rolled_back", 1, true)
+        and not node:status()
     end)
-    if cluster:log_of(3):find("rolled_back", 1, true) then
-      cluster:wait_end(3)
-      return
-    end
-    local ends = began + 3
-    cluster:wait("three seconds to pass", function ()
-      return Cluster.now() > ends
-    end)
+    cluster:ready()
+    assert.is_true(cluster:is_running(3))
+    -- The copy may stop before it has connected to both peers.
     local log = cluster:log_of(3)
-    assert.is_true(count_of(log, "replica.link_up peer=1") < 12, log)
-    assert.equal(1, count_of(log, "replica.refused_by peer=1 code=exists"))
+    for peer = 1, 2 do
+      assert.is_true(count_of(log, "replica.link_up peer=" .. peer) < 12, log)
+      assert.is_true(count_of(log,
+        ("replica.refused_by peer=%d code=exists"):format(peer)) <= 1, log)
+    end
   end)
 end)
