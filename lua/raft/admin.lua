@@ -132,7 +132,8 @@ function Admin:members()
   return ask(self, "members", {}, ANSWER_TIMEOUT_US)
 end
 
--- Returns the ids of members that the wanted configuration no longer contains.
+-- Returns the ids of the current members ('now') that the requested
+-- configuration ('wanted') leaves out.
 local function removed_by(now, wanted)
   local is_named, removed = {}, {}
   for _, sets in ipairs { wanted.voters, wanted.learners or {} } do
@@ -173,7 +174,8 @@ end
 
 --- Changes the configuration of the cluster and waits until the change has
 -- ended. The member that receives the request must be the leader. After a
--- timeout the same call can be repeated: it continues the change.
+-- timeout, repeating the call continues the same change instead of starting a
+-- new one.
 ---@param given raft.admin.Change
 ---@return true?
 ---@return table|string? result { index = 9 }, the log entry with the new

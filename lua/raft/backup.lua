@@ -84,7 +84,7 @@ end
 ---@class raft.backup.SaveOptions
 ---@field to string|string[] addresses of members; the first member that can
 --- send a backup is used
----@field file string an earlier backup of this name is replaced
+---@field file string the file to write; an earlier backup there is replaced
 ---@field stale boolean? saves a member's state even if no leader can confirm
 --- that it is up to date
 ---@field timeout string|number? how long to wait for each answer; default "60s"
@@ -194,7 +194,7 @@ local function fetch_any(o, path)
 end
 
 --- Saves a backup that includes all commands that were acknowledged before the
--- call.
+-- call. With the option 'stale', the latest commands may be missing.
 ---@param given raft.backup.SaveOptions
 ---@return true?
 ---@return raft.backup.Info|string info on failure: the error message

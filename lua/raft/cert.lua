@@ -182,7 +182,8 @@ local REVOKE = { tls = TLS, name = { "any", required = true } }
 
 --- Adds all certificates that were issued so far for a client or member to
 -- revoked.crl.
----@param given { tls: string, name: string|integer } a member's name is its id
+---@param given { tls: string, name: string|integer } 'name' is a client's name
+--- or a member's id
 ---@return true?
 ---@return { list: string, revoked: integer }|string result or the error message
 ---@return string? code

@@ -238,8 +238,8 @@ local function maker(asked, own)
   end
 end
 
--- Changes a passing result to "unknown" if no client operation succeeded while
--- faults were injected, because such a history proves nothing.
+-- Changes a passing result to "unknown" if no client operation succeeded apart
+-- from the final reads, because such a history proves nothing.
 local function check_answers(result)
   local any
   for _, one in ipairs(result.history and result.history.operations or {}) do

@@ -139,7 +139,7 @@ end
 
 -- ---- whole histories ------------------------------------------------------
 
-local FIRST_STATES = 10000 -- states to visit in the first pass over each key
+local FIRST_STATES = 10000 -- state limit of each key's first, short search
 
 -- Adds the search result of one part of the history (normally one key) to the
 -- overall result.

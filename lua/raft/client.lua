@@ -133,8 +133,9 @@ function Client:fd()
   return self.handle:fd()
 end
 
---- Returns the seconds until the next deadline or retry. Call client:step after
--- that time, even if client:fd is not readable.
+--- Returns the seconds until the next deadline or retry, or 0 if callbacks or
+-- coroutines are ready to run. Call client:step after that time, even if
+-- client:fd is not readable.
 ---@return number? seconds nil: no time limit
 function Client:timeout()
   calls.check_self(self, Client, "timeout", "client")
@@ -209,7 +210,7 @@ end
 ---@return string? code
 ---@return table? detail
 function Client:propose(command, given, callback)
-  -- A callback without options is the usual form under load.
+  -- A fast path for propose(command, callback), the usual call under high load.
   if given and callback == nil and type(given) == "function"
      and is_open[self] then
     return track(self, given, self.handle:propose(command))

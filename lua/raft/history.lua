@@ -28,7 +28,8 @@ local messages = require "raft.support.messages"
 ---@field model string|table|nil
 ---@field operations table[] the operations, indexed by their number
 ---@field list table[] the events, in order
----@field running table<any, table> the unfinished operation of each process
+---@field running table<any, integer> maps each process to the number of its
+--- unfinished operation
 ---@field initial any the initial state
 ---@field known table? the built-in model, if one is used; history:invoke checks
 --- operation names against it
@@ -212,7 +213,8 @@ function History:count()
   return #self.operations
 end
 
---- Returns the memory that the history needs outside of Lua, in bytes.
+--- Returns how many bytes the history occupies outside the Lua heap. This is 0
+--- except for a history read from a file (history/recorded.lua).
 ---@return integer
 function History.bytes(_)
   return 0

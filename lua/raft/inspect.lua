@@ -80,9 +80,9 @@ local function add_ids(found)
 end
 
 -- Reads all snapshots.
----@return integer covered last entry that a snapshot covers: the log may begin
---- after it. This includes damaged snapshots, since its file name still
---- contains the index (core/replica/open.c)
+---@return integer covered the index of the newest snapshot, or 0. The log need
+--- not contain entries up to this index. A damaged snapshot counts too, because
+--- its file name gives the index (core/replica/open.c)
 local function read_snapshots(self, indexes, with_blocks)
   for i, index in ipairs(indexes) do
     local one = self.survey:snapshot(index, with_blocks)
@@ -153,8 +153,8 @@ local function read_segments(self, numbers, covered)
   keep_contents(self)
 end
 
--- Reports each snapshot that was written by another member, and so must have
--- been copied into this directory.
+-- Reports each snapshot whose cluster, member or directory id differs from the
+-- log's. Such a snapshot must have been copied into this directory.
 local function check_origin_of_snapshots(self)
   local log = self.log
   for _, one in ipairs(self.snapshots) do
@@ -317,8 +317,9 @@ local function up_to_date(self)
   return self, self.readable or #self.segments
 end
 
---- Calls fn(entry) for each log entry, in the order of the log, up to the first
--- damage. Entries that a running member deletes meanwhile are skipped.
+--- Calls fn(entry) for each log entry, in the order of the log, and stops in
+-- the first damaged segment. Entries that a running member deletes meanwhile
+-- are skipped.
 ---@param given { from: integer?, to: integer?, all: boolean? }? the first and
 --- the last index; all = true: also entries that a leader replaced later
 ---@param fn fun(entry: raft.inspect.Entry)

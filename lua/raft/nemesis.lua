@@ -104,8 +104,9 @@ local function check_weights(where, weights, count, level)
 end
 
 -- Each nemesis has a function lack(cluster) that says why it cannot run, such
--- as too few members. Returns a lack function for a whole list, which gives the
--- first reason, and whether none of the nemeses can run.
+-- as too few members. This combines those functions for a list of nemeses. The
+-- combined function returns the first reason found, and true as a second result
+-- if none of the nemeses can run.
 local function lack_of(list)
   return function (cluster)
     local first, count = nil, 0
@@ -202,7 +203,8 @@ function nemesis.stagger(mean, one)
                lack = one.lack }
 end
 
---- Runs a nemesis once in each time span, at a random moment.
+--- Divides the run into time spans of equal length, and runs a nemesis once in
+--- each span, at a random moment.
 ---@param span string the length of a time span
 ---@param one Nemesis
 ---@return Nemesis
@@ -224,8 +226,8 @@ function nemesis.at_random(span, one)
   return made
 end
 
---- Runs a nemesis only during a part of the run. A fault that has begun before
---- the end lasts for its full time.
+--- Runs a nemesis only during a part of the run. A fault that is active at the
+--- time 'to' is not cut short.
 ---@param from string time since the beginning of the run
 ---@param to string
 ---@param one Nemesis

@@ -307,10 +307,10 @@ end
 
 --- Runs until the process receives SIGINT, SIGTERM or SIGHUP, or until the
 -- member stops because of an error; then closes the node. A second signal ends
--- the process at once. The signal handlers are set only while this runs.
--- Meanwhile SIGPIPE is ignored, so that the member continues when the process
--- that reads its log ends.
----@return true? ok a signal ended the run
+-- the process at once. The signal handlers are installed only during this call.
+-- SIGPIPE is ignored meanwhile, so that the member survives if its log output
+-- goes to a closed pipe.
+---@return true? ok true if a signal ended the run, or on_log closed the node
 ---@return string? message why the member stopped
 ---@return string? code
 function Node:run()

@@ -158,8 +158,9 @@ local function check_same_cluster(survivors)
 end
 
 -- Returns whether the members in 'here' form a majority of the members that
--- have 'role': "voter" (new voters) or "outgoing" (old voters). During a change
--- of members, old and new voters each need a majority (Diss. 4.3).
+-- have 'role': "voter" (new voters) or "outgoing" (old voters). Also returns
+-- true if no member has that role. During a change of members, old and new
+-- voters each need a majority (Diss. 4.3).
 local function is_majority(members, role, here)
   local all, there = 0, 0
   for _, member in ipairs(members) do

@@ -183,7 +183,7 @@ end
 
 -- ---- files ----------------------------------------------------------------
 
--- @return true, path; or nil, message
+-- Returns true and the path, or nil and a message.
 local function write(path, kind, chunks)
   local ok, message = output.write(path, kind, chunks)
   return ok, ok and path or "cannot write " .. message

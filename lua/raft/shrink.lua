@@ -47,7 +47,8 @@ for _, methods in ipairs { chance, sample } do
 end
 
 -- Extends the duration of a candidate schedule, because the failure may come
--- later once actions have been removed.
+-- later once actions have been removed. A schedule that ends with a fault-free
+-- recovery phase (settle_us is not 0) is returned unchanged.
 local function with_more_time(candidate)
   local options = candidate.options
   if options.settle_us == 0 and options.duration_us then
@@ -230,8 +231,9 @@ end
 -- cut it down to a shorter time window and then shrinks it again.
 local LONG = 25
 
--- Limits the extra seeds (at most three) with which Shrinker:calm_down is first
--- tried. Their runs may cost this many simulator events per candidate schedule.
+-- The first call of Shrinker:calm_down retries each candidate schedule with up
+-- to three other seeds. It uses fewer seeds if the retries would take more than
+-- this many simulator events.
 local CALM_EVENTS = 50000
 
 function Shrinker:all()

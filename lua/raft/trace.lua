@@ -82,7 +82,8 @@ end
 -- ---- runs -----------------------------------------------------------------
 
 -- Returns the highest id of a member. Members outside the initial configuration
--- count if they have sent or received a message.
+-- count if they have a trace record, or if a message names them as its sender
+-- or receiver.
 local function highest(members, records)
   for _, record in ipairs(records) do
     members = math.max(members, record.member)
@@ -291,7 +292,7 @@ end
 --- record = 7, arrivals = { { time = 1264627, record = 9 } }, lost = "…",
 --- lost_at = 1264034 }, … }. The kind "message" stands for messages that are
 --- not part of Raft. A message with neither arrivals nor 'lost' is still in
---- transit.
+--- transit, or was lost between real members, which do not record losses.
 ---@param run Run
 ---@return table[]
 function trace.messages(run)

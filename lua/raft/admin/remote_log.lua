@@ -69,7 +69,8 @@ end
 -- the member still has the entries that follow the snapshot.
 ---@param self raft.admin.RemoteLog
 ---@param highest integer
----@return integer? index 0: there is no snapshot, but the log begins at entry 1
+---@return integer? index the snapshot's index; 0 if there is no snapshot but
+--- the log begins at entry 1; nil if entries are missing
 local function copy_snapshot(self, highest)
   local opened, offset = ask(self, "open_snapshot", { highest }), 0
   if not opened then
@@ -89,7 +90,7 @@ local function copy_snapshot(self, highest)
 end
 
 -- Copies the entries between the index 'base' (exclusive) and the oldest entry
--- that has already been copied.
+-- that has already been copied. The first call copies up to self.log.last.
 ---@param self raft.admin.RemoteLog
 ---@param base integer
 ---@return integer commands how many commands were copied

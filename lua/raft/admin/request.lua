@@ -120,8 +120,8 @@ function request.find(target)
   return not_found(target, result)
 end
 
---- Sends a request to the target. If there is no leader, the requests 'members'
--- and 'status' go to any member.
+--- Sends a request to the target. If the target is the leader but none is
+-- found, the requests 'members' and 'status' go to any member.
 ---@param target raft.admin.Target
 ---@param method string
 ---@param params table

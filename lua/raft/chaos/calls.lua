@@ -28,7 +28,7 @@ local chaos_calls = {}
 local DEADLINE_US = 3 * 1000 * 1000 -- the default of the simulator
 local RETRY_US = 10 * 1000
 
---- Creates an empty set of clients.
+--- Creates the object that manages all clients of a run. It has no clients yet.
 ---@param given { addresses: string[], now: function, keep: integer,
 --- tls: string? } 'keep' is the number of operations to keep for reports
 ---@return Calls

@@ -56,9 +56,10 @@ function RealClock:run_once(wait_us)
   return any
 end
 
---- Runs the loop until 'time', or until a client call finishes.
+--- Runs the event loop until 'time'. Returns earlier if a client call finishes,
+--- a check fails, or the user presses Ctrl-C.
 ---@param time integer microseconds
----@return boolean goes_on false: the run has ended
+---@return boolean goes_on false if a check has failed
 function RealClock:advance(time)
   repeat
     local any = self:run_once(math.max(time - self:now(), 0))

@@ -217,7 +217,7 @@ end
 RealCluster.make_directory = make_directory
 
 -- Updates a member's state from one of its trace records. Fails the run if the
--- member has started on a damaged log that it had to refuse.
+-- member has started although its log was damaged beyond repair.
 local function observe(self, record)
   local member = self.members[record.member]
   member:observe(record)

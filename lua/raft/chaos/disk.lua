@@ -82,8 +82,8 @@ local function proven_entries(bytes)
 end
 
 -- Chooses a random entry to damage, and returns the path of its segment and its
--- location there. Segments are read only until one has an entry outside its
--- last write batch.
+-- location there. Returns nil if no segment has an entry outside its last write
+-- batch.
 local function draw_entry(dir, draw)
   local ok, found = inspect.open(dir)
   local segments = ok and found.segments or {}

@@ -88,7 +88,7 @@ function RealCluster:slow_link(from, to, us)
     { from = from, to = to, by = us })
 end
 
---- Removes all blocks and delays of links.
+--- Restores all links that were cut or slowed down.
 function RealCluster:heal()
   for from = 0, self.nodes do
     for to = 0, self.nodes do
@@ -323,7 +323,8 @@ function RealCluster:set_back(id)
   self.records:note(self:now(), "sim.set_back", id)
 end
 
---- Undoes set_back after the member has refused to run on the older copy.
+--- Gives a member its original directory back after set_back. Does nothing
+--- unless the member has detected the rollback and exited.
 ---@param id integer
 ---@return boolean is_done
 function RealCluster:undo_set_back(id)

@@ -28,8 +28,8 @@ local output = require "raft.support.output"
 ---@field within fun(fn: function): ... calls fn in its network namespace
 ---@field wall integer? offset of its wall clock, in microseconds
 ---@field is_lost boolean? a fault has destroyed data on its disk
----@field must_refuse boolean? the member must refuse to start with its damaged
---- disk
+---@field must_refuse boolean? its log is damaged beyond repair, so the test
+--- fails if the member starts
 ---@field upgrader any? the helper process that sends an upgrade request
 --- (chaos/upgrade.lua)
 local Process = {}

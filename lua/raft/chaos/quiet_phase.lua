@@ -51,7 +51,8 @@ local function disagreement_of(member, status, first)
   end
 end
 
--- Returns whether the cluster has settled, and if not, the reason.
+-- Returns true if all members agree on the leader and have applied the whole
+-- log, and no client call is pending. Otherwise returns false and the reason.
 local function check_agreement(self)
   local configured, first = self:configured(), nil
   for _, member in ipairs(self.members) do

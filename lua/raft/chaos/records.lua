@@ -34,7 +34,7 @@ local LINE = "^(%d+)\t(%d+)\t(%d+)\t([^\t]*)\t(.*)$"
 
 local chaos_records = {}
 
---- Creates an empty list.
+--- Creates an empty list of trace records.
 ---@param given RecordsOptions
 ---@return Records
 function chaos_records.new(given)

@@ -142,6 +142,8 @@ end
 
 -- Returns true if a search proves that the history up to event 'last' is not
 -- linearizable, even if the operations in 'freed' may take effect at any time.
+-- Always returns false once the searches have visited ALL_STATES states in
+-- total.
 local function fails(self, last, freed)
   if self.spent >= ALL_STATES then
     return false
@@ -261,7 +263,7 @@ local function remaining(self, last, freed)
 end
 
 -- Returns the last operations of the longest partial linearization, each with
--- its resulting state.
+-- its resulting state, and the number of earlier operations left out.
 local function steps_of(self, part, furthest)
   local list, count = {}, #furthest.order
   for i = math.max(1, count - STEPS + 1), count do

@@ -118,10 +118,10 @@ local function check_bank(operation)
   return true
 end
 
--- Scans the whole history. Returns the event position at which the first read
--- of each bank (one per key) ended, and whether lists of balances start at
--- account 0 or 1. If the longest list has N balances and a transfer names
--- account N, the accounts must be numbered from 1.
+-- Scans the whole history. The first result maps each key (one bank) to the
+-- index of the event with which its earliest read returned. The second is the
+-- number of the first account, 0 or 1. If the longest list has N balances and a
+-- transfer names account N, the accounts must be numbered from 1.
 local function survey(iterator, list, start)
   local ends, longest, accounts = {}, 0, {}
   for _, operation in iterator, list, start do

@@ -205,8 +205,9 @@ local function shown_elements(bytes, ids)
   return list
 end
 
--- Decodes a signed 64-bit number. The sum starts at -1 for a negative number.
--- Subtracting 2^64 at the end instead would lose precision in a float.
+-- Decodes a signed 64-bit number. For a negative number, 'value' starts at -1,
+-- which extends the sign. Decoding it as unsigned and subtracting 2^64 would
+-- lose precision in a float.
 local function shown_sum(bytes)
   local value = bytes:byte(8) < 128 and 0 or -1
   for i = 8, 1, -1 do

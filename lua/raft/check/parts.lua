@@ -231,7 +231,8 @@ function Part:operation(position)
     (self.parts.set:operation(self.index, position)))
 end
 
---- Returns the key that all operations of the part have.
+--- Returns the key of the part's first operation. Its other operations have the
+--- same key, unless all keys are searched together (Parts.is_united).
 function Part:key()
   return key_of(self.parts.model, self:operation(1))
 end

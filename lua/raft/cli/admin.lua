@@ -147,9 +147,9 @@ end
 
 -- ---- subcommands -----------------------------------------------------------
 
--- The public functions below take the table that require "raft" returns, a
--- raft.cli.Console, the options, and a function (console, what, message, code)
--- that prints a failure. They return the exit code.
+-- Each public function below runs a subcommand and returns its exit code.
+-- 'raft' is the result of require "raft", 'given' is the parsed command line,
+-- and failed(console, subcommand, message, code) prints a failure.
 
 --- luaraft members
 function cli_admin.members(raft, console, given, failed)

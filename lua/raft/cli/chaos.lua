@@ -27,8 +27,8 @@ local OK, FAILED, USAGE, UNKNOWN = 0, 1, 2, 3
 -- If runs have different exit codes, the one with the highest rank is used.
 local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 
--- Runs longer than this do not log every message by default, because the logs
--- would fill the disk.
+-- In a run that lasts longer than this, members by default do not log each
+-- network message, because the logs would fill the disk.
 local LONG_US = 3600 * 1000 * 1000
 
 -- ---- output ---------------------------------------------------------------
@@ -261,7 +261,7 @@ local function run_seed(io, subject, seed, given)
 end
 
 -- Runs a scenario. With --time, a scenario without a workload is repeated with
--- further seeds until the time is over.
+-- further seeds until the time is over or a run does not pass.
 local function run_subject(io, subject, given)
   local seed = given.seed and given.seed.first or subject.seed or 1
   local ends = given.time and not subject.duration

@@ -18,7 +18,7 @@ local cli_check = {}
 -- If files have different exit codes, the one with the highest rank is used.
 local RANK = { [0] = 0, [3] = 1, [1] = 2, [2] = 3 }
 local USAGE = 2
-local PROGRESS = 0.2 -- seconds of processor time between two reports
+local PROGRESS = 0.2 -- seconds of processor time between progress lines
 local CODES = { linearizable = 0, ["not"] = 1, unknown = 3 }
 
 local REASONS = {
@@ -85,8 +85,8 @@ local function progress_of(io, path)
   end
 end
 
--- Checks a history as check.try does, but limits the code of a user's model,
--- so that it cannot run for ever.
+-- Checks a history as check.try does, but runs a model from a user's Lua file
+-- under instruction and time limits, to stop endless loops.
 local function try(h, options)
   if type(h.model) ~= "string" or not h.model:find "%.lua$" then
     return check.try(h, options)

@@ -29,7 +29,8 @@ end
 -- in `--view fail.lua` for the value of --view.
 local OPTIONAL = { ["--view"] = "%.html?$" }
 
---- Prepares the words of a command line for argparse.
+--- Returns a copy of the command line that argparse can parse. Negative numbers
+--- get the prefix MARK, and "--view a.html" becomes "--view=a.html".
 ---@param words string[]
 ---@return string[]
 function parsers.mark_numbers(words)
@@ -152,7 +153,8 @@ function parsers.cluster_name(text)
 end
 
 --- Parses JSON: '{"a":1}' -> { value = { a = 1 } }; "-" reads the JSON text
--- from stdin. The value is in a table because it may be nil.
+-- from stdin. The value is wrapped in a table because JSON null becomes nil,
+-- which would signal an error.
 function parsers.json(text)
   local is_typed = text ~= "-"
   if not is_typed then

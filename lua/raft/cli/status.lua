@@ -128,7 +128,7 @@ local function machine_text(row)
 end
 
 -- Returns the lines below the status table that show the machine's version.
--- Member ids are listed only if the members report different versions.
+-- A line names member ids only if it does not apply to all members.
 ---@param rows table[] the status of each member that answered
 ---@return string
 local function machine_lines(rows)

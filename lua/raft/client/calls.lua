@@ -3,8 +3,8 @@
 -- calls.lua - a client's pending calls and its event loop.
 --
 -- When a call completes, its callback runs, the coroutines that wait for it
--- continue, and call:wait() returns. All of this happens in calls.iterate,
--- never inside the function that started the call.
+-- continue, and call:wait() returns. All of this happens in calls.dispatch, so
+-- a callback never runs inside the function that started its call.
 
 local messages = require("raft.support.messages")
 
@@ -116,7 +116,7 @@ end
 
 --- Stops waiting for the results: the call ends with the code "cancelled". The
 -- cluster may still apply the command, or may have applied it.
----@return boolean was_active false: the call had ended already
+---@return boolean was_active false if the call had already ended or was refused
 function Call:cancel()
   calls.check_self(self, Call, "cancel", "call")
   local handle = self.client.handle
@@ -172,7 +172,7 @@ end
 
 --- Waits for a request that was just passed to the C client, and returns its
 -- results as call:wait does. The program never sees the Call of such a request,
--- so the Call is reused.
+-- so after a success the object is kept for a later request.
 ---@param client raft.Client
 ---@param number integer? as for calls.track
 ---@param message string?

@@ -290,7 +290,8 @@ function Drive:members(commands, count, has_time)
   return true
 end
 
---- Reports a problem if all commands failed, or if a command took too long.
+--- Reports a problem if all commands failed, or if a command ran more than SLOW
+--- instructions.
 ---@return true? ok
 function Drive:check_commands()
   if #self.entries > 0 and self.errors == #self.entries then

@@ -258,7 +258,8 @@ local function snapshot_size(drive, handle)
   return size
 end
 
--- Repeats one command; returns by how many bytes the snapshot grows each time.
+-- Repeats one command; returns the snapshot's average growth per repetition in
+-- bytes, or nil after a failure.
 local function growth(drive, handle, index)
   local before = snapshot_size(drive, handle)
   local at = #drive.entries
@@ -276,8 +277,9 @@ local function growth(drive, handle, index)
   return after and (after - before) / REPEATS
 end
 
---- Reports a machine whose state keeps growing when one command is repeated.
--- Such a machine would eventually exhaust its memory.
+--- Repeats each of about a dozen sample commands, and reports a problem if
+-- every one of them keeps enlarging the snapshot. Such a machine would
+-- eventually exhaust its memory.
 ---@param drive raft.lint.Drive
 ---@return true? ok
 function replay.test_growth(drive)

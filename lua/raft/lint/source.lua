@@ -89,8 +89,8 @@ function lint_source.read(text)
   return table.concat(parts), strings
 end
 
--- Returns the positions where 'name' is used as a global variable: not as part
--- of another name, as a field, or in an assignment.
+-- Returns the positions where 'name' is read as a variable. Parts of longer
+-- names, fields and the targets of assignments do not count.
 local function uses_of(code, name)
   local found, at = {}, 1
   while true do

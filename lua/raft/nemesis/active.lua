@@ -85,7 +85,7 @@ end
 --- Chooses a member for a fault.
 ---@param cluster Cluster
 ---@param target integer|string "leader", "follower", "random", a member's id,
----  or "any": the leader half of the time, because its loss does the most harm
+---  or "any": the leader half of the time, and otherwise a random member
 ---@param what string the part that will be broken: "process", "disk", "clock"
 ---@return integer? id nil if no member matches 'target', or if every match
 --- already has a fault in that part or has lost its disk

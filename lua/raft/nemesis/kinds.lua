@@ -289,10 +289,10 @@ function disks.fail_sync(cluster, id, _, active)
   end
 end
 
--- Wipes, damages or rolls back the disk of a member, if the cluster can survive
--- that. Members detect a wiped peer by the changed id of its directory. Two
--- wiped members would both have forgotten the other's old id, so at most one
--- disk is wiped in a run.
+-- Wipes, damages or rolls back the disk of a member, or returns nil if the
+-- cluster might not survive that. Members detect a wiped peer by the changed id
+-- of its directory. Two wiped members would both have forgotten the other's old
+-- id, so at most one disk is wiped in a run.
 local function lose(cluster, active, id, verb)
   if not active:may_lose(cluster, id) or active:is_held("process", id)
      or verb == "wipe" and not active:take("wipe", 1) then

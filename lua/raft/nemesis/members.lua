@@ -4,10 +4,10 @@
 -- or spares replace members.
 --
 -- The fault registry (nemesis/active.lua) holds the intended membership, called
--- the plan. A leader may refuse or lose a request, so each request lists all
--- intended members and does not depend on earlier requests. Fewer than half of
--- the members are learners at any time. A removed member never returns, because
--- ids are not reused.
+-- the plan. A request to change the membership may be refused or lost, so each
+-- request lists all intended members and does not depend on earlier requests.
+-- Fewer than half of the members are learners at any time. A removed member
+-- never returns, because ids are not reused.
 
 local members = {}
 

@@ -69,7 +69,7 @@ function kinds.one_way(members, draw, member)
   return #list > 1 and { { list[1], list[2] } } or {}
 end
 
---- The member receives nothing, but the others receive its messages.
+--- Blocks all messages from other members to 'member', which can still send.
 function kinds.deaf(members, _, member)
   local cuts = {}
   for _, id in ipairs(members) do
@@ -86,7 +86,8 @@ function kinds.bridge(members, draw, member)
   return split(list, math.floor(#list / 2) + 1, member)
 end
 
---- Each member is connected to its two neighbours in a ring.
+--- Arranges the members in a ring, and cuts all links except between
+--- neighbours.
 function kinds.ring(members, draw, member)
   local list, cuts = shuffled(members, draw, member), {}
   for i = 1, #list do

@@ -78,7 +78,7 @@ local COUNT = { "whole", min = 1, max = 10 ^ 6 }
 local ENTRY = { "size", min = 1024, max = 2 ^ 30 }
 
 --- Returns the user-facing name of a limit. Users write durations with a unit
--- ("5s"), so the suffix is dropped and close_us becomes close.
+-- ("5s"), so the suffix "_us" is dropped: close_us becomes close.
 ---@param limit { name: string, unit: string } an element of core.limits
 ---@return string
 function bounds.public_name(limit)

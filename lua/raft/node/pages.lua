@@ -19,8 +19,8 @@ local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
 
 ---@class raft.node.pages.Input
 ---@field [1] table the member's status
----@field [2] table[] its latest trace records: { wall = …, level = …, term = …,
---- text = … }
+---@field [2] table[] its latest trace records, each an array of wall time,
+--- level, term and text
 
 ---@class raft.node.pages.Settings
 ---@field tls string? the folder of the member's certificates

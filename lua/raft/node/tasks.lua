@@ -12,7 +12,7 @@ local tasks = {}
 ---@field pause_us number how long to wait before calling 'step' again
 ---@field step fun(self: any, handle: raft.core.Node): boolean true: it is done
 
---- Lists the tasks of a member that is about to start.
+--- Lists the tasks that node:step must perform once the member has started.
 ---@param o table the options of raft.node; if o.addresses is nil, it is set to
 --- the addresses that raft.move stored
 ---@return raft.node.Task[]?

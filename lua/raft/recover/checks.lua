@@ -25,7 +25,8 @@ local function member_of(found, id)
   end
 end
 
--- Checks that the operator has listed exactly the missing voters as lost.
+-- Checks the operator's list of lost members. It must contain every missing
+-- voter, but no unknown id and no member whose directory was given.
 local function check_lost(found, lost)
   local unnamed = {}
   for _, id in ipairs(found.missing) do
@@ -87,10 +88,11 @@ local function is_recovered(address, certificate)
   return ok and type(value) == "table" and value.recovered ~= nil
 end
 
--- Probes the address of a member, and refuses the recovery in two cases. The
--- first is that a member listed as lost answers. The second is that a recovered
--- cluster with the same name answers, which suggests that this cluster was
--- already recovered.
+-- Probes the address of a member, and refuses the recovery if a member listed
+-- as lost answers. Unless accept_second is set, it also refuses if a recovered
+-- cluster with the same name answers, because the recovery may have been done
+-- already. If the process at the address denies access, the check assumes the
+-- worst case.
 local function check_address(found, member, lost, given)
   local best, accept_second = found.best, given.accept_second
   local certificate = tls.of_member(given.tls, best.member)

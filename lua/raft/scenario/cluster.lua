@@ -233,7 +233,8 @@ end
 
 -- ---- the end of all faults ------------------------------------------------
 
---- Restores all links that cluster:cut and cluster:partition have blocked.
+--- Restores all links that cluster:cut or cluster:partition has blocked, or
+--- that cluster:slow_link has delayed.
 function Cluster:heal()
   self.handle:heal()
 end

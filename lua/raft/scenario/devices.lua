@@ -182,8 +182,8 @@ end
 --- Restores the original directory of a member that has stopped with the error
 -- rolled_back.
 ---@param id integer
----@return boolean is_done false in the simulator, which does not keep the
---- original directory
+---@return boolean is_done false if the member has not stopped with that error;
+--- always false in the simulator, which does not keep the original directory
 function Cluster:undo_set_back(id)
   check_id(self, "cluster:undo_set_back", id)
   local handle = self.handle ---@type any

@@ -310,7 +310,8 @@ end
 --- Asks a member to take a snapshot of its machine, without waiting. When the
 --- snapshot is complete, cluster:status(id).snapshot_index has grown. If the
 --- member is still opening its log or has yet to apply a new entry, the request
---- is delayed until the member is ready.
+--- is delayed until the member is ready, and dropped if that takes more than
+--- ten seconds.
 ---@param id integer
 ---@return true? is_asked nil: the member is not running, or has nothing new to
 --- save

@@ -155,8 +155,8 @@ end
 -- Loading a recorded schedule takes about 7 instructions per byte.
 local PER_BYTE = 50
 
--- The limit of instructions grows with the file, because a recorded run can
--- have a great many recorded events.
+-- Returns the limits for loading a scenario file of 'size' bytes. Larger files
+-- may run more instructions, because a recorded run can list very many events.
 local function limits_for(size)
   local limits = {}
   for name, value in pairs(run_limits.LIMITS.run) do

@@ -258,8 +258,9 @@ local function wake_sleepers(self)
   end
 end
 
--- Builds the error for a run that exceeds its time limit. The message names the
--- line at which the oldest unfinished coroutine is waiting.
+-- Builds the error for a run whose clock has reached the scenario's timeout.
+-- The message names the line at which the oldest unfinished coroutine is
+-- waiting.
 local function run_out(self)
   local place = ""
   for _, process in ipairs(self.alive) do

@@ -18,7 +18,7 @@
 --
 -- The Nth call of a client corresponds to its Nth "invoke" row in the schedule,
 -- even if the call was refused. A failed call whose effect is uncertain has the
--- outcome "unknown".
+-- outcome "info" (unknown) in the history.
 
 local core = require "raft.core"
 local history = require "raft.history"
@@ -227,7 +227,8 @@ local function finish(record, moment, workload)
 end
 
 -- A history allows one open operation per process number. If a client's number
--- is still in use, this is added to get a free one, as in workload/clients.lua.
+-- still has an open operation, GENERATION is added until the number is free, as
+-- in workload/clients.lua.
 local GENERATION = 100
 
 --- Makes the history of a replay.

@@ -160,7 +160,8 @@ end
 
 -- Replays a schedule. The simulator executes the recorded faults and requests
 -- itself, without running the scenario's Lua code. If the operations are to be
--- checked, the run continues until the last call has ended.
+-- checked, the run continues until the last call has ended, for at most
+-- LAST_CALLS_US.
 local function replay(self, read, handle)
   handle:run()
   if recorder.has_operations(read.schedule) then

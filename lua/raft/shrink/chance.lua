@@ -90,9 +90,9 @@ local function is_shorter(made, best)
     and #made.schedule <= #best.schedule
 end
 
--- Gives even-numbered attempts new random losses and delays, and odd-numbered
--- attempts none. Many failures are just as likely when all messages take the
--- same time.
+-- Gives even-numbered attempts new random losses and delays, if the recording
+-- has fault rates. All other attempts get fixed latencies, because many
+-- failures are just as likely when all messages take the same time.
 local function set_chance(candidate, number)
   candidate.options.bits_by_time = 1
   candidate.redraw = candidate.weather and number % 2 == 0 or nil
@@ -137,7 +137,8 @@ function Shrinker:try_windows(part, events)
   return false
 end
 
---- Repeatedly narrows the run to a shorter time window that still fails.
+--- Narrows the run to a shorter time window that still fails. Repeats this
+--- while it succeeds and the schedule has more than MANY random decisions.
 ---@param events integer the budget of simulator events for each window length
 function Shrinker:narrow(events)
   local is_narrower

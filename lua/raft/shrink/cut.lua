@@ -112,7 +112,8 @@ local function sorted_names(options)
 end
 
 --- Returns functions that each simplify a schedule in one way: they set the
--- seed to 1, and each option and limit to its default.
+-- seed to 1, remove unused spare members, or reset one option or limit to its
+-- default.
 ---@param schedule Schedule
 ---@return function[]
 function shrink_cut.plainer_options(schedule)
@@ -169,8 +170,9 @@ end
 
 -- ---- times ----------------------------------------------------------------
 
--- Moves a schedule row to an earlier time, and shifts all later rows by the
--- same amount.
+-- Returns a copy of a schedule in which row number 'at' happens at 'time', and
+-- all later actions move by the same amount. Returns nil unless 'time' is
+-- earlier than the row's current time.
 local function move(schedule, at, time)
   local from = schedule.schedule[at].at
   if time >= from then

@@ -104,7 +104,7 @@ end
 
 -- ---- clients --------------------------------------------------------------
 
---- Counts the clients of a schedule.
+--- Returns the highest client number in a schedule.
 ---@param schedule Schedule
 ---@return integer
 function members.clients(schedule)

@@ -35,8 +35,8 @@ local function by_kind(list)
 end
 
 local FEW = 6
--- When a function in KEEP keeps a random fraction of the schedule (1/2, 1/4,
--- …), the fraction is at least 1 / 2^PARTS.
+-- Some functions below keep a random fraction of the schedule's rows (1/2, 1/4,
+-- …). That fraction is at least 1 / 2^PARTS.
 local PARTS = 5
 
 -- Ways to choose the schedule rows to keep. Each returns a set of row numbers.

@@ -76,9 +76,10 @@ profiles.slow = {
 }
 
 --- Tests extreme values. The log retains no entries that a snapshot covers, and
---- the state spans several snapshot blocks. A link's delay can exceed 16
---- heartbeats, the most whose send times a leader remembers for its lease. Some
---- messages also arrive on the connection of a member that did not send them.
+--- the state spans several snapshot blocks. A leader remembers the send times
+--- of only 16 heartbeats for its lease, and this profile can delay a message
+--- for longer than 16 heartbeats. Some messages also arrive on the connection
+--- of a member that did not send them.
 profiles.extremes = {
   clients = 4, keys = 24, key_padding_bytes = 6000, operation_us = 60 * MS,
   lease_us = 600 * MS, lease_reads = 500, check_quorum_us = 3000 * MS,
@@ -293,8 +294,9 @@ profiles.upgrades = changing {
   read_ahead_bytes = 4096,
 }
 
---- Like upgrades, but any member gets the request and forwards it to the
---- leader, which tries the code before it pauses commands.
+--- Like the profile "upgrades", but the request may go to a follower, which
+--- forwards it to the leader. The leader tests the new code before it pauses
+--- commands for the upgrade.
 profiles.forwards = changing(profiles.upgrades)
 profiles.forwards.forwards = 1
 

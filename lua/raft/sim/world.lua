@@ -168,7 +168,7 @@ function World:join(one, other)
   return self.handle:join(one, other)
 end
 
---- Removes all cuts and partitions.
+--- Removes all cuts and partitions, and the delays set by world:slow_link.
 function World:heal()
   return self.handle:heal()
 end

@@ -67,9 +67,9 @@ function limits.resume(limit, source, thread, ...)
   return ok, what, has_met and not ok
 end
 
---- Resets the instruction and time limits before each call of a user's model in
---- a linearizability search, so that each call has its own budget. Does nothing
---- unless the current limits set has_steps.
+--- Restarts the instruction count and the timer before each call of a user's
+--- model in a linearizability search, so that each call has its own budget.
+--- Does nothing unless the current limits set has_steps.
 function limits.step()
   if current and current.has_steps then
     core.sim_watch_step()

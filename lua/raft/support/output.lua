@@ -43,7 +43,8 @@ local KINDS = {
   end },
 }
 
--- @return the text; or nil, message
+-- Reads a whole file, or only its first 'bytes' bytes. Returns nil and a
+-- message if it cannot be opened.
 local function read(path, bytes)
   local file, message = io.open(path, "rb")
   if not file then

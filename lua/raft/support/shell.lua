@@ -87,10 +87,10 @@ function shell.open(format, ...)
   return assert(io.popen(formatted(format, ...)))
 end
 
---- Runs commands, one per line, until one fails. Ctrl-C does not interrupt
--- them.
+--- Runs a shell script, which stops at the first command that fails, and
+-- captures its output. Ctrl-C does not interrupt the script.
 ---@param format string as for shell.line
----@return boolean is_done whether the exit code of all of them is 0
+---@return boolean is_done whether all commands succeeded
 ---@return string output stdout and stderr, without white space at the end
 function shell.finish(format, ...)
   local pipe, message = io.popen("trap '' INT TERM HUP; export LC_ALL=C;"

@@ -162,9 +162,9 @@ function user_line.wrap(what, object)
   return wrapper
 end
 
---- Replaces each method of a class by one that accepts wrappers, and that
--- raises an error if the user wrote a dot in place of the colon, or passed too
--- many arguments.
+--- Adds checks to each method of a class. The method then accepts a wrapper
+-- from user_line.wrap as 'self', and raises an error if the user wrote a dot in
+-- place of the colon, or passed too many arguments.
 ---@param what string the object's name in error messages: "cluster"
 ---@param class table<string, function>
 ---@param most table<string, integer>? the maximum argument count of each

@@ -54,8 +54,8 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field first raft.upgrade.Stored? the machine's first version, if the log
 --- contains its code
 ---@field fork integer the entry before the first compared command
----@field players raft.upgrade.Player[] all players created so far, so that
---- their machines can be closed at the end
+---@field players raft.upgrade.Player[] all log replayers created so far, so
+--- that their machines can be closed at the end
 
 ---@param run raft.upgrade.Run
 ---@param after integer
@@ -149,7 +149,8 @@ end
 ---@param one raft.upgrade.Player
 ---@param code string
 ---@param report raft.upgrade.Report
----@param closes_first boolean? members would first save the old state
+---@param closes_first boolean? the option close_first; the measured time then
+--- includes a snapshot of the old state
 local function convert_last(one, code, report, closes_first)
   local entry = { index = one.index + 1, time = core.wall() }
   local has_passed = one:preflight(code, entry)

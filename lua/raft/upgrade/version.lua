@@ -19,7 +19,8 @@ local RETRY_US = 50 * 1000
 --- and detail.
 ---@alias raft.upgrade.Ask fun(method: string, params: table, us: number): ...
 
---- What a member answers to the request "version".
+--- A member's answer to the request "version", which describes the machine code
+--- in use.
 ---@class raft.upgrade.InForce
 ---@field number integer the active machine version; 0: the log has no code yet
 ---@field hash string?

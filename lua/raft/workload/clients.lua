@@ -3,8 +3,8 @@
 -- clients.lua - runs the clients of a workload and checks their results.
 --
 -- workload/kinds.lua says which operations a workload has. Each client repeats
--- them and writes them to the history of the cluster. When faults have ended,
--- a last client, the process "final", reads everything.
+-- them and writes them to the history of the cluster. After all faults have
+-- ended, one more client, named "final" in the history, reads all keys.
 --
 -- As in Jepsen, an operation with an unknown outcome stays open forever, so its
 -- client continues under a new process number. A workload keeps no per-run
@@ -26,8 +26,8 @@ local Workload = {}
 Workload.__index = Workload
 
 -- An operation with an unknown outcome stays open in the history, so its client
--- adds this to its process number and continues. The value exceeds the number
--- of clients, so process numbers stay unique.
+-- continues under a new process number, the old one plus GENERATION. The value
+-- exceeds the number of clients, so process numbers stay unique.
 local GENERATION = 100
 
 -- ---- state of a run --------------------------------------------------------

@@ -27,7 +27,7 @@ local function name_of(operation, value)
   return ("%s of %s"):format(shown(value), shown(operation.key))
 end
 
---- The sum of all balances is the same in every read.
+--- Checks that the balances in every read add up to the bank's initial total.
 function judge.bank(operations, kind)
   for _, operation in ipairs(operations) do
     if operation.f == "read" and operation.outcome == "ok" then
@@ -95,8 +95,8 @@ end
 judge.set = collection "add"
 judge.append = collection "append"
 
---- At the end, each counter is between the sum of the acknowledged additions
---- and the sum of those that may have been applied.
+--- Checks that each counter's final value is between the sum of the
+--- acknowledged additions and the sum of those that may have been applied.
 function judge.counter(operations)
   local least, most = {}, {}
   for _, operation in ipairs(operations) do
@@ -117,8 +117,9 @@ function judge.counter(operations)
   return true
 end
 
---- Each enqueued element is dequeued once. A dequeue with an unknown outcome
---- may have removed one element.
+--- Checks that each acknowledged element was dequeued exactly once, and that no
+--- element was dequeued without being enqueued. One element may be missing for
+--- each dequeue with an unknown outcome.
 function judge.queue(operations)
   local tried, acknowledged = additions(operations, "enqueue")
   local taken, unknown = {}, 0

@@ -36,7 +36,7 @@ local service_calls = {}
 local DEADLINE_US = 3 * 1000 * 1000
 local RETRY_US = 20 * 1000
 
---- Creates an empty set of clients.
+--- Creates the object that manages all clients of a run. It has no clients yet.
 ---@param given ServiceCallsOptions
 ---@return ServiceCalls
 function service_calls.new(given)
@@ -214,7 +214,8 @@ function Calls:descriptors(list)
   end
 end
 
---- Advances every call as far as possible without blocking.
+--- Takes the next step of each client's current call: connecting, sending or
+--- receiving. Does not wait for answers.
 ---@return boolean any whether calls have ended
 function Calls:run_once()
   self.any = false

@@ -251,7 +251,7 @@ end
 -- ---- settling -------------------------------------------------------------
 
 --- Ends all faults and gives the service some time to recover.
----@return boolean ok false: the run had already ended
+---@return boolean ok false if the run has failed, before or during this call
 function ServiceCluster:settle()
   self:heal()
   for id = 1, self.nodes do

@@ -80,7 +80,7 @@ function ServiceCluster:send_pending()
 end
 
 --- Makes another member the leader.
----@param to integer? nil: the next member
+---@param to integer? the new leader; default: the member with the next id
 function ServiceCluster:transfer(_, to)
   if not self.driver.promote then
     not_applicable("the driver of " .. self.driver.name

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- wire.lua - TCP connections and listeners that never block, for testing
--- external services. It uses luasocket and offers descriptors for polling.
+-- wire.lua - non-blocking TCP connections and listeners, for testing external
+-- services. It uses luasocket and offers descriptors for polling.
 
 -- The kernel accepts or refuses a local connection at once, even if the
 -- listening process is paused. This timeout matters only under heavy load.

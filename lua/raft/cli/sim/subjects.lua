@@ -12,7 +12,8 @@
 --
 -- The subject of a scenario also has the fields title, is_scenario, is_plain,
 -- options and workload. watch(handle, result, cluster) is called before the
--- cluster is closed. If 'watch' is nil, no trace records are kept.
+-- cluster is closed. If 'watch' is given, the run keeps up to TRACES trace
+-- records for it.
 
 local bugs = require "raft.support.bug"
 local scenario = require "raft.scenario"

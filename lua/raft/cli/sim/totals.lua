@@ -10,7 +10,7 @@ local core = require "raft.core"
 
 local totals = {}
 
--- This seed count stands for "no limit", so that only --time ends the command.
+-- The last seed if --time is given without --seeds. It stands for "no limit".
 local UNLIMITED = 2 ^ 53 - 1
 
 -- Faults that the simulator counts, in the order in which they are shown.

@@ -7,8 +7,8 @@ local json = require "raft.support.json"
 
 local twice = {}
 
--- Fields of a result that are not compared, because their tables have no fixed
--- order.
+-- These fields of a result are left out of the field-by-field comparison. The
+-- history is compared separately, event by event.
 local SKIPPED = { history = true, traceback = true, detail = true,
                   check = true, nemeses = true }
 
