@@ -82,9 +82,9 @@ struct check;
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates a search that has no operations yet. It allocates from 'arena', which
-** must not be used for anything else until check_free. Returns RAFT_OK or
-** RAFT_ENOMEM. */
+/* Creates a search that has no operations yet. All memory in 'arena' counts
+** towards the search's limit, so the arena must not be used for anything else
+** until check_free. Returns RAFT_OK or RAFT_ENOMEM. */
 int check_new (struct raft_arena *arena, const struct check_limits *limits,
                struct check **out);
 void check_free (struct check *check); /* NULL is ignored */
@@ -115,8 +115,8 @@ int check_begin (struct check *check, uint32_t initial);
 ** before check_begin. */
 void check_be_exact (struct check *check);
 
-/* Continues the search until it has a verdict or has visited 'budget' more
-** search nodes. */
+/* Continues the search until it has a verdict, needs an answer from the
+** caller's model, or has visited 'budget' more search nodes. */
 enum check_verdict check_run (struct check *check, uint64_t budget);
 
 /* When check_run returns CHECK_ASKING, the search needs the caller's model to
@@ -132,10 +132,10 @@ void check_get_counts (const struct check *check,
                        struct check_counts *counts);
 
 /* Returns the order of operations that got furthest in the history. For
-** CHECK_LINEARIZABLE this is an order of all operations. Otherwise it ends
-** before a return event that the search could not get past. If the verdict is
-** CHECK_NOT and check_be_exact was called, that return ends the shortest prefix
-** of the history that is not linearizable.
+** CHECK_LINEARIZABLE this is an order that contains every operation that
+** returns. Otherwise it ends before a return event that the search could not
+** get past. If the verdict is CHECK_NOT and check_be_exact was called, that
+** return ends the shortest prefix of the history that is not linearizable.
 **   order    array with space for all operations; *count are written
 **   states   the state of the operation's component after each of them
 **   blocked  the operation of that return; CHECK_NONE: none

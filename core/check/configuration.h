@@ -27,7 +27,8 @@ struct configuration {
   size_t place_words;
   size_t state_words;
   size_t open_words;
-  /* The state to ask the model about, after CHECK_ASKING. */
+  /* After CHECK_ASKING, the caller's model must apply this operation to this
+  ** state. */
   uint32_t asked_state;
   uint32_t asked_operation;
   uint64_t *words; /* the configuration, as described in memo.h */
@@ -63,7 +64,8 @@ enum check_verdict configuration_take (struct configuration *configuration,
 ** advances past the return events of operations that have taken effect. Unless
 ** 'log' is NULL, appends the applied operations to 'log' at index *count.
 ** 'changed' is the component whose state has just changed, or CHECK_NONE.
-** Returns the same values as configuration_take. */
+** Returns CHECK_RUNNING on success, CHECK_ASKING if the caller's model must
+** answer first, or CHECK_UNKNOWN when out of memory. */
 enum check_verdict configuration_settle (struct configuration *configuration,
                                          uint32_t changed, uint32_t *log,
                                          uint32_t *count);

@@ -34,11 +34,12 @@ struct parts_range {
 struct check_parts {
   struct raft_memory *memory;
   struct raft_pool keys;   /* a key's number in this pool is its part number */
-  struct raft_pool values; /* the values of 'first' and 'second' */
+  struct raft_pool values; /* the arguments of the operations */
   struct parts_operation *operations;
   size_t count;
   size_t capacity;
-  /* Maps an operation's number in the history to its index in 'operations'. */
+  /* Maps an operation's number in the history to its index in 'operations', or
+  ** to CHECK_NONE if the operation was not added. */
   uint32_t *indexes;
   size_t index_count;
   size_t index_capacity;

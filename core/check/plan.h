@@ -27,7 +27,8 @@ struct plan_operation {
   uint32_t end;    /* index of its return; CHECK_NONE: it never returns */
   uint32_t place;  /* index of its "has taken effect" bit in a search node */
   uint32_t class;  /* a number shared by all operations with equal 'what' */
-  /* the previous operation with equal 'what', in the order of returns */
+  /* The previous operation with the same action, object and arguments, in the
+  ** order of returns, or CHECK_NONE. */
   uint32_t previous_equal;
   /* The next two fields are indexes into plan.lists. They let the search skip
   ** the operations that return before this operation does. */
@@ -50,9 +51,10 @@ struct plan_component {
   ** CHECK_READ, CHECK_DIFFERS and CHECK_SWAP. They are sorted by their returns,
   ** and viewers that never return come last. */
   uint32_t viewers, viewers_end;
-  /* Summarises the component's actions. It is CHECK_WRITE if there are only
-  ** viewers and writes. It is CHECK_APPEND or CHECK_INSERT if that one action
-  ** occurs as well, and CHECK_STEP in all other cases. */
+  /* Summarises the component's actions. It is CHECK_WRITE if operations only
+  ** compare or replace the whole state, as in a register. It is CHECK_APPEND if
+  ** there are also appends, or CHECK_INSERT if there are also inserts. Any
+  ** other mix of actions gives CHECK_STEP. */
   enum check_action kind;
   /* CHECK_INSERT or CHECK_ADD if all changes of the state use that action, so
   ** that their order does not matter. CHECK_ACTIONS if no operation changes the

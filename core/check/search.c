@@ -211,7 +211,8 @@ static bool comes_first (const struct check *check,
   return true;
 }
 
-/* Returns the next operation to try from the current search node. */
+/* Returns the next operation to try from the current search node, or CHECK_NONE
+** if all have been tried. */
 static uint32_t candidate (struct check *check, struct frame *frame) {
   uint32_t waiting = configuration_waiting (&check->now);
   const struct plan_operation *one = &check->plan.operations[waiting];
@@ -254,7 +255,8 @@ static enum check_verdict out_of_memory (struct check *check) {
 }
 
 /* Records the configuration in check->now as visited, and pushes it onto the
-** search stack unless it was visited before. */
+** search stack unless it was visited before. Returns CHECK_LINEARIZABLE if the
+** configuration has reached the end of the history. */
 static enum check_verdict enter (struct check *check,
                                  const struct memo_entry *parent,
                                  uint32_t operation) {
@@ -305,7 +307,9 @@ static enum check_verdict first (struct check *check) {
   return enter (check, NULL, CHECK_NONE);
 }
 
-/* Applies an operation to the configuration in check->now. */
+/* Applies an operation to the search node in check->now, and continues the
+** search from the resulting node. If the operation is impossible, returns
+** CHECK_RUNNING so that the next operation is tried. */
 static enum check_verdict take (struct check *check,
                                 const struct memo_entry *from,
                                 uint32_t operation) {

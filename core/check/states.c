@@ -126,7 +126,7 @@ static int joined (struct states *states, const struct raft_pool_entry *head,
   return status;
 }
 
-/* Returns the position of an element in a sorted set, or the position at which
+/* Returns the byte offset of an element in a sorted set, or the offset at which
 ** it would be inserted. */
 static size_t element_place (const struct raft_pool_entry *set,
                              const uint8_t *element) {
@@ -219,7 +219,8 @@ int states_step (struct states *states,
       break;
   }
   if (state == STATES_MERGED) {
-    /* No later operation can distinguish the resulting state either. */
+    /* STATES_MERGED stands for states that no later operation can observe, even
+    ** after appends or inserts. So the result is such a state too. */
     *next = state;
     return RAFT_OK;
   }

@@ -115,7 +115,8 @@ static bool may_lead_to (const struct configuration *configuration,
 
 /* Returns whether an operation in the list may lead to the state that 'read'
 ** returned. Only operations that have not taken effect and are called before
-** 'read' returns are considered. */
+** 'read' returns are considered. If the list is too long to examine
+** (LOOK_AHEAD), the result is true. */
 static bool one_may_lead (const struct configuration *configuration,
                           uint32_t at, uint32_t end,
                           const struct plan_operation *read) {
@@ -140,7 +141,7 @@ static bool one_may_lead (const struct configuration *configuration,
 }
 
 /* Of the component's reads that have not taken effect, finds the read that
-** returns first. */
+** returns first. The result is NULL if there is no such read. */
 static const struct plan_operation *next_read (
   const struct configuration *configuration, uint32_t component,
   uint32_t at) {

@@ -22,8 +22,9 @@ RAFT_HIDDEN_BEGIN
 ** RAFT_OK or RAFT_ENOMEM. */
 int visible_begin (struct configuration *configuration);
 
-/* Replaces the component's state by STATES_MERGED if no later operation can
-** distinguish it. Returns RAFT_OK or RAFT_ENOMEM. */
+/* Replaces the component's state by STATES_MERGED if no remaining operation
+** expects that state, or a state that appends or inserts could make from it.
+** Returns RAFT_OK or RAFT_ENOMEM. */
 int visible_merge_state (struct configuration *configuration,
                          uint32_t component);
 

@@ -56,7 +56,8 @@ static void on_not_leader (struct client *client,
   } else if (hint != CLIENT_NO_ENDPOINT
              && client->endpoints[hint].silent_until > client->now) {
     /* This member may not have noticed yet that its leader has failed. The
-    ** client keeps asking it until that leader responds or is replaced. */
+    ** client keeps asking this member, and checks in the background whether the
+    ** leader responds again. */
     client_probe (client, hint);
     hint = CLIENT_NO_ENDPOINT;
   } else if (client->target == endpoint) {
@@ -189,9 +190,9 @@ static bool is_last_attempt (const struct client_call *request,
 }
 
 /* The session has expired on all members, so this attempt was not applied. If
-** there was no earlier attempt, the command is sent again in a new session.
-** Resending is unsafe after an earlier attempt, which may have been applied
-** before the session expired. */
+** all earlier attempts were refused, the command is sent again in a new
+** session. Resending is unsafe after an unanswered attempt, which may have been
+** applied before the session expired. */
 static void session_expired (struct client *client,
                              struct client_call *request,
                              unsigned endpoint) {

@@ -246,7 +246,6 @@ int client_invoke (struct client *client, struct client_call *call,
   return status;
 }
 
-/* If the result of the call is already known, that result is reported. */
 void client_cancel (struct client *client, struct client_call *call) {
   if (call->place == CLIENT_FREE) {
     return; /* already completed */
@@ -382,9 +381,9 @@ raft_time client_silence_end (const struct client *client,
   return since + request->silence_us + 2 * at->connect_us;
 }
 
-/* Returns whether the client may close the connection. It stays open while it
-** carries a request that cannot be sent again, because the response may still
-** arrive. */
+/* Returns whether the client may close the connection. The connection stays
+** open while it carries a request that cannot be sent again, because the
+** response may still arrive. */
 static bool may_hang_up (const struct client *client, unsigned endpoint) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL && (request->endpoint != endpoint

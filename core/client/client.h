@@ -64,8 +64,9 @@ int client_new (struct client **client, const struct client_options *options);
 ** with RAFT_ECLOSED otherwise. */
 void client_free (struct client *client);
 
-/* These two functions start a call. 'command' and 'question' are encoded values
-** and are copied. If the function returns an error, 'done' is never called.
+/* These two functions start a call. 'command' and query->question are encoded
+** values and are copied. If the function returns an error, 'done' is never
+** called.
 ** Errors: RAFT_ENOMEM, RAFT_EOVERLOADED, RAFT_ECLOSED, RAFT_ETOO_LARGE. */
 int client_propose (struct client *client, struct client_call *call,
                     struct wire_view command);
@@ -95,8 +96,9 @@ void client_on_denied (struct client *client, unsigned endpoint,
 /* Reports activity on the connection, which restarts its silence timeout: part
 ** of a message arrived, or the member's host has accepted part of a request. */
 void client_on_progress (struct client *client, unsigned endpoint);
-/* One complete MessagePack object was received. If it is not a valid response,
-** the connection is closed. */
+/* One complete MessagePack object was received. If it is malformed or is a
+** request, the connection is closed. A notification, such as a keep-alive, only
+** shows that the member is alive. */
 void client_on_message (struct client *client, unsigned endpoint,
                         const uint8_t *data, size_t size);
 void client_on_time (struct client *client);

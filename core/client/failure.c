@@ -25,7 +25,8 @@ static const char *reason_of (const struct client_endpoint *at) {
   return at->state == ENDPOINT_IDLE ? "not tried" : "no response";
 }
 
-/* Returns false if the text did not fit. */
+/* Writes the separator 'mark', the endpoint's address and the reason for its
+** failure to 'text'. Returns false if they did not fit. */
 static bool describe_one (char *text, size_t size,
                           const struct client_endpoint *at, const char *mark) {
   int length = snprintf (text, size, "%s%s%s: %s", mark,

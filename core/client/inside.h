@@ -31,8 +31,8 @@
 /* How long a connection may be silent while a request waits for its response,
 ** in addition to two round trips. Members send keep-alives at a shorter
 ** interval. The maximum is low so that the client soon gives up on a failed
-** leader. It doubles with each attempt that timed out, because members of older
-** versions send no keep-alives. */
+** leader. A request's timeout doubles whenever an attempt times out, because
+** members of older versions send no keep-alives and may just be slow. */
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
@@ -155,15 +155,16 @@ struct client_call *client_request_find (const struct client *client,
 ** client_leave. 'text' may be NULL to use the description of 'status'. */
 void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text);
-/* Returns the lowest sequence number in the session that has no response
-** yet. */
+/* Returns the lowest sequence number in the session whose call is still
+** pending, or the next unused number if no call is pending. */
 uint64_t client_first_unacknowledged (const struct client *client);
 /* Empties the list of the session's unanswered proposals. Called when the
 ** session has expired. */
 void client_ordered_clear (struct client *client);
 
 /* ---- message.c: the bytes of a request ---------------------------------- */
-/* Copies the command, question or params. Errors: RAFT_ENOMEM. */
+/* Copies 'body' (a command, a query or RPC parameters) into a new message
+** buffer for the request. Errors: RAFT_ENOMEM. */
 int client_message_store (struct client *client, struct client_call *request,
                           struct wire_view body);
 /* Sets *message to the bytes of the next attempt. The caller owns the
@@ -189,8 +190,9 @@ unsigned client_target (struct client *client);
 unsigned client_reader (struct client *client);
 /* Stops using this endpoint for requests that any member can answer. */
 void client_reader_drop (struct client *client, unsigned endpoint);
-/* Connects to an endpoint, unless the pause after its last failure is still
-** running. Returns whether the endpoint is connected. */
+/* Starts to connect to an idle endpoint, unless the pause after its last
+** failure is still running. Returns whether the endpoint is already
+** connected. */
 bool client_dial (struct client *client, unsigned endpoint);
 /* Connects to a silent endpoint in the background and asks for its status. Any
 ** response shows that the endpoint can be used again. */

@@ -74,8 +74,9 @@ void client_probe (struct client *client, unsigned endpoint) {
   }
 }
 
-/* A new connection alone proves nothing, because the kernel also accepts
-** connections for a stopped process. */
+/* Sends a status request to find out whether the member responds. A successful
+** connection does not prove that, because the kernel also accepts connections
+** for a stopped process. */
 static void send_probe (struct client *client, unsigned endpoint) {
   struct raft_buffer *out = &client->envelope;
   struct raft_slice bytes;
@@ -88,8 +89,9 @@ static void send_probe (struct client *client, unsigned endpoint) {
   }
 }
 
-/* The time that a probe took to connect is no measure of the round trip,
-** because it may include the rest of an outage. */
+/* The time taken to connect serves as an estimate of the round trip. That time
+** is ignored for a probe of an unresponsive member, because the probe may have
+** waited for an outage to end. */
 void client_endpoint_connected (struct client *client, unsigned endpoint) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   at->state = ENDPOINT_CONNECTED;

@@ -142,8 +142,8 @@ static int read_word (struct parse *parse) {
 
 /* ---- containers -------------------------------------------------------- */
 
-/* Skips white space. If the closing bracket follows, skips it too and sets
-** *is_closed. */
+/* Skips white space inside a container. If the closing bracket follows, skips
+** it too and sets *is_closed. */
 static int read_closer (struct parse *parse, char closer, unsigned depth,
                         bool *is_closed) {
   static const char *const wanted[] = { "a )", "a ]", "a }" };

@@ -235,8 +235,8 @@ static int check_exact (struct meaning *meaning, enum reader_field field) {
                       ? ", or use Lua 5.3 or later" : "");
 }
 
-/* Interns the value of a field in 'pool', and sets *number to its number
-** there. */
+/* Interns the value of a field in 'pool', and sets *number to its index in the
+** pool, or to HISTORY_NONE if the field is missing or nil. */
 static int number_of (struct meaning *meaning, enum reader_field field,
                       struct raft_pool *pool, uint32_t *number) {
   const struct raft_buffer *values = &meaning->reader->values;

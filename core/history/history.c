@@ -137,7 +137,8 @@ int history_sort (struct history *history, bool *is_sorted) {
 
 /* ---- adding events ----------------------------------------------------- */
 
-/* Formats the id of a process for an error message, such as 3 or "client 3". */
+/* Formats the id of a process for an error message, whether the id is a number
+** or a string. */
 static void show_process (const struct history *history, uint32_t process,
                           struct raft_detail *shown) {
   const struct raft_pool_entry *entry

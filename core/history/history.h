@@ -90,8 +90,8 @@ void history_init (struct history *history, struct raft_memory *memory);
 void history_free (struct history *history);
 
 /* Adds an event. Errors: RAFT_ENOMEM; RAFT_EMALFORMED with *detail if a process
-** calls an operation while another is pending, or ends an operation without
-** having called one. */
+** calls an operation while another is pending, or ends an operation that it has
+** not called. */
 int history_add (struct history *history, const struct history_event *event,
                  struct raft_detail *detail);
 

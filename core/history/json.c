@@ -140,7 +140,7 @@ int parse_json_string (struct parse *parse) {
 /* ---- other values ------------------------------------------------------ */
 
 /* Whether a number has the form that JSON demands: no sign "+", no digits
-** missing before or after the point, no zero before other digits. */
+** missing before or after the point, no leading zero as in 01. */
 static bool is_json_number (const uint8_t *text, size_t size) {
   size_t at = size > 0 && text[0] == '-' ? 1 : 0;
   const uint8_t *point = memchr (text, '.', size);

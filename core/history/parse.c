@@ -133,8 +133,9 @@ static size_t read_literal (const uint8_t *text, size_t size,
   return at;
 }
 
-/* Reads a number with many digits. Its text is copied without the decimal
-** point, because strtod expects the locale's decimal point. */
+/* Converts a number with many digits or a large exponent. Its text is copied
+** without the decimal point, because strtod expects the locale's decimal
+** point. */
 static double read_double (const uint8_t *text, size_t size) {
   char copy[DIGITS_COPIED + 32]; /* with space for an exponent */
   size_t at, count = 0;

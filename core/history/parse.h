@@ -8,9 +8,10 @@
 ** may be incomplete: then the parser returns PARSE_MORE, and the caller starts
 ** again at the same position when more of the text has arrived.
 **
-** All functions return RAFT_OK, PARSE_MORE, RAFT_ENOMEM, RAFT_ETOO_LARGE or
-** RAFT_EMALFORMED. After RAFT_EMALFORMED, 'at' is the position of the mistake
-** and 'detail' explains it. */
+** Unless stated otherwise, the status that a function returns is RAFT_OK,
+** PARSE_MORE, RAFT_ENOMEM, RAFT_ETOO_LARGE or RAFT_EMALFORMED. After
+** RAFT_EMALFORMED, 'at' is the position of the mistake and 'detail' explains
+** it. */
 
 #ifndef RAFT_HISTORY_PARSE_H
 #define RAFT_HISTORY_PARSE_H

@@ -43,8 +43,9 @@ static bool is_nil (const struct wire_view *value) {
   return value->size == 1 && value->data[0] == 0xc0;
 }
 
-/* Returns whether a value has the form [nil X]. The calls on a register with
-** versions have this form: [VERSION VALUE], with the version still unknown. */
+/* Returns whether a value has the form [nil X]. Some Jepsen tests use registers
+** that hold [VERSION VALUE]. In a call the version is nil, because the client
+** does not know it yet. */
 static bool is_without_version (const struct wire_view *value) {
   return value->size > 2 && value->data[0] == 0x92 && value->data[1] == 0xc0;
 }

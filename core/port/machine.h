@@ -82,10 +82,10 @@ enum machine_operation {
   ** If no version is given, the local machine file is loaded. If the machine
   ** supports versions, its code is appended to 'bytes' as a map, so that the
   ** member can store the code in the log. A second map may follow, with the
-  ** code that a new cluster should use. The member stores that map instead if
-  ** the log has no command yet. If there is neither a version nor a file, the
-  ** request sets 'vm' and fails with RAFT_ENOT_FOUND. The member then waits
-  ** until it receives the code from the cluster. */
+  ** code that a new cluster should use. If the log has no command yet, the
+  ** member stores the second map instead of the first. If there is neither a
+  ** version nor a file, the request sets 'vm' and fails with RAFT_ENOT_FOUND.
+  ** The member then waits until it receives the code from the cluster. */
   MACHINE_OPEN,
   MACHINE_APPLY,  /* apply 'entries'; sets results and bytes */
   MACHINE_QUERY,  /* answer a query; sets one result and bytes */
@@ -143,7 +143,8 @@ struct machine_request {
   struct raft_buffer bytes;
   /* OPEN: the last index that the machine's stored state already includes. */
   raft_index held_index;
-  /* OPEN: the version of the code that wrote the stored state; 0 means 1. */
+  /* OPEN: the version of the code that wrote the machine's stored state. The
+  ** value 0 is treated as version 1. */
   uint64_t held_version;
   struct machine_version version; /* OPEN, PREPARE */
   /* PREPARE: allows the machine to close the old state before it builds the new

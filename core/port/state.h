@@ -46,10 +46,9 @@ enum machine_view {
 };
 
 struct machine_state_request {
-  /* The real runtime sets this flag for SNAPSHOT so that commands do not have
-  ** to wait for the snapshot. The machine may then fork, and a PULL that
-  ** returns no bytes need not mean that the snapshot is complete (see
-  ** 'progress'). */
+  /* Asks the machine not to make commands wait for a snapshot. The real runtime
+  ** always sets this flag. The machine may then fork, and a PULL that returns
+  ** no bytes need not mean that the snapshot is complete (see 'progress'). */
   bool in_background;
   /* SNAPSHOT: this state will be compared with that of other members, so the
   ** last PULL should set 'evidence' and the request's 'hash'. */

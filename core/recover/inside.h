@@ -76,7 +76,7 @@ void rescue_fail (struct rescue *rescue, int status,
 /* Like rescue_fail, with the standard text of the error code. */
 void rescue_fail_plainly (struct rescue *rescue, int status);
 /* Called when reading the old directory has finished. If reading failed,
-** 'status' holds the error. */
+** rescue->status holds the error. */
 void rescue_looked (struct rescue *rescue);
 /* Ends the recovery and reports its result to the callback options.done. */
 void rescue_end (struct rescue *rescue);
@@ -94,7 +94,7 @@ void rescue_read_segment (struct rescue *rescue, uint64_t number,
 
 /* Reads and checks the backup file, then calls rescue_looked. */
 void rescue_look_at_backup (struct rescue *rescue);
-/* Sets 'value' to the configuration of the restored cluster. */
+/* Sets rescue->value to the configuration of the restored cluster. */
 void rescue_backup_configuration (struct rescue *rescue);
 /* Adapts the backup's metadata in 'meta' to the restored cluster. */
 void rescue_backup_meta (struct rescue *rescue);

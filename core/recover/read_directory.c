@@ -106,9 +106,9 @@ static raft_term term_at (const struct wal_contents *log, raft_index index) {
 }
 
 /* Returns whether the log contains the snapshot's last entry, or begins right
-** after it (as in replica/snapshot/choose.c). Any other log is left over from
-** an interrupted snapshot installation, and a starting member would discard
-** it. */
+** after it (as in replica/snapshot/choose.c). The result is also true if there
+** is no snapshot. Any other log is left over from an interrupted snapshot
+** installation, and a starting member would discard it. */
 static bool log_goes_on (const struct rescue *rescue) {
   const struct wal_contents *log = &rescue->survey.contents;
   const struct wal_snapshot_head *head = &rescue->head;
@@ -273,9 +273,10 @@ static void list_snapshot (struct rescue *rescue, raft_index index) {
 }
 
 /* Returns the number of the first segment after the last gap in the numbering.
-** Segments before a gap were deleted by log compaction, and reappeared after a
-** crash (wal/recovery/recovery.c). next_snapshot later checks that a snapshot
-** covers their entries. */
+** Without a gap this is the oldest segment, and without any segment the result
+** is 0. Segments before a gap were deleted by log compaction, and reappeared
+** after a crash (wal/recovery/recovery.c). next_snapshot later checks that a
+** snapshot covers their entries. */
 static uint64_t read_names (struct rescue *rescue) {
   const char *name = (const char *)rescue->names.data;
   const char *stop = name == NULL ? name : name + rescue->names.size;

@@ -248,8 +248,8 @@ static void end_session (struct session_table *table,
 
 static int get_key (struct session_table *table, struct session_reader *reader,
                     struct wire_cursor *cursor) {
-  /* The key expires at entry.time + entry.keep_us. With time 0, keep_us can
-  ** hold the stored expiry time. */
+  /* The key expires at entry.time + entry.keep_us. entry.time stays 0, so the
+  ** absolute expiry time from the snapshot is read directly into keep_us. */
   struct wire_entry entry = { 0 };
   struct session_record *record;
   struct record_image image;

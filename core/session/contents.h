@@ -41,8 +41,8 @@
 ** limit counts bytes, the second counts sessions and stored results. */
 #define SNAPSHOT_PART ((size_t)256 * 1024)
 #define SNAPSHOT_PART_ITEMS 4096
-/* Results of at least this size are not copied: session table and snapshot
-** share them. */
+/* Results of at least this many bytes are not copied when a snapshot is
+** encoded. The encoder references the session table's memory instead. */
 #define SNAPSHOT_SHARED 4096
 
 struct replica_meta {

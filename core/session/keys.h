@@ -43,8 +43,10 @@ RAFT_HIDDEN_BEGIN
 int replica_keys_reserve (struct session_table *table,
                           const struct wire_entry *entry);
 /* Looks up the key of an entry. Entries must be passed in the same order as to
-** replica_keys_reserve. Returns SESSION_FRESH, SESSION_DUPLICATE or
-** SESSION_CONFLICT. */
+** replica_keys_reserve. If the key is unknown, adds it and returns
+** SESSION_FRESH. If the key is known, returns SESSION_DUPLICATE for the same
+** command and SESSION_CONFLICT for a different command. Sets *record except on
+** a conflict. */
 enum session_verdict replica_keys_command (struct session_table *table,
                                            const struct wire_entry *entry,
                                            struct session_record **record);

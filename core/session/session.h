@@ -126,8 +126,8 @@ struct session_table {
   size_t free_session_count;
   struct session_record *free_records;
   size_t free_record_count;
-  /* The records dropped during the current batch, which may still point to
-  ** them. */
+  /* The records dropped during the current batch of entries. They are not freed
+  ** yet, because the member may hold pointers to them until the batch ends. */
   struct session_record *limbo;
   struct session_record *limbo_last;
   struct session_record *garbage; /* dropped records that may be freed */
@@ -172,7 +172,8 @@ int replica_session_table_reserve (struct session_table *table, size_t sessions,
 uint64_t replica_session_time (struct session_table *table, raft_time time);
 
 /* Opens a session for the entry with index 'id'. If the table is full, expires
-** another session and returns that session's id. Otherwise returns 0. */
+** the least recently used session and returns that session's id. Otherwise
+** returns 0. */
 uint64_t replica_session_open (struct session_table *table, uint64_t id);
 bool replica_session_has (const struct session_table *table, uint64_t id);
 /* Records 'client' as the owner of the session that was just opened. */
@@ -190,8 +191,10 @@ bool replica_session_is_foreign (const struct session_table *table, uint64_t id,
 /* Closes a session. Returns false if the session does not exist. */
 bool replica_session_close (struct session_table *table, uint64_t id);
 
-/* Looks up a command of session 'id' (not 0). 'first_unacknowledged' is the
-** lowest sequence number whose result the client still needs. */
+/* Looks up a command of session 'id' (not 0), and adds a record for the command
+** if it is new. Sets *record for SESSION_FRESH and SESSION_DUPLICATE.
+** 'first_unacknowledged' is the lowest sequence number whose result the client
+** still needs. */
 enum session_verdict replica_session_command (struct session_table *table,
                                               uint64_t id, uint64_t sequence,
                                               uint64_t first_unacknowledged,
@@ -202,9 +205,9 @@ enum session_verdict replica_session_command (struct session_table *table,
 const struct session_record *replica_session_applied (
   const struct session_table *table, uint64_t id, uint64_t sequence);
 
-/* Stores the result of a new command. If memory runs out the result is lost,
-** but the command is still recorded as applied, and its bytes still count
-** towards the limit. */
+/* Stores the result of a new command, unless it exceeds bounds.result_max. If
+** memory runs out the result is lost, but the command is still recorded as
+** applied, and its bytes still count towards the limit. */
 void replica_session_keep (struct session_table *table,
                            struct session_record *record, int status,
                            const uint8_t *data, size_t size);
@@ -214,7 +217,8 @@ void replica_session_keep (struct session_table *table,
 bool replica_session_keep_apart (struct session_table *table,
                                  struct session_record *record,
                                  const struct machine_result *result);
-/* Copies record->size bytes of a result into a record, if there is memory. */
+/* Copies record->size bytes of a result into a record. If memory runs out,
+** record->has_result stays false. */
 void replica_session_copy_result (struct session_table *table,
                                   struct session_record *record,
                                   const uint8_t *data);

@@ -2,8 +2,8 @@
 **
 ** client.c - a client with real sockets.
 **
-** All calls into core/client go through one function, which installs the guard
-** that catches failed assertions. */
+** Requests and events are passed to core/client through the function 'guarded',
+** which catches failed assertions. */
 
 #include "uv/client.h"
 

@@ -69,7 +69,7 @@ RAFT_HIDDEN_BEGIN
 /* Initialises a client. 'caller' must be all zeros. After an error, call
 ** real_client_free to release what was allocated.
 ** Errors: RAFT_ENOMEM, RAFT_EINVALID, RAFT_EIO with an explanation in *detail
-** if there is no event loop, and those of tls_folder_open. */
+** if the event loop cannot be created, and those of tls_folder_open. */
 int real_client_init (struct real_client *caller,
                       const struct real_client_options *options,
                       struct raft_detail *detail);

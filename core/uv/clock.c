@@ -24,8 +24,8 @@ static raft_time wall (struct port_clock *clock) {
 }
 
 /* Fills 'bytes' with random data from the kernel. A failure is fatal, because
-** election timeouts and cluster ids depend on this data. It is not expected
-** once the system has booted. */
+** election timeouts and the unique ids of directories depend on this data. No
+** failure is expected once the system has booted. */
 static void fill_randomly (void *bytes, size_t size) {
   int status = uv_random (NULL, NULL, bytes, size, 0, NULL);
   raft_assert (status == 0);

@@ -2,8 +2,8 @@
 **
 ** clock.h - implements port/clock.h with the clocks of this computer.
 **
-** The clock has no state and may be used on any thread. Random numbers come
-** from the kernel. */
+** The clock of real_clock_init has no state and may be used on any thread.
+** Random numbers come from the kernel. */
 
 #ifndef RAFT_UV_CLOCK_H
 #define RAFT_UV_CLOCK_H
@@ -12,7 +12,7 @@
 
 /* A clock that fetches many random numbers with one system call. Only one
 ** thread at a time may use the clock, and a forked child process must not use
-** it. */
+** it, because the child would get the same numbers as its parent. */
 struct real_buffered_clock {
   struct port_clock port; /* must be first */
   uint64_t numbers[32];

@@ -62,9 +62,9 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   disk->last = request;
 }
 
-/* Performs one request. Once the user has interrupted the command, all requests
-** except FS_CLOSE fail, so the operation cleans up as it would after a disk
-** error. */
+/* Performs the oldest queued request, or returns false if there is none. Once
+** the user has interrupted the command, all requests except FS_CLOSE fail, so
+** the operation cleans up as it would after a disk error. */
 static bool perform_one (const struct directory_maker *maker,
                          struct waiting_disk *disk) {
   struct fs_request *request = disk->first;

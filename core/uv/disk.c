@@ -326,8 +326,8 @@ static int do_read (struct fs_request *request) {
   return status;
 }
 
-/* Fills 'parts' with the slices, without the first 'skip' bytes. Returns the
-** number of parts. */
+/* Fills 'parts' with the request's data, omitting the first 'skip' bytes, which
+** are already written. Returns the number of parts, at most SLICES_MAX. */
 static int gather (const struct fs_request *request, uint64_t skip,
                    struct iovec *parts) {
   int count = 0;
@@ -363,7 +363,8 @@ static int do_write (struct real_file *file, struct fs_request *request) {
   return RAFT_OK;
 }
 
-/* On macOS, fsync does not flush the drive's cache. */
+/* macOS needs F_FULLFSYNC, because its fsync does not flush the drive's
+** cache. */
 static int do_sync (int file) {
 #ifdef __APPLE__
   return fcntl (file, F_FULLFSYNC) == 0 ? RAFT_OK : RAFT_EIO;

@@ -88,7 +88,8 @@ uint64_t real_disk_holder (struct real_disk *disk);
 void real_disk_explain (const struct real_disk *disk, int status,
                         struct raft_detail *detail);
 
-/* Returns RAFT_EIO if this open file or directory was removed. May block. */
+/* Returns RAFT_EIO if this open file or directory was removed, and RAFT_OK
+** otherwise. May block. */
 int real_disk_check_linked (struct real_disk *disk, int descriptor);
 
 /* Asks the disk thread to check that the directory still exists, unless a check

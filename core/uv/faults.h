@@ -66,8 +66,8 @@ struct real_faults {
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates the fault-injecting wrappers for disk, network and clock that the
-** options ask for. Errors: RAFT_ENOMEM, RAFT_EINVALID (standard input is not a
+/* Creates the fault-injecting wrappers for disk and network, if the options ask
+** for them. Errors: RAFT_ENOMEM, RAFT_EINVALID (standard input is not a
 ** pipe). */
 int real_faults_start (struct real_server *server);
 /* Stops reading commands. Delayed operations are not completed any more. */

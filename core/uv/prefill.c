@@ -13,7 +13,7 @@
 
 #define PREFILL_BLOCK_BYTES 4096
 #define PREFILL_BLOCKS 64
-/* Only a write of at most this size is followed by writing zeros after it. For
+/* Zeros are written ahead only after appends of at most this many bytes. For
 ** larger writes, the zeros would cost more time than they save in later
 ** syncs. */
 #define PREFILL_WRITE_MAX (PREFILL_BLOCKS * PREFILL_BLOCK_BYTES / 4)

@@ -2,10 +2,11 @@
 **
 ** server.h - runs one member with real sockets, files and threads.
 **
-** The host is the program that contains the member. It calls all functions in
-** this header on its own thread. The member runs on a separate thread with its
-** own event loop, which never waits for the disk, the state machine or the
-** host. */
+** The host is the program that contains the member. It calls the functions in
+** this header on its own thread, except real_server_moved and
+** real_server_expire_moved, which the member's thread calls. The member runs on
+** a separate thread with its own event loop, which never waits for the disk,
+** the state machine or the host. */
 
 #ifndef RAFT_UV_SERVER_H
 #define RAFT_UV_SERVER_H

@@ -31,7 +31,8 @@ struct wal_batch {
   raft_term term;           /* term and vote of its last write */
   raft_id vote;
   /* True if this batch's number is reported to peers once it is durable
-  ** (wal_position). False if the batch only stores what peers have reported. */
+  ** (wal_position). False if the batch is empty and repeats the term and vote,
+  ** or only stores what peers have reported. */
   bool is_position;
   struct wal_pending_record *records;
   size_t record_count;
@@ -82,7 +83,8 @@ void wal_batch_clear (struct wal_batch *batch);
 int wal_batch_reserve (struct wal_batch *batch, size_t records,
                        size_t others);
 /* Returns how many records about peers and process starts wal_batch_seal may
-** add. 'more' is the number of new peers that may be recorded until then. */
+** add. 'more' is the number of new peers that may be recorded before
+** wal_batch_seal is called. */
 size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 
 /* Adds a record and a reference to its body. Memory must be reserved. For an

@@ -31,7 +31,7 @@
 ** gets a batch of its own. */
 #define WAL_NOTE_US RAFT_SECOND
 /* Maximum number of PEER_START and PEER_BATCH records in an otherwise empty
-** batch. Each peer needs one of each. */
+** batch. A peer needs at most one record of each kind. */
 #define WAL_MARK_NOTES (2 * 3 * RAFT_MEMBERS_MAX)
 /* Maximum length of the directory's path in messages, in bytes. */
 #define WAL_PLACE_SHOWN 100
@@ -162,7 +162,9 @@ void wal_trace (const struct wal *wal, enum raft_trace_kind kind,
 ** may be part of 'detail'. */
 void wal_format_error (const struct wal *wal, int status, const char *text,
                        struct raft_detail *detail);
-/* Handles a disk error. 'what' is the failed operation and 'name' the file. */
+/* Marks the log as failed after a disk error, and calls the owner's 'failed'
+** callback, which may free the log. 'what' is the failed operation and 'name'
+** the file. */
 void wal_fail (struct wal *wal, int status, const char *what,
                const char *name, uint64_t offset);
 /* If wal_close was called and no operation is pending, performs the next step

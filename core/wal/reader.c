@@ -398,8 +398,8 @@ static void read_batch (struct wal *wal, const struct wal_place *place) {
   }
   reader->salt = segment->salt;
   if (is_buffered (reader)) {
-    /* The batch is already buffered. An empty read ensures that 'done' is not
-    ** called from inside wal_read. */
+    /* The batch is already buffered. A read of zero bytes is submitted anyway,
+    ** so that 'done' is called later and not from inside wal_read. */
     prepare_read (wal, segment->file, 0, 0);
   } else {
     read_span (wal, segment, place,

@@ -49,8 +49,9 @@ static void on_directory_synced (struct fs_request *request) {
   end_removal (wal, request->status, "sync of the directory after removal");
 }
 
-/* Returns true if the reader is not using the oldest segment. If the reader is
-** idle but still has that segment open, starts to close it. */
+/* Returns true if no read is pending and the reader does not have the oldest
+** segment open. If the reader is idle but still has that segment open, starts
+** to close it. */
 static bool reader_lets_go (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   if (reader->is_busy) {

@@ -35,8 +35,8 @@ struct wal_identity {
 };
 
 /* Identifies a durable batch by its number and by a random id that the writing
-** process drew at startup. A log loses a durable batch from its history only if
-** its directory was replaced by an older copy. */
+** process chose at startup. A log loses a durable batch from its history only
+** if its directory was replaced by an older copy. */
 struct wal_position {
   uint64_t start; /* the random id of the process; 0: no batch is known */
   uint64_t batch;
@@ -63,7 +63,7 @@ struct wal_recovered {
   const struct raft_term_run *runs; /* terms of the available entries */
   uint32_t run_count;
   raft_index last_index;
-  raft_time last_time;              /* time of the last entry */
+  raft_time last_time;              /* the latest time of any entry */
   /* The latest configuration entry with its header, possibly from a snapshot.
   ** The slice is empty if only a snapshot contains the configuration. */
   struct raft_slice configuration;
@@ -137,8 +137,8 @@ struct wal_write {
   struct raft_slice members; /* that configuration as an entry; size 0: none */
   /* Encoded entries. The log adds its own references to them. */
   const struct raft_slice *entries;
-  /* One element for each entry if the caller has already decoded the entries
-  ** and checked their indexes. If NULL, the log does both. */
+  /* The decoded headers of 'entries', whose indexes the caller has checked. If
+  ** this is NULL, the log decodes and checks the entries itself. */
   const struct raft_entry *decoded;
   uint32_t count;
 };
@@ -150,8 +150,8 @@ struct wal_load {
   uint32_t count;     /* requested number; may be reduced */
   uint64_t max_bytes; /* size limit; at least one entry is always returned */
   /* The following fields hold the result. */
-  /* 0, RAFT_ECORRUPT, RAFT_EIO, RAFT_ENOMEM, or RAFT_EINVALID: the entries are
-  ** not in the log. */
+  /* 0, RAFT_ECORRUPT, RAFT_EIO, RAFT_ENOMEM, RAFT_ECLOSED (the log was closed
+  ** first), or RAFT_EINVALID (the entries are not in the log). */
   int status;
   struct raft_detail detail;
   /* The entries that were read; 'loaded' is their number. The caller owns the
@@ -172,7 +172,8 @@ struct wal_status {
   uint64_t syncs; /* syncs since the log was opened */
   uint64_t synced_bytes;
   /* Element i counts the batches with at least 2^i and fewer than 2^(i+1)
-  ** records. */
+  ** records. Element 0 also counts empty batches, and the last element has no
+  ** upper bound. */
   uint64_t batch_records[16];
   raft_time sync_started;     /* start of the current write and sync; 0: none */
   struct raft_durations took; /* duration of each write with its sync */
@@ -216,9 +217,9 @@ int wal_persist_peer (struct wal *wal, uint64_t ticket,
 
 /* ---- positions --------------------------------------------------------- */
 
-/* Returns the position of the newest durable batch that contains a term, vote,
-** entry, truncation or START record. The batch number is 0 until the START
-** record of this process is durable. */
+/* Returns the position of the newest durable batch that changed this member's
+** own state, such as its term, vote or entries, or that has a START record. The
+** batch number is 0 until the START record of this process is durable. */
 struct wal_position wal_position (const struct wal *wal);
 /* Returns false if the log lacks a batch that was once durable, which means
 ** that the directory was replaced by an older copy. */

@@ -53,8 +53,8 @@ static uint64_t batch_limit (const struct wal *wal) {
   return bytes < half ? bytes : half;
 }
 
-/* Returns the batch to which 'bytes' more bytes can be added: the last one in
-** the queue or a new one. */
+/* Returns the batch to which 'bytes' more bytes can be added: the last batch in
+** the queue or a new batch. Returns NULL if memory runs out. */
 static struct wal_batch *batch_for (struct wal *wal, uint64_t bytes) {
   struct wal_batch *batch = wal->queue_last;
   if (batch != NULL && wal_batch_size (batch) + bytes <= batch_limit (wal)) {
@@ -442,7 +442,9 @@ static bool fits_current (const struct wal *wal,
   return size <= space_for (wal, batch);
 }
 
-/* A mark takes one sector, unless it has to begin a segment. */
+/* Returns whether an empty batch (a mark) fits into the current segment. It
+** takes one sector, but may need more as the first batch of a segment, which
+** repeats the configuration and the peers. */
 static bool mark_fits (const struct wal *wal) {
   return wal->current.offset == WAL_SECTOR
            ? fits_current (wal, wal->mark)

@@ -90,7 +90,8 @@ static void watch_pair (struct bridge_link *link) {
   }
 }
 
-/* Reads from the socket pair. Returns whether any bytes were read. */
+/* Reads the HTTP thread's response data from the socket pair, and queues it for
+** the client. Returns whether any bytes were read. */
 static bool read_pair (struct bridge_link *link) {
   uint8_t bytes[32 * RAFT_KIB];
   ssize_t count = read (link->pair, bytes, sizeof bytes);
@@ -103,8 +104,9 @@ static bool read_pair (struct bridge_link *link) {
   return count > 0;
 }
 
-/* Writes to the socket pair and returns the number of bytes consumed. If the
-** other end is closed, the data is dropped and counts as consumed. */
+/* Writes decrypted request data to the socket pair, for the HTTP thread, and
+** returns the number of bytes consumed. If the other end is closed, the data is
+** dropped and counts as consumed. */
 static size_t write_pair (struct bridge_link *link, const uint8_t *data,
                           size_t size) {
   ssize_t count = send (link->pair, data, size, MSG_NOSIGNAL);

@@ -86,7 +86,8 @@ void real_admission_authenticate (struct real_admission *admission,
 struct real_applicant *real_admission_victim (
   const struct real_admission *admission, bool for_memory);
 /* If more than 'most' new connections have the same address as 'applicant',
-** returns the oldest of them. Otherwise returns NULL. */
+** returns the oldest of them. Returns NULL if there are not that many, or if
+** the address is that of a member. */
 struct real_applicant *real_admission_surplus (
   const struct real_admission *admission,
   const struct real_applicant *applicant, uint64_t most);

@@ -225,7 +225,7 @@ static void hang_up (struct port_net *net, uint64_t number) {
   }
 }
 
-/* Sets whether 'member' was removed from the configuration. If the flag is
+/* Records whether 'member' was removed from the configuration. If the flag is
 ** still set at the end of this loop iteration, the connections from that member
 ** are closed. When the removed member reconnects, it is refused and learns the
 ** reason. */

@@ -75,8 +75,8 @@ void real_connection_send (struct real_connection *connection,
                            const void *data, size_t size);
 /* Returns the number of bytes that the kernel has not accepted yet. */
 size_t real_connection_unsent (const struct real_connection *connection);
-/* Stops or resumes reading. Bytes that were already read are still
-** delivered. */
+/* Stops or resumes reading from a TLS connection. Does nothing without TLS.
+** Bytes that were already read are still delivered. */
 void real_connection_pause (struct real_connection *connection, bool yes);
 /* Closes the connection after all queued data is sent. */
 void real_connection_hang_up (struct real_connection *connection);

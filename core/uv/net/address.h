@@ -2,9 +2,9 @@
 **
 ** address.h - parses "host:port" and resolves host names.
 **
-** Each name is resolved on its own thread, which is not joined, because a
-** resolver may take half a minute to give up. Numeric addresses need no
-** thread. */
+** real_lookup_start resolves each name on a new thread. Shutdown does not wait
+** for that thread, because a resolver may take half a minute to give up.
+** Numeric addresses need no thread. */
 
 #ifndef RAFT_UV_NET_ADDRESS_H
 #define RAFT_UV_NET_ADDRESS_H

@@ -10,8 +10,8 @@
 #include "base/panic.h"
 #include "wire/greeting.h"
 
-/* Maximum size of a response. It is large enough for a state machine to return
-** the largest possible command as its result. */
+/* Maximum size of a response. The limit is large enough for a state machine to
+** return the largest possible command as its result. */
 #define ANSWER_BYTES (17 * RAFT_MIB)
 #define ANSWER_ELEMENTS (4 * RAFT_MIB)
 /* If more than this many bytes await a TCP acknowledgement, real_dialer_check

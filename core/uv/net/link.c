@@ -133,8 +133,8 @@ static struct real_link *link_new (struct real_server *server,
   return link;
 }
 
-/* Returns the second link to the same member, for snapshots. Creates it if
-** necessary. */
+/* Returns the second link to the same member, for snapshots. Creates that link
+** if necessary, and returns NULL if memory runs out. */
 static struct real_link *bulk_of (struct real_link *link) {
   struct real_link *bulk = find (link->server, link->member, true);
   if (bulk == NULL) {

@@ -38,8 +38,9 @@ struct real_link {
   bool falls_back;
   raft_time used;            /* when a snapshot was last sent */
   raft_time backoff_us;
-  /* A connection was refused since the link was last lost, so the peer's
-  ** process was not running. */
+  /* Set if an attempt to reconnect failed with ECONNREFUSED, which shows that
+  ** the peer's process was not running. Cleared when an established connection
+  ** is lost. */
   bool was_refused;
   raft_time greeted_at;      /* when our greeting was sent */
   raft_time up_since;        /* when the state became LINK_UP */

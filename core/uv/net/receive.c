@@ -15,8 +15,8 @@
 #define OPENINGS_MAX 16u
 /* A message that arrives at this rate (in bytes per millisecond) or faster is
 ** never suspected of a corrupt length field. At this rate a corrupt length
-** does not stall the connection for long, because as many bytes as it announces
-** soon arrive. */
+** does not stall the connection for long, because the announced number of bytes
+** is soon reached. */
 #define BRISK_RATE 256u
 
 /* ---- objects ------------------------------------------------------------ */

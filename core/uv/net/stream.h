@@ -113,7 +113,7 @@ int real_stream_init (struct real_stream *stream, uv_loop_t *loop);
 /* Like real_stream_init, for a Unix domain socket. */
 int real_stream_init_pipe (struct real_stream *stream, uv_loop_t *loop);
 
-/* Sets the limits for the next object. */
+/* Sets the size limits for the objects that are received from now on. */
 void real_stream_set_limits (struct real_stream *stream,
                              const struct wire_scan_limits *limits);
 
@@ -162,8 +162,8 @@ void real_stream_flush (struct real_stream *stream);
 size_t real_stream_unsent (const struct real_stream *stream);
 
 /* Sets *waiting to the number of bytes that the peer's host has not
-** acknowledged yet. Returns how many it has acknowledged since the connection
-** began. */
+** acknowledged yet. Returns how many bytes that host has acknowledged since the
+** connection began. */
 uint64_t real_stream_acknowledged (const struct real_stream *stream,
                                    uint64_t *waiting);
 
@@ -176,8 +176,8 @@ raft_time real_stream_unread (struct real_stream *stream, raft_time now);
 void real_stream_end (struct real_stream *stream, int status);
 
 /* real_stream_finish closes the stream after all data is sent, and
-** real_stream_close closes it immediately. After either call, 'closed' is the
-** only callback that still runs. */
+** real_stream_close closes it immediately. Both stop reading from the socket,
+** and 'closed' is called once the socket is closed. */
 void real_stream_finish (struct real_stream *stream);
 void real_stream_close (struct real_stream *stream);
 

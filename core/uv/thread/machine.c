@@ -10,8 +10,8 @@
 
 #include "base/limit.h"
 
-/* Results above this size are copied on the apply thread instead of on the
-** member's thread, because allocating and filling a new MiB takes
+/* Results of at least this size are copied on the apply thread instead of on
+** the member's thread, because allocating and filling a new MiB takes
 ** milliseconds. */
 #define APART_BYTES (16 * RAFT_KIB)
 

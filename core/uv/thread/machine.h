@@ -35,7 +35,8 @@ RAFT_HIDDEN_BEGIN
 ** Errors: RAFT_ENOMEM. */
 int real_apply_start (struct real_apply *apply, uv_loop_t *loop);
 
-/* Ends the thread (see real_worker_end) and frees the machine. */
+/* Ends the thread and frees the machine. If the thread is still busy after
+** 'bound_us', returns false and does not free the machine. */
 bool real_apply_end (struct real_apply *apply, raft_time bound_us);
 /* Describes the call that did not return, after real_apply_end returned
 ** false. */

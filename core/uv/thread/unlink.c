@@ -28,11 +28,12 @@
 
 /* ---- the thread --------------------------------------------------------- */
 
-/* Returns whether a removed file may be truncated. It may not if a backup has a
-** hard link to it, or if it is still open elsewhere, for example to send a
-** snapshot. To find out, we briefly take a write lease, which Linux grants only
-** if nobody else has the file open (fcntl(2)). An open() during the lease would
-** send us a signal, so we select SIGURG, which is ignored by default. */
+/* Returns whether a removed file may be truncated. Truncating is unsafe if a
+** backup has a hard link to the file, or if the file is still open elsewhere,
+** for example to send a snapshot. To detect other open descriptors, we briefly
+** take a write lease, which Linux grants only if nobody else has the file open
+** (fcntl(2)). An open() during the lease would send us a signal, so we select
+** SIGURG, which is ignored by default. */
 static bool is_last_user (int file, const struct stat *about) {
   return about->st_nlink == 0 && fcntl (file, F_SETSIG, SIGURG) == 0
          && fcntl (file, F_SETLEASE, F_WRLCK) == 0

@@ -56,8 +56,8 @@ static void note_duration (struct real_worker *worker, uint64_t took_ns) {
 }
 
 /* Performs the first job. The caller holds the mutex, which is released while
-** the job runs. Returns whether the event loop should be told now that the job
-** is done. */
+** the job runs. Returns whether the event loop should be woken now to complete
+** the job. */
 static bool perform_first (struct real_worker *worker) {
   void *job = take (worker, &worker->first);
   worker->performing = job;

@@ -321,8 +321,8 @@ static bool add_entry (X509_CRL *list, const ASN1_INTEGER *serial,
   return false;
 }
 
-/* Copies the entries of this authority's earlier revocation list. A list of
-** another authority is written to the result unchanged. */
+/* If this authority issued the revocation list 'earlier', copies its entries
+** into the new 'list'. Otherwise writes 'earlier' to the output unchanged. */
 static bool keep_list (struct work *work, X509_CRL *earlier, X509_CRL *list) {
   STACK_OF (X509_REVOKED) *entries = X509_CRL_get_REVOKED (earlier);
   bool ok = true;

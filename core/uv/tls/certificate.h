@@ -30,7 +30,8 @@ int tls_read_lists (BIO *in, STACK_OF (X509_CRL) **lists,
                     struct raft_detail *why);
 int tls_read_key (BIO *in, EVP_PKEY **key, struct raft_detail *why);
 
-/* Writes a name as one printable line, and returns 'text'. */
+/* Formats a certificate's subject or issuer as one printable line in 'text',
+** and returns 'text'. */
 const char *tls_name_text (const X509_NAME *name, char text[TLS_SUBJECT_MAX]);
 
 /* Returns the end of validity, in seconds since 1970. */

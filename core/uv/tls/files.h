@@ -46,7 +46,8 @@ int tls_files_find (struct tls_files *files, const char *path, raft_id member,
 /* Returns a number that changes when any of the files changes. */
 uint64_t tls_files_stamp (const struct tls_files *files);
 
-/* Errors: RAFT_ENOT_FOUND, RAFT_EDENIED. */
+/* Opens one of the files for reading. The caller frees *in. Errors:
+** RAFT_ENOT_FOUND, RAFT_EDENIED. */
 int tls_files_open (const struct tls_files *files, enum tls_file file,
                     BIO **in, struct raft_detail *why);
 

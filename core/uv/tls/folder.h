@@ -27,7 +27,7 @@ struct tls_facts {
 RAFT_HIDDEN_BEGIN
 
 /* Reads and checks the certificate files of 'member' in 'cluster'. A client
-** passes 0 and NULL for these arguments.
+** passes 0 for 'member' and NULL for 'cluster'.
 ** Errors: RAFT_EDENIED, RAFT_ENOMEM, explained in *why. */
 int tls_folder_open (struct tls_folder **folder, const char *path,
                      const char *cluster, raft_id member,

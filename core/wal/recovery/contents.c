@@ -242,7 +242,8 @@ void wal_contents_append (struct wal_contents *contents,
   contents->last_index = entry->index;
 }
 
-/* The loop does not end at a match, because that exit is unpredictable. */
+/* The loop continues after a match, because the processor would often
+** mispredict the branch of an early exit. */
 struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
                                          raft_id member) {
   struct wal_peer *found = NULL;

@@ -8,8 +8,8 @@
 **            |-- 17 --|  |18|  |-- 19 --|    entries. Index i is in the last
 **   places   1           4     6             place with first <= i.
 **
-** The changes cannot fail, because their memory is reserved in advance. If
-** memory runs out, the state is therefore unchanged.
+** Callers reserve memory with wal_contents_reserve before they change the
+** state, so a change cannot fail halfway.
 **
 ** Invariant: 'places' and 'configurations' are sorted by index and contain
 ** none above last_index. All places are above base_index. */
@@ -117,7 +117,8 @@ void wal_contents_shorten (struct wal_contents *contents, raft_index index);
 /* Forgets the entries in all segments before 'segment'. Does not remove any
 ** files. */
 void wal_contents_compact (struct wal_contents *contents, uint64_t segment);
-/* Returns the last index in the segments up to 'segment'. */
+/* Returns the highest log index that is stored in 'segment' or an older
+** segment. Truncated entries do not count. */
 raft_index wal_contents_last_in (const struct wal_contents *contents,
                                  uint64_t segment);
 /* Adds a configuration whose entry is not in the log. Memory must be

@@ -160,7 +160,8 @@ static void finish_opening (struct wal_recovery *recovery) {
   wal->current.offset = last->offset + last->size;
   wal->queued_last = wal->contents.last_index;
   wal->oldest = recovery->replay.first;
-  /* Have an empty batch written, as proof that the rewritten one is synced. */
+  /* Make the writer append a batch, even an empty one. That proves to the next
+  ** recovery that the current last batch was durable. */
   wal->is_marked = false;
   wal->quiet_since = wal_now (wal);
   if (wal->options.start != 0 && !wal->is_closing
@@ -394,7 +395,6 @@ static int check_empty (struct wal_recovery *recovery) {
   return RAFT_OK;
 }
 
-/* Called when a segment was replayed completely. */
 static void finish_segment (struct wal_recovery *recovery) {
   struct wal *wal = recovery->wal;
   struct wal_replay *replay = &recovery->replay;

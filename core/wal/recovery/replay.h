@@ -3,10 +3,10 @@
 ** replay.h - verifies the batches of a segment and applies them to the log's
 ** state in memory.
 **
-** A batch is added only if all its checksums match, and never partly. The
-** rules that distinguish crashes from damage are in record.h. A segment may be
-** passed in several parts; bytes that were verified are not read again, except
-** those of an incomplete batch. */
+** No record of a batch is applied until all checksums of the batch are
+** verified. The rules that distinguish crashes from damage are in record.h. A
+** segment may be passed in several parts; bytes that were verified are not read
+** again, except those of an incomplete batch. */
 
 #ifndef RAFT_WAL_RECOVERY_REPLAY_H
 #define RAFT_WAL_RECOVERY_REPLAY_H

@@ -60,8 +60,9 @@ int wal_survey_segment (struct wal_survey *survey, uint64_t number,
 ** RAFT_ECORRUPT: entries are missing that no snapshot covers. */
 int wal_survey_end (struct wal_survey *survey);
 
-/* Returns whether the entry 'index' in this batch is still part of the log: it
-** was not truncated or replaced by a snapshot. */
+/* Returns whether the entry 'index' of the batch at 'segment' and 'offset' is
+** still part of the log, which means that the entry was not truncated or
+** replaced by a snapshot. */
 bool wal_survey_has_entry (const struct wal_survey *survey, raft_index index,
                            uint64_t segment, uint64_t offset);
 

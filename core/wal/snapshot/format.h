@@ -136,12 +136,14 @@ struct wal_snapshot_writer {
   void *owner;
 };
 
-/* Creates the file and replaces an unfinished one. The caller has set 'fs',
-** 'done', 'owner' and the header except its size. Calls 'done'. */
+/* Creates the file "snapshot-new", replacing any file of that name. The caller
+** has set 'fs', 'done', 'owner' and the header except its size. Calls
+** 'done'. */
 void wal_snapshot_begin (struct wal_snapshot_writer *writer);
 /* Appends bytes to the snapshot. Returns true if this starts the write of a
-** block. The caller must then wait for 'done' before adding more. Returns false
-** if more content can be added immediately. Errors are reported with 'done'. */
+** block, or if memory runs out. The caller must then wait for 'done'. Returns
+** false if more content can be added immediately. Errors are reported with
+** 'done'. */
 bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
                        size_t size);
 /* Completes the snapshot. Calls 'done'. */

@@ -4,7 +4,7 @@
 **
 ** The writer submits one disk request at a time, for at most one block. The
 ** batches of the log use the same disk queue and therefore never wait for more
-** than one block. */
+** than one request of the snapshot writer. */
 
 #include <string.h>
 

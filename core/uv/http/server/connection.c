@@ -15,8 +15,8 @@
 ** A connection that waits for the member's response can be suspended in
 ** libmicrohttpd. But suspending and resuming costs three system calls, while
 ** the request itself costs only two. So for the first POLLED_MS, a POST request
-** is "polled" instead, which means that each MHD_run checks whether its
-** response is ready. */
+** is not suspended but "polled", which means that each MHD_run checks whether
+** its response is ready. */
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,8 +3,7 @@
 ** headers.c - finds the headers of a request, and checks their form and size.
 **
 ** Rule: a request is refused if a proxy and libmicrohttpd might read its
-** headers
-**       differently (RFC 9112, 5 and 6.1). */
+**       headers differently (RFC 9112, 5 and 6.1). */
 
 #include <strings.h>
 

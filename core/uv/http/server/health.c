@@ -31,8 +31,8 @@ static int64_t status_number (struct wire_view status, const char *key) {
   return 0;
 }
 
-/* Checks the member's status. Returns false if this function has already sent
-** the response. */
+/* Returns whether the member's status passes the health check. If not, also
+** sends the error response. */
 static bool check_status (struct http_connection *connection,
                           struct wire_view status) {
   static const struct {

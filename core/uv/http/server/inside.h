@@ -148,8 +148,8 @@ void http_connection_notify (void *daemon, struct MHD_Connection *library,
 /* Sets the phase and its deadline; suspends or resumes the connection. */
 void http_connection_become (struct http_connection *connection,
                              enum http_phase phase);
-/* Records whether the connection has made progress, in which case libmicrohttpd
-** should run again without waiting. */
+/* Records whether the connection has made progress in this MHD_run. If any
+** connection has, libmicrohttpd should run again without waiting. */
 void http_connection_set_advanced (struct http_connection *connection,
                                    bool has_advanced);
 /* Returns whether the connection may stay active in libmicrohttpd while it
@@ -160,8 +160,8 @@ bool http_connection_can_poll (const struct http_connection *connection);
 void http_connection_on_poll (struct http_connection *connection);
 /* Times out the connections that have been in their current phase too long. */
 void http_connections_sweep (struct http_daemon *daemon);
-/* Responds to all waiting requests, and closes the connections that are only
-** discarding the rest of a refused request. */
+/* Sends an error response to all waiting requests, and closes the connections
+** that are only discarding the rest of a refused request. */
 void http_connections_stop (struct http_daemon *daemon);
 
 /* ---- request.c: callbacks of the library -------------------------------- */
@@ -190,7 +190,8 @@ bool http_read_parameters (struct http_connection *connection);
 
 /* ---- calls.c, health.c, daemon.c ---------------------------------------- */
 const struct http_route *http_route_find (const char *path);
-/* Sends a request to the member; route->on_result gets the result. */
+/* Sends a request to the member; route->on_result gets a successful result. An
+** error is sent directly to the HTTP client. */
 void http_call (struct http_connection *connection, const char *method,
                 struct wire_view params);
 void http_call_query (struct http_connection *connection, const char *method,

@@ -131,7 +131,7 @@ bool http_refuse (struct http_connection *connection, unsigned status,
 ** HTTP-only port is not known, so a request that arrived on our HTTP-only port
 ** is sent to the same port number on the leader's host. If the leader runs on
 ** this host, or the request arrived on our main port, the leader's main port is
-** used. */
+** used. Returns false if 'detail' has no usable address of the leader. */
 static bool find_location (const struct http_connection *connection,
                            struct wire_view detail, char *url, size_t size) {
   const struct http_context *context = connection->daemon->context;
