@@ -1,0 +1,83 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A rename or removal survives a power loss only after its directory is synced.
+-- These specs check the order of such calls in code that the simulator does not
+-- run. The library spec/fixture/file_calls.c records the calls.
+
+local Cluster = require "spec.real.cluster"
+local raft = require "raft"
+local workshop = require "spec.workshop"
+
+describe("a directory is synced #once", function ()
+  local cluster, record
+
+  lazy_setup(function ()
+    cluster = Cluster.new { count = 1, tls = true,
+      member = { machine = "raft.kv" } }
+    local library = cluster.dir .. "/file_calls.so"
+    assert.same({ 0, "" }, { Cluster.sh("env -u LD_PRELOAD cc -shared -fPIC"
+      .. " spec/fixture/file_calls.c -o " .. library) })
+    record = cluster.dir .. "/calls"
+    cluster.environment = ('LD_PRELOAD="$LD_PRELOAD %s" SPEC_CALLS=%s ')
+      :format(library, record)
+  end)
+
+  lazy_teardown(function () cluster:close() end)
+  before_each(function () workshop.write("", record) end)
+
+  -- Returns the calls of the first thread that made a call matching 'pattern',
+  -- or nil. Paths are shortened to their last component, as in "fsync tls".
+  local function calls_of_thread(pattern)
+    local threads, found = {}, nil
+    for line in io.lines(record) do
+      local id, call, name = line:match "^(%d+) (%a+ ).*/(.*)$"
+      if id then -- the last line may be incomplete
+        threads[id] = threads[id] or {}
+        table.insert(threads[id], call .. name)
+        found = found or line:find(pattern) and threads[id]
+      end
+    end
+    return found
+  end
+
+  local function luaraft(format, ...)
+    local code, out = Cluster.sh(cluster.environment .. Cluster.COMMAND .. " "
+      .. format:format(...))
+    assert.equal(0, code, out)
+  end
+
+  it("after luaraft move has stored the addresses", function ()
+    local dir = cluster.dir .. "/moving"
+    assert(raft.init { id = 1, dir = dir, members = cluster.addresses })
+    luaraft("move --dir %s --addresses 1=%s:7102", dir, cluster.host)
+    assert.same({ "fsync moved.json.new", "rename moved.json", "fsync moving" },
+      calls_of_thread "rename")
+  end)
+
+  it("after a certificate was revoked", function ()
+    assert(raft.cert.member { tls = cluster.member.tls, id = 2 })
+    luaraft("cert revoke 2 --tls %s", cluster.member.tls)
+    assert.same({ "fsync revoked.crl.new", "rename revoked.crl", "fsync tls" },
+      calls_of_thread "rename")
+  end)
+
+  -- A member keeps two snapshots, so the third one makes it remove the first.
+  -- If the removed file exceeds 1 MiB and the disk has 1 GiB free, a background
+  -- thread truncates the file in steps (core/uv/thread/unlink.c).
+  it("before a removed snapshot is truncated", function ()
+    cluster:start(1)
+    local client = cluster:client()
+    finally(function () client:close() end)
+    for key = 1, 2 do
+      assert(client:propose { "set", key, ("x"):rep(600000) })
+    end
+    for _ = 1, 3 do
+      assert(client:propose { "add", "n", 1 })
+      assert(raft.admin(cluster:dir_of(1)):snapshot())
+    end
+    local calls = cluster:wait("the snapshot to be truncated", function ()
+      return calls_of_thread "ftruncate .*/snapshot%-%d+ %(deleted%)"
+    end)
+    assert.equal("fsync 1", calls[1]) -- "1" is the member's directory
+  end)
+end)
