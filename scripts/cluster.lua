@@ -225,15 +225,20 @@ function Cluster:wait_leader(meanwhile)
   end, meanwhile)
 end
 
---- Starts a member and waits until it answers. This tries several times,
--- because a killed process may still hold the port or the directory for a
--- moment.
+-- A process that has ended has no command line, even before it is reaped.
+local function is_running(pid)
+  return pid ~= nil and read_all(("/proc/%s/cmdline"):format(pid)) ~= ""
+end
+
+--- Starts a member unless it is running, and waits until it answers. A member
+-- that exits is started again, because a killed process may still hold the port
+-- or the directory for a moment.
 function Cluster:restart(id, meanwhile)
   local tries, ends = 0, self.pids[id] and now() + 5 or 0
   return self:wait("member " .. id .. " to restart", function()
     if self.rows[id] then
       return true
-    elseif now() > ends then
+    elseif now() > ends and not is_running(self.pids[id]) then
       tries, ends = tries + 1, now() + 5
       if tries > 5 then
         error(("member %d does not start; it said:\n%s"):format(id,

@@ -170,11 +170,9 @@ end
 -- Kills the leader. Returns once another member leads, writes succeed again,
 -- and the killed member has restarted.
 local function kill_leader(cluster, load, turn)
-  local id = cluster:wait_leader(turn)
-  cluster:wait("writes in flight", function()
-    return load.under_way > 0
+  local id = cluster:wait("a leader, with writes in flight", function()
+    return load.under_way > 0 and cluster:leader()
   end, turn)
-  id = cluster:leader() or id
   local kill = { id = id, term = cluster.rows[id].term,
     in_flight = load.under_way, count = load.count, at = now() }
   cluster:kill(id)

@@ -230,14 +230,28 @@ describe("luaraft sim: an interrupt", function()
     local command = sim_command.open()
     local own = command.folder:match("[^/]+$") .. ".lua" -- a unique name
     command:write(own, HOLDS)
+    -- SIGINT is sent once the file "running" exists. The long scenario creates
+    -- that file itself. For other runs, this module does so after one seed.
+    command:write("announce.lua", [[
+      local totals = require "raft.cli.sim.totals"
+      local add = totals.add
+      function totals.add(...)
+        require "raft.core".file_create "running"
+        return add(...)
+      end]])
+    local luaraft = command:words():gsub(" ", [[ -e 'dofile "announce.lua"' ]],
+      1)
     command:write("long" .. own, 'return require "raft".scenario { timeout ='
-      .. ' "1000min", run = function(c) while true do c:sleep "1s" end end }')
+      .. ' "1000min", run = function(c) require "raft.core".file_create'
+      .. ' "running" while true do c:sleep "1s" end end }')
     for _, words in ipairs {
       "--profile everything --time 100s", own .. " --time 100s",
       "long" .. own, "long" .. own .. " --seeds 1..9 --jobs 2",
     } do
-      local code, out, err = command:shell(command:words() .. " sim " .. words
-        .. " & p=$!; sleep 0.7; kill -INT $p; wait $p")
+      local code, out, err = command:shell(luaraft .. " sim " .. words
+        .. " & p=$!; while [ ! -e running ] && kill -0 $p; do sleep 0.02; done;"
+        .. " kill -INT $p; wait $p")
+      assert(os.remove(command.folder .. "/running"))
       assert.same({ 3, "" }, { code, out }, words)
       assert.matches("^luaraft sim: interrupted; %d+ [^\n]*seeds? ran; "
         .. "failures: none\n$", err)

@@ -44,7 +44,8 @@ class Browser:
         return json.loads(text)
 
     def open(self, url):
-        """Chromium may refuse to evaluate while the document is replaced."""
+        """Opens a URL and waits until it has loaded, because Chromium may
+        refuse to evaluate expressions while it replaces the document."""
         self.call("Page.enable")
         self.call("Page.setLifecycleEventsEnabled", enabled=True)
         loader = self.call("Page.navigate", url=url)["loaderId"]

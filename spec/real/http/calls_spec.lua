@@ -199,7 +199,7 @@ describe("HTTP", function ()
     cluster:wait("the command", function ()
       return (cluster:status(1) or {}).pending_proposals == 1
     end)
-    -- The response of /cluster is cached.
+    -- The response of /cluster is cached, so it may still show member 2.
     cluster:wait("/cluster to miss member 2", function ()
       local members = get(leader .. "/cluster").json.members
       return members and members[2].error

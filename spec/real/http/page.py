@@ -13,6 +13,10 @@ from browser import Browser
 
 folder, leader, follower, *pids = sys.argv[1:]
 
+# Matches the page once it shows a write rate and the size of a disk. Members
+# measure their disks in the background, so the first views may lack the size.
+WRITES_AND_DISK = re.compile(r"per second\s+[1-9].*of [\d.]+\s\wiB", re.S)
+
 # The lowest contrast of any text against its background, as in WCAG 2.
 CONTRAST = """(() => {
   const light = color => color.match(/[\\d.]+/g).slice(0, 3).map(n => n / 255)
@@ -85,7 +89,7 @@ def kill(member, words):
 
 try:
     browser.open(f"http://{follower}/")
-    busy = browser.wait("body", re.compile(r"per second\s+[1-9]").search, write)
+    busy = browser.wait("body", WRITES_AND_DISK.search, write)
     browser.wait("body", lambda _: browser.value(KEEP_COMPLETE), hurry)
     look("healthy", "Healthy")
     seen["healthy"] = busy

@@ -2,7 +2,8 @@
 """retry.py STOP_FILE ADDRESS... - adds 1 to a counter until the file exists.
 
 Each command has an idempotency key and is repeated at any member until it is
-answered. At the end the first and the latest commands are sent once more."""
+answered. At the end each writer repeats its first and its last command, which
+must return their original results."""
 
 import concurrent.futures
 import http.client

@@ -13,7 +13,8 @@ function web.run(words, more)
   return shell.finish("env -u LD_PRELOAD %s %s 2>&1", words, more or {})
 end
 
---- @return { status = 200, headers = { etag = … }, body = …, json = … } of the
+--- Requests a URL with curl. Further arguments are options of curl.
+-- @return { status = 200, headers = { etag = … }, body = …, json = … } of the
 -- last response; status 0 if there is none
 function web.get(url, ...)
   local _, text = web.run({ "curl", "-qsSig", "--noproxy", "*", "-m", "60",
@@ -66,15 +67,19 @@ function web.write(path, text)
 end
 
 --- Starts a cluster of raft.kv that keeps its leader even on a busy computer:
--- only member 1 has a short election timeout.
+-- only member 1 has a short election timeout, and a slow sync does not make it
+-- transfer leadership. With format 2, the cluster runs the newest raft.kv even
+-- if a member starts late.
 -- @param options_of (id, cluster) -> further options of raft.node
 function web.cluster(count, options_of)
   local cluster = Cluster.new { count = count,
-    member = { machine = "raft.kv", check_quorum = "1h" } }
+    member = { machine = "raft.kv", check_quorum = "1h", format = 2 } }
   for id = count, 1, -1 do
     local options = options_of and options_of(id, cluster) or {}
     options.election_timeout = id == 1 and "60ms" or "1h"
     options.election_spread = "10ms"
+    options.limits = options.limits or {}
+    options.limits.sync_stall = "1h"
     cluster:start(id, nil, options)
   end
   return cluster

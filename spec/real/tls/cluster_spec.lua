@@ -143,8 +143,18 @@ describe("a cluster", function ()
       end)
     end
     local client = site:client(site:crt "write")
+    -- Sets a key, and waits until all members have applied the command. A
+    -- member refuses a snapshot if it has applied nothing since its last one.
+    local function set(key, value)
+      assert(client:propose { "set", key, value })
+      local index = math.max(site:status(1).commit, site:status(2).commit,
+        site:status(3).commit)
+      for id = 1, 3 do
+        site:wait(key, function () return site:status(id).applied >= index end)
+      end
+    end
     for i = 1, 8 do
-      assert(client:propose { "set", "key" .. i, ("x"):rep(50000) })
+      set("key" .. i, ("x"):rep(50000))
     end
     for _, line in ipairs { "members", "transfer", "step-down", "snapshot",
       "upgrade raft.kv" } do
@@ -158,8 +168,20 @@ describe("a cluster", function ()
     assert.is_true(site:status(3).snapshot_index > 0)
     assert.matches('^0 .*"number":2',
       run 'upgrade raft.kv --limits {"sessions":99}')
-    assert(client:propose { "set", "x", 1 })
+    for id = 1, 3 do
+      site:wait("the automatic snapshot of version 2", function ()
+        local status = site:status(id)
+        return status.machine_version == 2
+          and status.snapshot_index >= status.machine_version_index
+      end)
+    end
+    set("x", 1)
     assert.matches('^0 {"index":', run "snapshot")
+    -- Any member may lead when member 4 joins, so all must compact their logs.
+    set("x", 2)
+    for id = 1, 3 do
+      assert.matches('^0 {"index":', run("snapshot --member " .. id))
+    end
     assert(raft.cert.member { tls = site.tls, id = 4 })
     assert.matches("^0 ", luaraft("join --id 4 --dir %s --to %s --tls %s",
       site:dir_of(4), site.addresses[1], site.tls))
@@ -167,7 +189,9 @@ describe("a cluster", function ()
     assert.matches("^0 ", run("members --voters 1,2,3,4=" .. site.host
       .. ":7104"))
     site:traced(4, "from=", "raft.install") -- a snapshot, over TLS
-    assert.matches("\n4 [^\n]* voter", run "members")
+    site:wait("member 4 to be listed as a voter", function ()
+      return run "members":find "\n4 [^\n]* voter"
+    end)
     assert.equal("0 true\n", run "step-down")
   end)
 

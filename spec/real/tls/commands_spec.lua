@@ -20,6 +20,11 @@ alias luaraft="%s"
 trap 'kill -KILL $(jobs -p); wait' EXIT
 ]]
 
+-- The expected output names a leader, so no election may happen after the first
+-- one. With this flag of luaraft serve, only member 1 starts elections.
+local STEADY = [[ --timings '{"check_quorum":"1h","election_spread":"']]
+  .. [[$([ $id = 1 ] && echo 10ms || echo 1h)'"}']]
+
 describe("TLS #once", function ()
   local runs
 
@@ -29,7 +34,7 @@ describe("TLS #once", function ()
   it("is set up by the commands of docs/secure.md", function ()
     local script = PROLOGUE:format((Cluster.COMMAND:gsub(" ", " $root/")))
     for block in Site.read "docs/secure.md":gmatch "\n```sh\n(.-\n)```" do
-      script = script .. block
+      script = script .. block:gsub("serve raft.kv", "%0" .. STEADY)
     end
     Site.write(runs.dir .. "/page", (script:gsub("127.0.0.1", Cluster.host())))
     local code, out = Cluster.sh(("bash %s/page 2> %s/log"):format(
@@ -53,6 +58,8 @@ describe("TLS #once", function ()
           local client, long = cluster:client(), { timeout = "60s" }
           for i = 1, %d do
             client:propose({}, long)
+            -- The first certificate is renewed 250 ms after the start.
+            cluster:wait_until(function () return cluster:now() > 250000 end)
             local leader = cluster:await_leader()
             cluster:kill(leader)
             cluster:start(leader)

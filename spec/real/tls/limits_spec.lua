@@ -48,7 +48,9 @@ describe("connections that are not authenticated", function ()
     local status = site:status(1)
     assert.is_true(status.unauthenticated_connections <= 10 * 20)
     assert.is_true(status.unauthenticated_bytes <= 16 * 2 ^ 20)
-    assert.is_true(status.denied >= 800)
+    site:wait("800 denials", function ()
+      return site:status(1).denied >= 800
+    end)
     assert.is_true(select(2, site.logs[1]:gsub("server.denied", "")) < 500)
   end)
 
@@ -79,7 +81,8 @@ describe("connections that are not authenticated", function ()
     pipe = site:occupy { { stall = 4, source = STRANGER } }
     site:traced(1, "within 1 ms (limit greeting)")
     site:wait("all to be closed", function ()
-      return site:status(1).sockets == 0
+      local status = site:status(1)
+      return status.denied >= 4 and status.sockets == 0
     end)
     assert.equal(0, site:status(1).unauthenticated_bytes)
   end)

@@ -2,7 +2,8 @@
 --
 -- site.lua - a folder of certificates, and members in this process that use it.
 --
--- The caller must close each Site. Only Site:sh and its callers start a shell.
+-- The caller must close each Site. A shell cannot start under ThreadSanitizer,
+-- so specs tagged #tsan must avoid sh, openssl, outsider and occupy.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -153,7 +154,8 @@ function Site:who()
   return self.dir .. "/who.lua"
 end
 
---- @param given further options of raft.node; tls = false: plain text
+--- Starts a member in this process, and returns the results of raft.node.
+-- @param given further options of raft.node; tls = false turns TLS off
 function Site:start(id, given)
   local options = { dir = self:dir_of(id), machine = "raft.kv", tls = self.tls,
     limits = LIMITS, on_log = function (record)
@@ -216,7 +218,7 @@ function Site:client(tls, given)
   return self.clients[#self.clients]
 end
 
---- One request to member 1. @return its result; or nil, message, code
+--- Sends a request to member 1. @return its result; or nil, message, code
 function Site:ask(tls, method, params)
   return core.ask(self.addresses[1], method,
     select(2, assert(core.encode(params or {}))), 60e6, tls)
@@ -249,7 +251,8 @@ function Site:occupy(attempts)
 end
 
 --- Returns, in hexadecimal, a "hello" message that claims to come from member
--- 'id'. That member must never have run.
+-- 'id'. The message has a made-up incarnation, so it can be accepted only if
+-- that member has never run.
 function Site:greeting(id)
   local status = self:status(1)
   return (require("raft.probe").greeting_encode { role = "member", protocol = 1,

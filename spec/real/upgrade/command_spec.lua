@@ -24,9 +24,7 @@ describe("a real member", function ()
   end)
 
   local function start(given)
-    cluster:kill(1)
-    cluster:wait_end(1)
-    cluster:start(1, nil, given)
+    ledger.restart_single(cluster, given)
   end
 
   local function propose(command)
@@ -154,12 +152,14 @@ describe("a real member", function ()
   it("says why an unchanged raft.kv differs", function ()
     start { machine = "raft.kv", format = 1 }
     propose { "set", "x" }
-    start { machine = "raft.kv" }
+    cluster:kill(1)
+    cluster:start(1, nil, { machine = "raft.kv" })
     await_line "which has an earlier raft.kv: luaraft upgrade raft.kv"
   end)
 
   it("of a new cluster begins with the newest raft.kv", function ()
-    start { machine = "raft.kv" }
+    cluster:start(1, nil, { machine = "raft.kv" })
+    ledger.await(cluster, 1)
     assert.is_true(propose { "cas", "x", raft.null, 1 })
     local _, result = assert(ledger.upgrade(cluster, { machine = "raft.kv" }))
     assert.same({ 1, false }, { result.number, result.changed })

@@ -35,15 +35,27 @@ end
 return M
 ]]
 
---- Writes a version. @param more code that migrate runs first
--- @return its path
+--- Writes version 'number' of the machine, always to the same file.
+-- @param more code that migrate runs first
+-- @return the path of the file
 function ledger.write(cluster, number, more)
   return workshop.write(SOURCE:format(number, more or ""),
     cluster.dir .. "/ledger.lua")
 end
 
---- Requests an upgrade from member 'id' or the leader, and retries while the
--- outcome is unknown.
+--- Starts or restarts the only member of a cluster, by default with format 2.
+-- A new leader then delays commands for up to 10 s to log version 1 first.
+-- Otherwise a slow sync could let a command come first, which would cause an
+-- automatic snapshot that the specs do not expect.
+function ledger.restart_single(cluster, options)
+  cluster:kill(1)
+  cluster:wait_end(1)
+  options.format = options.format or 2
+  cluster:start(1, nil, options)
+end
+
+--- Requests an upgrade from member 'id' or the leader, and retries after a
+-- temporary refusal or an unknown outcome.
 -- @return the results of admin:upgrade
 function ledger.upgrade(cluster, given, id)
   local ok, result, code
@@ -68,7 +80,8 @@ end
 local Load = {}
 Load.__index = Load
 
---- Starts four clients. They run whenever the cluster waits for something.
+--- Starts four coroutines that propose commands through one client. They run
+-- only during cluster:wait.
 function ledger.load(cluster)
   local self = setmetatable({ cluster = cluster, answers = {}, sent = 0,
     client = cluster:client { timeout = "60s" } }, Load)

@@ -98,6 +98,8 @@ describe("a follower", function ()
         { machine = ledger.write(cluster, 2, "error 'no'") }, learner))))
     local _, second = assert(ledger.upgrade(cluster,
       { machine = ledger.write(cluster, 2, (" "):rep(1e6)) }, learner))
+    -- A lagging learner would propose to replace version 1, and be refused.
+    ledger.await(cluster, 2)
     restart(cluster, learner,
       { machine = ledger.write(cluster, 3), upgrade = true })
     ledger.await(cluster, 3)
@@ -106,7 +108,7 @@ describe("a follower", function ()
   end)
 
   it("does not interrupt the leader's upgrade #full", function ()
-    local cluster = Cluster.new {}
+    local cluster = Cluster.new { steady = true }
     finally(function () cluster:close() end)
     local path = ledger.write(cluster, 1)
     for id = 1, 3 do
@@ -171,7 +173,7 @@ end)
 
 describe("a forwarded upgrade #full", function ()
   it("has an unknown outcome if the leader is lost", function ()
-    local cluster = Cluster.new {}
+    local cluster = Cluster.new { steady = true }
     finally(function () cluster:close() end)
     local path = ledger.write(cluster, 1)
     for id = 1, 3 do

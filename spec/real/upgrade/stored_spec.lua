@@ -10,7 +10,7 @@ local raft = require "raft"
 local workshop = require "spec.workshop"
 
 -- This machine keeps a sum in its own file. Its migrate multiplies the sum by
--- 10, and then hangs while the file NAME.hang exists.
+-- 10, and then hangs while a file with the added suffix ".hang" exists.
 local OWN_FILE = [[
 local M = {}
 M.__index = M
@@ -64,8 +64,7 @@ describe("the directory of a member", function ()
   end
 
   local function start(given)
-    stop()
-    cluster:start(1, nil, given)
+    ledger.restart_single(cluster, given)
   end
 
   local function propose(command)
@@ -217,7 +216,9 @@ describe("the directory of a member", function ()
     workshop.write("damaged", new)
     start { machine = ledger.write(cluster, 2) }
     assert.equal(1, propose("b")[2])
-    assert.matches("older than version 1", cluster:log_of(1))
+    cluster:wait("a warning", function ()
+      return cluster:log_of(1):find "older than version 1"
+    end)
   end)
 
   it("decides whether converted files of a machine count", function ()
