@@ -77,6 +77,27 @@ describe("upgrades under load with SIGKILL", function ()
   end)
 end)
 
+-- Starts a cluster that member 1 leads, and sends member 'through' an upgrade
+-- whose migrate never returns. The sandbox is off, because otherwise the leader
+-- would try the code in a child process first, and never log the upgrade.
+-- @return the cluster, and a pipe with the output of luaraft upgrade
+local function start_endless_upgrade(through)
+  local cluster = Cluster.new { steady = true }
+  finally(function () cluster:close() end)
+  local path = ledger.write(cluster, 1)
+  for id = 1, 3 do
+    cluster:start(id, nil, { machine = path, sandbox = false })
+  end
+  ledger.await(cluster, 1)
+  local command = assert(io.popen(("%s upgrade %s --dir %s 2>&1"):format(
+    Cluster.COMMAND, ledger.write(cluster, 2, "while true do end"),
+    cluster:dir_of(through))))
+  cluster:wait("the upgrade", function ()
+    return (cluster:status(1) or {}).upgrade
+  end)
+  return cluster, command
+end
+
 describe("a follower", function ()
   it("without a vote forwards an upgrade, and proposes its file", function ()
     local cluster = Cluster.new {}
@@ -108,23 +129,10 @@ describe("a follower", function ()
   end)
 
   it("does not interrupt the leader's upgrade #full", function ()
-    local cluster = Cluster.new { steady = true }
-    finally(function () cluster:close() end)
-    local path = ledger.write(cluster, 1)
-    for id = 1, 3 do
-      cluster:start(id, nil, { machine = path })
-    end
-    ledger.await(cluster, 1)
-    local leader = cluster:leader()
-    local command = assert(io.popen(("%s upgrade %s --dir %s 2>&1"):format(
-      Cluster.COMMAND, ledger.write(cluster, 2, "while true do end"),
-      cluster:dir_of(leader))))
-    cluster:wait("the upgrade", function ()
-      return (cluster:status(leader) or {}).upgrade
-    end)
-    local _, _, code = raft.admin(cluster:dir_of(leader % 3 + 1))
-      :upgrade { machine = ledger.write(cluster, 3) }
-    cluster:kill(leader)
+    local cluster, command = start_endless_upgrade(1)
+    local _, _, code = raft.admin(cluster:dir_of(2))
+      :upgrade { machine = "raft.kv" }
+    cluster:kill(1)
     command:close()
     assert.equal("busy", code)
   end)
@@ -173,21 +181,8 @@ end)
 
 describe("a forwarded upgrade #full", function ()
   it("has an unknown outcome if the leader is lost", function ()
-    local cluster = Cluster.new { steady = true }
-    finally(function () cluster:close() end)
-    local path = ledger.write(cluster, 1)
-    for id = 1, 3 do
-      cluster:start(id, nil, { machine = path })
-    end
-    ledger.await(cluster, 1)
-    local leader = cluster:leader()
-    local command = assert(io.popen(("%s upgrade %s --dir %s 2>&1"):format(
-      Cluster.COMMAND, ledger.write(cluster, 2, "while true do end"),
-      cluster:dir_of(leader % 3 + 1))))
-    cluster:wait("the upgrade", function ()
-      return (cluster:status(leader) or {}).upgrade
-    end)
-    cluster:kill(leader)
+    local cluster, command = start_endless_upgrade(2)
+    cluster:kill(1)
     assert.matches("can be repeated %(unknown%)", command:read "*a")
     command:close()
   end)
