@@ -351,7 +351,7 @@ local function main(list)
       lengths[math.ceil(#lengths / 2)], lengths[#lengths]))
   end
   if given.page then
-    page.write(given.page, lines, core.bugs, given.shrink)
+    page.write(given.page, lines, core.bugs)
   end
   local is_sound = given.some or clean(given.clean)
   io.write(("mutants: %s\n"):format(missed > 0 and missed .. " not caught"

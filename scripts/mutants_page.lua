@@ -10,42 +10,43 @@ local HEAD = [[
 Each of these bugs was in an implementation of Raft, or is a *deliberate*
 mistake in a part that only luaraft has. A patch in `spec/bugs` adds
 it to luaraft; `luaraft bugs show NAME` prints the patch. `scripts/bugs build`
-builds luaraft with all of them, and `--bug NAME` switches one on. Then random
-simulations run until a check fails: the general fault profiles of
-[the simulator](simulator.md) take turns, and none was written for a particular
-bug. `scripts/mutants --page docs/bugs.md` repeats this and writes this page.
+builds luaraft with all of them, and `--bug NAME` switches one on
+([an example](learning.md#break-it)).
 
-*Seeds* is the number of runs until the bug was found. *Rows* is the number of
-actions and faults in the shortest failing schedule that was found within %s
-seconds. *In* is the profile that failed; *(hint)* means that this profile ran
-first, because it had found the bug before.
+`scripts/mutants` runs random simulations with each bug until a check fails, and
+prints how many seeds that took. It uses the general fault profiles of
+[the simulator](simulator.md); none was written for a particular bug. With
+`--page docs/bugs.md` it writes this page. The last column names the
+[check](simulator.md#invariants) that failed, or the spec that finds a bug which
+these simulations do not reach.
 
-| bug | seen in | what it does | caught by | seeds | seconds | rows | in |
-|---|---|---|---|---:|---:|---:|---|
+| bug | seen in | what it does | caught by |
+|---|---|---|---|
 ]]
 
 local MIDDLE = [[
 
 ## Bugs that are impossible here
 
+Some known bugs have no patch, because these properties rule them out:
+
 ]]
 
-local ROW = "^%s*%S+  (%S+)%s+(%S+)%s+(%d+)%s+([%d.]+)%s+(%S+)%s+(%S+)(.*)$"
+local ROW = "^%s*%S+  (%S+)%s+(%S+)%s+%d+%s+[%d.]+%s+%S+%s+%S+"
 
 -- Parses one line of the output.
 ---@return string? bug
----@return string[]|string|nil cells the bug's table cells; for a line about an
---- impossible bug, the reason why it is impossible
+---@return string? found the check or spec that caught the bug; for a line about
+--- an impossible bug, the reason why it is impossible
 local function read(line)
-  local bug, check, seeds, seconds, rows, profile, hint = line:match(ROW)
+  local bug, check = line:match(ROW)
   if bug then
-    return bug, { "`" .. check .. "`", seeds, seconds, rows,
-                  "`" .. profile .. "`" .. (hint:match " %(hint%)" or "") }
+    return bug, check
   end
   local only
   bug, only = line:match "^%s*%S+  (%S+)%s+caught by (.-)%s*$"
   if bug then
-    return bug, { "`" .. only:gsub(" only$", "") .. "`", "", "", "", "" }
+    return bug, (only:gsub(" only$", ""))
   end
   return nil, line:match "impossible by design: (.-)%s*$"
 end
@@ -54,9 +55,8 @@ end
 ---@param path string
 ---@param lines string[] the output of scripts/mutants
 ---@param bugs table[] core.bugs of the build with bugs
----@param seconds number the time limit for shortening a schedule
 ---@return integer count of bugs in the page
-function page.write(path, lines, bugs, seconds)
+function page.write(path, lines, bugs)
   local rows, reasons, seen, count = {}, {}, {}, 0
   for _, line in ipairs(lines) do
     local bug, found = read(line)
@@ -67,12 +67,12 @@ function page.write(path, lines, bugs, seconds)
     end
   end
   local file = assert(io.open(path, "w"))
-  file:write((HEAD:format(seconds)))
+  file:write(HEAD)
   for _, bug in ipairs(bugs) do
     if rows[bug.name] then
       count = count + 1
-      file:write(("| `%s` | %s | %s | %s |\n"):format(bug.name, bug.seen,
-        bug.text, table.concat(rows[bug.name], " | ")))
+      file:write(("| `%s` | %s | %s | `%s` |\n"):format(bug.name, bug.seen,
+        bug.text, rows[bug.name]))
     end
   end
   file:write(MIDDLE)
