@@ -255,7 +255,7 @@ components:
           lag: {type: integer, format: int64, description: How many entries the member lags. Only the leader reports this.}
     status:
       type: object
-      description: docs/inspect.md lists all keys.
+      description: docs/reference/status.md lists all keys.
       required: [id, cluster_name, role, term, leader, commit, applied, members]
       properties:
         id: {type: integer}

@@ -89,7 +89,7 @@ end
 
 for _, page in ipairs { "docs/histories.md", "docs/scenarios.md",
   "docs/nemeses.md", "docs/simulator.md", "docs/learning.md", "docs/paper.md",
-  "docs/failures.md" } do
+  "docs/reference/traces.md" } do
   describe(page .. " #once", function ()
     for _, block in ipairs(blocks_of(read(page))) do
       if block.language == "lua" then
@@ -170,7 +170,7 @@ describe("links #once", function ()
   end
 
   it("lead from the README to every page of the manual", function ()
-    for page in pages "docs/*.md" do
+    for page in pages "docs/*.md docs/reference/*.md" do
       assert.truthy(read "README.md":find("(" .. page .. ")", 1, true), page)
     end
   end)
@@ -183,7 +183,7 @@ describe("links #once", function ()
   end)
 
   it("name only files and headings that exist", function ()
-    for page in pages "README.md docs/*.md docs/internals/*.md" do
+    for page in pages "README.md docs/*.md docs/*/*.md" do
       local directory = page:match "^.*/" or ""
       for file, anchor in prose_of(page):gmatch "%]%(([^:#)]*)#?([%w_-]*)%)" do
         local target = file == "" and page or directory .. file

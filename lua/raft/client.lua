@@ -242,7 +242,7 @@ function Client:query(question, given, callback)
   return await(self, number, message, code)
 end
 
---- Requests the status of one member; docs/inspect.md lists its fields.
+--- Requests the status of one member; docs/reference/status.md lists its keys.
 ---@param at string|integer address of the member, or its position in the list
 --- that raft.client received
 ---@param given raft.client.StatusOptions?

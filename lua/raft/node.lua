@@ -331,8 +331,8 @@ function Node:run()
 end
 
 --- The member's status: { id = 1, role = "leader", term = 7, leader = 1,
--- commit = 12, applied = 12, members = { … }, … }; docs/inspect.md lists all
--- fields.
+-- commit = 12, applied = 12, members = { … }, … }; all fields are listed in
+-- docs/reference/status.md.
 ---@param given { state_hash: boolean? }? true: adds a hash of the state
 ---@return true?
 ---@return any status on failure: the error message
@@ -366,7 +366,7 @@ function Node:snapshot()
 end
 
 --- The member's status as metrics in the text format of Prometheus;
--- docs/inspect.md lists them.
+-- docs/monitoring.md lists the main ones.
 ---@return true?
 ---@return string text on failure: the error message
 ---@return string? code

@@ -231,7 +231,7 @@ local function record_lines(lines, records)
 end
 
 --- Writes a run as JSON lines: a header, then records, operations, faults and
---- the violation, each with its type. docs/failures.md describes the fields.
+--- the violation, each with its type. See docs/reference/traces.md.
 ---@param run Run see lua/raft/trace.lua
 ---@param path string? the file; nil: the text is returned
 ---@return boolean ok

@@ -144,24 +144,33 @@ do
   THINGS["luaraft " .. command._name] = flags
 end
 
+-- Adds the names that a table cell has in backquotes to the set 'names'.
+local function add_names(names, cell)
+  for text in cell:gmatch "`([^`]+)`" do
+    local name = text:match "^[%w_-]+"
+    assert.is_nil(names[name], name)
+    names[name] = true
+  end
+end
+
 -- Parses the page's tables into a map from API name to the set of listed names.
+-- A Lua API has a table of its own; a command has one row with its flags.
 local function tables()
   local found, current, last = {}, nil, nil
+  local function new_set(name)
+    assert.is_nil(found[name], name)
+    found[name] = {}
+    return found[name]
+  end
   for line in io.lines "docs/reference.md" do
     local head = line:match "^| `([^`]+)` |"
-    if line:find "^|%-" then
-      current = last and {} or nil
-      if last then
-        local name = last:match "^luaraft [%l-]+" or last
-        assert.is_nil(found[name], name)
-        found[name] = current
-      end
+    local command, flags = line:match "^| `(luaraft [%l-]+).-|(.-)|"
+    if command then
+      add_names(new_set(command), flags)
+    elseif line:find "^|%-" then
+      current = last and new_set(last)
     elseif current and line:find "^|" then
-      for text in line:match("^|(.-)|"):gmatch "`([^`]+)`" do
-        local name = text:match "^[%w_-]+"
-        assert.is_nil(current[name], name)
-        current[name] = true
-      end
+      add_names(current, line:match "^|(.-)|")
     else
       current = nil
     end

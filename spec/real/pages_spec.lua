@@ -17,8 +17,19 @@ describe("the commands of #once", function ()
     assert.matches("\n1\n", out) -- the result of the last query
   end)
 
-  it("docs/machines.md keep a database", function ()
+  it("docs/cluster.md store a value and read it", function ()
+    local code, out = run "docs/cluster.md"
+    assert.equal(0, code, out)
+    assert.truthy(out:find("\nnull\n3\n", 1, true), out)
+  end)
+
+  it("docs/machines.md succeed", function ()
     local code, out = run "docs/machines.md"
+    assert.equal(0, code, out)
+  end)
+
+  it("docs/database.md keep a database", function ()
+    local code, out = run "docs/database.md"
     assert.equal(0, code, out)
     assert.truthy(out:find('0\n1\n[1,[{"n":2}]]\n[{"n":2,"name":"apples"}]\n',
       1, true), out)

@@ -12,10 +12,10 @@ local raft = require "raft"
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 local LIMITS = { snapshot_bytes = "4KiB", entry_bytes = "16KiB" }
 
--- The keys that every status must have, taken from docs/inspect.md.
+-- The keys that every status must have, taken from the manual.
 local KEYS = {}
-local page = assert(io.open "docs/inspect.md")
-for line in page:read "*a":match "\n## Status\n.-\n## ":gmatch "[^\n]+" do
+local page = assert(io.open "docs/reference/status.md")
+for line in page:read "*a":match "^.-\n## ":gmatch "[^\n]+" do
   for key in (line:match "^| (`[%w_`, ]+`) |" or ""):gmatch "`([%w_]+)`" do
     KEYS[key] = true
   end
@@ -74,7 +74,7 @@ describe("the status of members #once", function ()
     return list
   end
 
-  it("has the keys that docs/inspect.md lists, and no others", function ()
+  it("has the keys that the manual lists, and no others", function ()
     for _, row in ipairs(rows()) do
       for key in pairs(row) do
         assert.is_true(KEYS[key] or key == "address", key)
