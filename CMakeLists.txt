@@ -171,6 +171,7 @@ set (replica_sources
   core/replica/snapshot/compare.c
   core/replica/snapshot/install.c
   core/replica/snapshot/mark.c
+  core/replica/snapshot/pause.c
   core/replica/snapshot/rate_limit.c
   core/replica/snapshot/receive.c
   core/replica/snapshot/request.c
@@ -376,6 +377,7 @@ set (binding_sources
   bindings/machine/freeze/child.c
   bindings/machine/freeze/copy.c
   bindings/machine/freeze/encoder.c
+  bindings/machine/freeze/estimate.c
   bindings/machine/freeze/freeze.c
   bindings/machine/freeze/memory.c
   bindings/machine/freeze/normalise.c

@@ -13,7 +13,8 @@
 **   machine:snapshot (as_member) -> true; machine:pull () -> piece, "" at the
 **     end. With as_member, both behave as in a real member. snapshot then also
 **     returns whether it forked, and pull also returns progress, hash and
-**     evidence (port/state.h)
+**     evidence (port/state.h). Two further arguments of snapshot set
+**     must_normalise and pause_limit_us
 **     A second argument of snapshot sets must_normalise, and the fifth result
 **     of pull is restored_hash
 **   machine:restore (pieces) -> true
@@ -284,6 +285,7 @@ static int machine_snapshot (lua_State *L) {
   struct machine_state_request *state = &self->request.state;
   state->in_background = state->is_compared = lua_toboolean (L, 2) != 0;
   state->must_normalise = lua_toboolean (L, 3) != 0;
+  state->pause_limit_us = (raft_time)luaL_optinteger (L, 4, 0);
   state->restored_hash = 0;
   if (perform (self, MACHINE_SNAPSHOT) != RAFT_OK) {
     return fail (L, self);

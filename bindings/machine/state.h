@@ -87,6 +87,10 @@ struct lua_machine {
   /* The last child process forked for a snapshot failed, so the next snapshot
   ** is taken without forking. */
   bool has_lost_child;
+  /* The processor time of the last copy of a large state for a snapshot, and
+  ** the size of the Lua objects at that time; 0: there was no such copy. */
+  raft_time copy_us;
+  uint64_t copy_bytes;
   /* Number of commands until metatables are next searched for forbidden
   ** fields. */
   size_t checks_to_skip;

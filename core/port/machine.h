@@ -92,7 +92,7 @@ enum machine_operation {
   MACHINE_DIGEST, /* compute a hash of the current state */
   /* Freeze the current state so that a snapshot can be read from it while later
   ** entries are applied. RAFT_ENO_METHOD: the machine does not support
-  ** snapshots. */
+  ** snapshots. RAFT_EBUSY: see pause_limit_us in port/state.h. */
   MACHINE_SNAPSHOT,
   /* Append the next piece of the frozen state to 'bytes'. Nothing is appended
   ** once all pieces have been returned. The frozen state is released at that

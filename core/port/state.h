@@ -56,6 +56,11 @@ struct machine_state_request {
   /* SNAPSHOT: members have seen different hashes, so 'restored_hash' is needed
   ** even if commands have to wait while it is computed. */
   bool must_normalise;
+  /* SNAPSHOT: if this limit is not 0 and the machine expects to pause commands
+  ** for longer, it may decline the snapshot with RAFT_EBUSY. It then sets
+  ** 'pause_us' to its estimate, and 'evidence' as the last PULL would. */
+  raft_time pause_limit_us;
+  raft_time pause_us;
   enum machine_view view;         /* input of DIGEST */
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */

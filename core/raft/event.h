@@ -63,6 +63,9 @@ struct raft_snapshot {
 /* The engine expects the round trip to each voter to be measured at this
 ** interval. */
 #define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
+/* A member counts as replaying its log if it needs at least this long to apply
+** its remaining entries. */
+#define RAFT_REPLAYING_US (500 * RAFT_MILLISECOND)
 /* The interval between round-trip measurements while the member is idle. */
 #define RAFT_IDLE_PROBE_US (5 * RAFT_SECOND)
 

@@ -334,6 +334,13 @@ uint64_t raft_step_count (const struct raft *raft);
 ** only one heartbeat per second (idle.c). */
 bool raft_is_idle (const struct raft *raft);
 
+/* Returns the best of the 'candidates' that is healthy, has caught up with
+** applying, and could answer commands within 'within_us' of a transfer. Returns
+** RAFT_ID_NONE if there is none, or if the last transfer is too recent. */
+raft_id raft_ready_successor (const struct raft *raft,
+                              const struct raft_id_set *candidates,
+                              raft_time within_us);
+
 struct raft_timing_status {
   raft_time election_us;  /* the current election timeout */
   raft_time vote_us;      /* how long an election or a transfer may take */

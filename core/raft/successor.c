@@ -14,16 +14,16 @@
 
 #include "raft/state.h"
 
-/* A member counts as replaying its log if it needs at least this long to apply
-** its remaining entries. */
-#define REPLAYING_US (500 * RAFT_MILLISECOND)
 /* Members whose measured delays differ by less than this count as equally
 ** fast. */
 #define NOISE_US (100 * RAFT_MILLISECOND)
+/* A follower has caught up with applying if its backlog exceeds the leader's by
+** at most this much. */
+#define CAUGHT_UP_US (20 * RAFT_MILLISECOND)
 
 bool raft_is_replaying (const struct raft *raft, raft_id member) {
   const struct raft_report *report = raft_report_of (raft, member);
-  return report != NULL && report->backlog_us >= REPLAYING_US;
+  return report != NULL && report->backlog_us >= RAFT_REPLAYING_US;
 }
 
 /* Estimates how soon a member could answer a command as the new leader. It has
@@ -76,6 +76,38 @@ bool raft_is_as_slow (const struct raft *raft, raft_id member) {
   raft_time theirs = report != NULL ? report->sync_us + report->backlog_us : 0;
   return theirs > NOISE_US
          && !is_clearly_shorter (theirs, own->sync_us + own->backlog_us);
+}
+
+static bool is_ready (const struct raft *raft,
+                      const struct raft_progress *progress,
+                      raft_time within_us) {
+  const struct raft_report *report = raft_report_of (raft, progress->id);
+  raft_index missing = raft->log.last - progress->match;
+  if (!raft_can_take_over (raft, progress)
+      || raft_configuration_priority (&raft->membership.latest, progress->id)
+           == 0
+      || missing > raft->options.limits.append_entries) {
+    return false;
+  }
+  return report == NULL
+         || (report->backlog_us <= raft->timing.own.backlog_us + CAUGHT_UP_US
+             && time_to_serve (report) < within_us);
+}
+
+raft_id raft_ready_successor (const struct raft *raft,
+                              const struct raft_id_set *candidates,
+                              raft_time within_us) {
+  const struct raft_progress *best = NULL;
+  for (uint32_t i = 0; i < raft->progress_count; i++) {
+    const struct raft_progress *progress = &raft->progress[i];
+    if (raft_id_set_has (candidates, progress->id)
+        && is_ready (raft, progress, within_us)
+        && (best == NULL || raft_is_preferred (raft, progress, best))) {
+      best = progress;
+    }
+  }
+  return best == NULL || raft_transfer_is_too_soon (raft) ? RAFT_ID_NONE
+                                                          : best->id;
 }
 
 /* ---- elections ---------------------------------------------------------- */

@@ -82,6 +82,7 @@ static void perform_role (struct replica *replica,
     replica_inherit_commands (replica);
   }
   if (is_new_leader && replica->leader != RAFT_ID_NONE) {
+    replica_pause_release (replica);
     replica_report_hashes (replica);
   }
 }
@@ -139,6 +140,9 @@ static void perform_one (struct replica *replica,
     case RAFT_EFFECT_TRACE:
       break; /* see replica_perform */
     case RAFT_EFFECT_TRANSFER:
+      if (effect->as.transfer.status != RAFT_OK) {
+        replica_pause_release (replica);
+      }
       replica_admin_transferred (replica, effect->as.transfer.member,
                                  effect->as.transfer.status);
       break;

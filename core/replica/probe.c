@@ -56,11 +56,16 @@ static raft_time measure_sync (struct replica *replica) {
 
 /* Estimates the time needed to apply the rest of the log. The age of the oldest
 ** unapplied commit is not enough, because the commit index is unknown after a
-** start. So the result is at least APPLY_ENTRY_US per unapplied entry. */
+** start. So the result is at least APPLY_ENTRY_US per unapplied entry. A member
+** that expects the pause of a snapshot counts as replaying its log, so that its
+** priority does not bring leadership back too early. */
 static raft_time measure_backlog (const struct replica *replica) {
   struct raft_indexes raft = raft_get_indexes (replica->raft);
   raft_time assumed, waited;
   assumed = (raft.last - raft.applied) * APPLY_ENTRY_US;
+  if (replica_expects_pause (replica)) {
+    assumed += RAFT_REPLAYING_US;
+  }
   waited = raft.applied < raft.stable ? replica->stall.apply_age : 0;
   return assumed > waited ? assumed : waited;
 }

@@ -95,6 +95,7 @@
     "requests to a state machine that take much longer")                       \
   X(slow_apply_us, 400000, "us",                                               \
     "longest additional duration of a slow request")                           \
+  X(copy_us, 0, "us", "pause of a state machine at the start of a snapshot")   \
   X(machine_failure, 0, "per million",                                         \
     "requests to a state machine that run out of memory")                      \
   /* clocks */                                                                 \

@@ -161,7 +161,8 @@ static void end_dead_connections (struct simulation *sim, void *argument) {
   sim_connection_end_dead (sim->net);
 }
 
-/* Without faults the leader must keep its leadership and answer every call. */
+/* Without faults the leader must answer every call, and keep its leadership
+** unless a snapshot would pause its machine. */
 static bool run_quiet_phase (struct simulation *sim) {
   struct activity before = { 0 };
   struct activity after = { 0 };
@@ -180,7 +181,8 @@ static bool run_quiet_phase (struct simulation *sim) {
     return false;
   }
   sim_guarded (sim, read_activity, &after);
-  if (after.leader != before.leader || after.term != before.term) {
+  if ((after.leader != before.leader || after.term != before.term)
+      && sim->coverage.snapshot_transfer_term < before.term) {
     sim_violate (sim, "liveness",
                  "without any fault leadership moved from member %llu in "
                  "term %llu to member %llu in term %llu",

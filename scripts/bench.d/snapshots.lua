@@ -4,8 +4,8 @@
 --
 -- Three members get a million keys, with values of BYTES bytes. One member is
 -- killed at first, so that it needs a snapshot later. After the keys are
--- written, the client always keeps one put under way. FORM selects the machine
--- (lib/forms.lua).
+-- written, the client keeps one put under way, and 64 in the last phase. FORM
+-- selects the machine (lib/forms.lua).
 
 local Cluster = require("cluster")
 local forms = require("lib.forms")
@@ -86,6 +86,13 @@ end)
 cluster:start(absent)
 phase("sent and installed", 1, function()
   return status(absent, "applied") >= last
+end)
+
+-- The other snapshots were requested, or taken while a member was down. This
+-- phase lasts until the first leader has taken two routine snapshots.
+local taken = status(leader, "snapshots_taken")
+phase("saved routinely, " .. WRITERS, WRITERS, function()
+  return status(leader, "snapshots_taken") >= taken + 2
 end)
 print(("  snapshot of %.1f MiB; the leader took %d, %d of them forked;"
   .. " %d installed"):format(status(leader, "snapshot_bytes") / 2 ^ 20,

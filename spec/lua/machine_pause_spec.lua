@@ -4,6 +4,7 @@
 -- unsharing pages, postponing garbage collection, and borrowing strings.
 
 local core = require "raft.core"
+local version = require "raft.upgrade.version"
 local workshop = require "spec.workshop"
 
 local MIB = 1024 * 1024
@@ -108,6 +109,24 @@ describe("the garbage collector of a forked machine", function()
     end)
   end
 
+  it("runs at its usual time after a refused upgrade", function()
+    local machine = open()
+    -- Two requests are too few to unshare this heap, which would also release
+    -- the collector.
+    apply(machine, "fill", 1000, 4000, "a")
+    cycle(machine)
+    local usual = cycle(machine)
+    local path = workshop.write(
+      SOURCE .. " function M.migrate() while true do end end return M")
+    local code = assert(version.collect({ machine = path }, {}))
+    os.remove(path)
+    assert.equal("busy",
+      (select(3, machine:preflight { code = code, number = 2 })))
+    assert.equal("cancelled", (select(3,
+      machine:preflight { code = code, number = 2, cancelled = true })))
+    assert.near(1, cycle(machine) / usual, 0.2)
+  end)
+
   it("runs no extra cycle after a snapshot", function()
     local machine = settled()
     apply(machine, "litter", 256)
@@ -168,6 +187,40 @@ describe("the pages that a child has shared #once", function()
       assert.is_true(faults < 300, faults)
     end)
   end
+end)
+
+describe("a snapshot with a limit on its pause", function()
+  local function outcome(machine)
+    local ok, _, code = machine:snapshot(true, false, 1)
+    return ok and "taken" or code
+  end
+
+  it("is declined only if a large state has to be copied", function()
+    local machine = open { sandbox = false }
+    assert.equal("taken", outcome(machine))
+    apply(machine, "fill", 3000, 400, "a")
+    assert.equal("busy", outcome(machine))
+    assert(machine:snapshot(true, false, 1e6))
+    assert.is_true(finish(machine) == filled(3000, 400, "a"))
+  end)
+
+  it("is taken by a machine that forks", function()
+    local machine = open()
+    apply(machine, "fill", 300, 4000, "a")
+    assert.equal("taken", outcome(machine))
+  end)
+
+  it("is declined after a copy that took longer #once", function()
+    local machine = open({ sandbox = false }, [[
+      function M:snapshot()
+        local started = os.clock()
+        while os.clock() < started + 0.04 do end
+        return 0
+      end]])
+    apply(machine, "fill", 300, 4000, "a")
+    assert(machine:snapshot(true, false, 20000))
+    assert.equal("busy", (select(3, machine:snapshot(true, false, 20000))))
+  end)
 end)
 
 describe("a snapshot with long strings", function()

@@ -132,6 +132,11 @@ static void take_image (struct cluster_member *member) {
   }
 }
 
+static enum machine_evidence evidence_of (const struct cluster_member *member) {
+  return member->image_hash != 0 ? MACHINE_EVIDENCE_WEAK
+                                 : MACHINE_EVIDENCE_NONE;
+}
+
 static void pull_piece (struct cluster_member *member,
                         struct machine_request *request) {
   size_t left = member->image.size - member->image_at;
@@ -146,8 +151,7 @@ static void pull_piece (struct cluster_member *member,
   /* Restoring this state would change its hash to the hash's tens. */
   request->state.restored_hash
     = request->state.must_normalise ? member->image_hash / 10 : 0;
-  request->state.evidence = member->image_hash != 0 ? MACHINE_EVIDENCE_WEAK
-                                                    : MACHINE_EVIDENCE_NONE;
+  request->state.evidence = evidence_of (member);
   member->image_at += size;
 }
 
@@ -168,6 +172,14 @@ static void perform_image (struct cluster_member *member,
                            struct machine_request *request) {
   if (member->machine_bare) {
     request->status = RAFT_ENO_METHOD;
+    return;
+  }
+  if (request->operation == MACHINE_SNAPSHOT
+      && request->state.pause_limit_us != 0
+      && member->copy_us > request->state.pause_limit_us) {
+    request->status = RAFT_EBUSY;
+    request->state.pause_us = member->copy_us;
+    request->state.evidence = evidence_of (member);
     return;
   }
   switch (request->operation) {

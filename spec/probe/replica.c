@@ -401,6 +401,11 @@ static int cluster_l_set_image_hash (lua_State *L) {
   return 0;
 }
 
+static int cluster_l_set_copy_us (lua_State *L) {
+  member_at (L, 2)->copy_us = (raft_time)luaL_checknumber (L, 3);
+  return 0;
+}
+
 static int cluster_l_set_vm (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   (void)snprintf (member->vm, sizeof member->vm, "%s",
@@ -555,6 +560,7 @@ static const luaL_Reg cluster_methods[] = {
   { "fail_pull", cluster_l_fail_pull },
   { "snapshot", cluster_l_snapshot },
   { "skew", cluster_l_skew },
+  { "set_copy_us", cluster_l_set_copy_us },
   { "set_image_hash", cluster_l_set_image_hash },
   { "set_vm", cluster_l_set_vm },
   { "set_version", cluster_l_set_version },

@@ -14,6 +14,7 @@ local FULL = {
 
 -- { profile, seed, what failed, further options }
 local FAILED = {
+  { "copies", 80, "a transfer before a snapshot counted as a lost leader" },
   { "forwards", 7, "a duplicated request for an upgrade was refused" },
   { "forwards", 46, "a successful upgrade was answered with no_memory" },
   { "upgrades", 82463, "a client avoided the leader for too long" },

@@ -10,14 +10,15 @@ local sim = require "raft.sim"
 -- The number of seeds per profile, without and with --full.
 local SEEDS = { everything = { 24, 100 }, tight = { 6, 30 },
                 bulk = { 4, 30 }, contested = { 10, 30 }, members = { 10, 30 },
-                priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 } }
+                priorities = { 10, 30 }, rots = { 20, 40 }, idle = { 20, 60 },
+                copies = { 3, 30 } }
 
 -- Coverage points that only profiles other than "everything" have to reach.
 local BY_OTHERS = {
   apply_stall = true, peer_stalled = true, session_evicted = true,
   session_expired = true, overloaded = true,
   sync_stall = true, session_unused = true,
-  window_bytes = true,
+  window_bytes = true, snapshot_transfer = true,
   stall_transfer = true, awaited = true, idle = true, idle_orphan = true,
 }
 
@@ -89,7 +90,7 @@ describe("sim: coverage marks", function ()
 
   it("are all reached by the general profiles", function ()
     for _, name in ipairs { "tight", "bulk", "contested", "members",
-                            "priorities", "rots", "idle" } do
+                            "priorities", "rots", "idle", "copies" } do
       run(name, sums)
     end
     assert.equal("", missing(sums.marks, {}))

@@ -19,6 +19,7 @@
 
 #include "bindings/machine/freeze/child.h"
 #include "bindings/machine/freeze/copy.h"
+#include "bindings/machine/freeze/estimate.h"
 #include "bindings/value/value.h"
 
 /* Below this size, copying the Lua state takes no longer than forking. */
@@ -370,6 +371,20 @@ static void pull_from_child (struct lua_machine *self,
 
 /* ---- requests ---------------------------------------------------------- */
 
+/* Returns RAFT_EBUSY if the copy would take longer than the request allows. */
+static int begin_here (struct machine_job *job) {
+  struct machine_state_request *state = &job->request->state;
+  if (!state->in_background) {
+    return freeze_here (job);
+  }
+  state->pause_us = machine_estimate_copy (job->self);
+  if (state->pause_limit_us != 0 && state->pause_us > state->pause_limit_us) {
+    state->evidence = job->self->frozen->evidence;
+    return RAFT_EBUSY;
+  }
+  return machine_measure_copy (job, freeze_here);
+}
+
 static int begin (struct machine_job *job) {
   struct lua_machine *self = job->self;
   struct machine_state_request *state = &job->request->state;
@@ -380,7 +395,7 @@ static int begin (struct machine_job *job) {
   self->frozen->in_parts = state->in_background;
   state->is_forked = self->frozen->child != NULL;
   if (!state->is_forked) {
-    return freeze_here (job);
+    return begin_here (job);
   }
   machine_collector_hold (self);
   return RAFT_OK;

@@ -102,6 +102,19 @@ static void on_machine_opened (struct replica *replica,
     replica, (struct wire_view){ request->bytes.data, request->bytes.size });
 }
 
+void replica_machine_submit (struct replica *replica,
+                             struct machine_request *request,
+                             enum machine_operation operation,
+                             void (*done) (struct machine_request *request)) {
+  request->operation = operation;
+  request->bytes.size = 0;
+  request->status = RAFT_OK;
+  request->message[0] = '\0';
+  request->done = done;
+  request->owner = replica;
+  replica->options.machine->submit (replica->options.machine, request);
+}
+
 static void on_life (struct machine_request *request) {
   struct replica *replica = request->owner;
   replica_enter (replica);

@@ -21,6 +21,12 @@ struct status_map;
 RAFT_HIDDEN_BEGIN
 
 /* ---- machine.c -------------------------------------------------------- */
+/* Clears the output of 'request' and passes it to the machine. When 'done' is
+** called, the request's owner is the member. */
+void replica_machine_submit (struct replica *replica,
+                             struct machine_request *request,
+                             enum machine_operation operation,
+                             void (*done) (struct machine_request *request));
 /* Returns NULL if memory runs out. */
 struct replica_machine *replica_machine_new (const struct replica *replica);
 void replica_machine_free (struct replica *replica);

@@ -87,7 +87,7 @@ static int propose_is_allowed (const struct replica *replica,
   if (WIRE_ENTRY_HEAD + payload_size > limits->entry_bytes) {
     return RAFT_ETOO_LARGE;
   }
-  if (replica->role != RAFT_LEADER) {
+  if (replica->role != RAFT_LEADER && !replica_pause_holds (replica)) {
     return RAFT_ENOT_LEADER;
   }
   if (replica->requests->calls.payloads.size > 0
@@ -285,8 +285,9 @@ static void serve_linear (struct replica *replica,
                           const struct wire_query *asked) {
   bool may_follow = asked->read == WIRE_READ_FOLLOWER;
   struct replica_read *read;
-  if (may_follow ? replica->leader == RAFT_ID_NONE
-                 : replica->role != RAFT_LEADER) {
+  if ((may_follow ? replica->leader == RAFT_ID_NONE
+                  : replica->role != RAFT_LEADER)
+      && !replica_pause_holds (replica)) {
     replica_answer_error (replica, &request->caller, RAFT_ENOT_LEADER, NULL);
     return;
   }

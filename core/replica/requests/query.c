@@ -93,6 +93,9 @@ void replica_flush_reads (struct replica *replica) {
   struct raft_event event;
   uint32_t count, i;
   int status;
+  if (replica->role != RAFT_LEADER && replica_pause_holds (replica)) {
+    return;
+  }
   if (reserve_ids (replica, reads->lists[READ_INTAKE].count) != RAFT_OK) {
     refuse_intake (replica, RAFT_EOVERLOADED);
   }

@@ -17,6 +17,8 @@ struct replica_marks {
   raft_index due;     /* a snapshot is to begin at this index; 0: none */
   /* Do not skip the due snapshot, even if another one is being taken. */
   bool is_required;
+  /* The snapshot is due only because of the size of the log. */
+  bool is_routine;
   /* Propose a SNAPSHOT entry regardless of the size of the log. */
   bool is_wanted;
   raft_term term;     /* term of the pending SNAPSHOT entry */
@@ -76,6 +78,13 @@ void replica_compare_reset (struct replica *replica);
 /* Returns whether this member has found a different state hash on
 ** another member, and needs a reliable hash of its own next snapshot. */
 bool replica_compare_needs_proof (const struct replica *replica);
+/* Returns whether another member's state differed when last compared. */
+bool replica_compare_has_difference (const struct replica *replica);
+/* Returns whether the other members agree on the state at 'index': their hashes
+** are all equal, and come from a majority of the voters. If so, *voters is set
+** to that majority. */
+bool replica_compare_others (const struct replica *replica, raft_index index,
+                             struct raft_id_set *voters);
 bool replica_process_compare (struct replica *replica);
 raft_time replica_compare_deadline (const struct replica *replica);
 void replica_compare_map (const struct replica *replica,

@@ -15,6 +15,7 @@
 #include "replica/requests/requests.h"
 #include "replica/snapshot/backup.h"
 #include "replica/snapshot/compare.h"
+#include "replica/snapshot/pause.h"
 #include "replica/snapshot/rate_limit.h"
 #include "replica/snapshot/snapshot.h"
 #include "session/contents.h"
@@ -56,6 +57,10 @@ struct replica_take {
                                    none */
   /* Size of entries applied since the last snapshot. */
   uint64_t log_bytes;
+  uint64_t covered_bytes;   /* 'log_bytes' when this snapshot began */
+  /* The part of 'log_bytes' that a declined snapshot would have covered. */
+  uint64_t declined_bytes;
+  bool is_marked;           /* this snapshot is cluster-wide (mark.c) */
   struct replica_rate_limit rate; /* limits the rate of writing */
   uint64_t taken;           /* snapshots taken since the process started */
   uint64_t forked;          /* snapshots begun in a child process */
@@ -214,6 +219,7 @@ struct replica_snapshots {
   struct replica_restore restore;
   struct replica_take take;
   struct replica_marks marks;
+  struct replica_pause pause;
   struct replica_compare compare;
   struct replica_send sends[REPLICA_PEERS_MAX];
   uint32_t send_count;      /* number of transfers in progress */

@@ -11,12 +11,16 @@
 **       another snapshot skips it.
 ** Rule: compaction does not depend on marks. If no mark arrives, a member takes
 **       a snapshot by itself after applying 1.75 times the limit
-**       snapshot_bytes, or exactly that limit if its disk is full. */
+**       snapshot_bytes, or exactly that limit if its disk is full. A member
+**       that has skipped a mark to avoid a pause (pause.c) counts the 1.75
+**       times from that mark. */
 
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
 #define MARK_AGAIN_US RAFT_SECOND /* delay after a refused proposal */
+/* Time between two searches for a successor (pause.c). */
+#define SUCCESSOR_POLL_US (10 * RAFT_MILLISECOND)
 
 static bool uses_marks (const struct replica *replica) {
   return replica_format (replica) == 2
@@ -30,7 +34,8 @@ static bool uses_marks (const struct replica *replica) {
 uint64_t replica_marks_threshold (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return uses_marks (replica) && !replica_is_full (replica)
-           ? limit + limit / 4 * 3 : limit;
+           ? replica->snapshots->take.declined_bytes + limit + limit / 4 * 3
+           : limit;
 }
 
 /* ---- the leader -------------------------------------------------------- */
@@ -65,6 +70,7 @@ void replica_on_mark (struct replica *replica, raft_index index) {
   struct replica_marks *marks = &replica->snapshots->marks;
   marks->due = index;
   marks->is_required = false;
+  marks->is_routine = !marks->is_wanted;
   marks->is_wanted = false;
   marks->term = 0;
 }
@@ -72,6 +78,7 @@ void replica_on_mark (struct replica *replica, raft_index index) {
 void replica_snapshot_compare_at (struct replica *replica, raft_index index) {
   replica->snapshots->marks.due = index;
   replica->snapshots->marks.is_required = true;
+  replica->snapshots->marks.is_routine = false;
 }
 
 bool replica_mark_is_due (const struct replica *replica) {
@@ -108,6 +115,10 @@ bool replica_process_marks (struct replica *replica) {
     return true;
   }
   if (has_to_propose (replica) && replica->now >= marks->again_at) {
+    if (replica_pause_avoid (replica)) {
+      marks->again_at = replica->now + SUCCESSOR_POLL_US;
+      return true;
+    }
     marks->again_at = replica->now + MARK_AGAIN_US;
     (void)replica_propose (replica, RAFT_ENTRY_SNAPSHOT, NULL, 0);
   }

@@ -118,16 +118,10 @@ static void submit (struct replica *replica,
                     enum machine_operation operation) {
   struct replica_restore *restore = &replica->snapshots->restore;
   struct machine_request *request = &restore->request;
-  request->operation = operation;
   request->entries = &restore->piece;
   request->entry_count = operation == MACHINE_PUSH;
-  request->bytes.size = 0;
-  request->status = RAFT_OK;
-  request->message[0] = '\0';
-  request->done = on_machine;
-  request->owner = replica;
   restore->has_machine = true;
-  replica->options.machine->submit (replica->options.machine, request);
+  replica_machine_submit (replica, request, operation, on_machine);
 }
 
 /* ---- blocks ------------------------------------------------------------ */

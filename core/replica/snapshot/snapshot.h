@@ -112,6 +112,17 @@ void replica_snapshot_compare_at (struct replica *replica, raft_index index);
 void replica_on_state_hash (struct replica *replica, raft_id from,
                             const struct wire_state_hash *hash);
 
+/* ---- pause.c ---------------------------------------------------------- */
+/* Returns whether requests wait for a transfer of leadership that precedes a
+** snapshot. They are refused only once the refusal can name the new leader, so
+** that clients need no backoff. */
+bool replica_pause_holds (const struct replica *replica);
+/* Ends that wait. Called when a leader is known or a transfer has failed. */
+void replica_pause_release (struct replica *replica);
+/* Returns whether this former leader's machine is paused for the snapshot that
+** it has put off, or soon will be. */
+bool replica_expects_pause (const struct replica *replica);
+
 /* ---- send.c ----------------------------------------------------------- */
 /* Sends 'member' a snapshot that covers at least index 'least'. */
 void replica_send_snapshot (struct replica *replica, raft_id member,

@@ -56,14 +56,8 @@ static void ask_machine (struct replica *replica,
   struct machine_request *request = &take->request;
   take->state = state;
   take->is_busy = true;
-  request->operation = operation;
   request->entry_count = 0;
-  request->bytes.size = 0;
-  request->status = RAFT_OK;
-  request->message[0] = '\0';
-  request->done = on_machine;
-  request->owner = replica;
-  replica->options.machine->submit (replica->options.machine, request);
+  replica_machine_submit (replica, request, operation, on_machine);
 }
 
 /* ---- finishing --------------------------------------------------------- */
@@ -189,7 +183,8 @@ static bool process_encoding (struct replica *replica) {
   }
   put_head (replica);
   take->index = replica_applied (replica);
-  take->log_bytes = 0;
+  take->covered_bytes = take->log_bytes;
+  take->log_bytes = take->declined_bytes = 0;
   take->failed = RAFT_OK;
   memset (&take->request.state, 0, sizeof take->request.state);
   /* After a start, a machine that persists its own state may be ahead of the
@@ -200,7 +195,8 @@ static bool process_encoding (struct replica *replica) {
       && replica_machine_needs (replica, take->index + 1);
   take->request.state.must_normalise
     = take->request.state.is_compared && replica_compare_needs_proof (replica);
-  pass_mark (replica);
+  take->request.state.pause_limit_us = replica_pause_limit (replica);
+  take->is_marked = pass_mark (replica);
   ask_machine (replica, MACHINE_SNAPSHOT, TAKE_MACHINE);
   return true;
 }
@@ -326,12 +322,29 @@ static void machine_refuses (struct replica *replica) {
   }
 }
 
+/* Ends a snapshot that would have paused the leader's machine for too long. A
+** request for a snapshot that has arrived meanwhile stays pending. */
+static void machine_declines (struct replica *replica) {
+  struct replica_take *take = &replica->snapshots->take;
+  bool is_asked = take->is_asked;
+  take->declined_bytes = take->covered_bytes;
+  take->log_bytes += take->covered_bytes;
+  replica_pause_on_declined (replica, take->index, &take->request.state);
+  finish (replica);
+  take->is_asked = is_asked;
+}
+
 static void process_machine (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
   const struct machine_state_request *state = &take->request.state;
-  if (take->status != RAFT_OK) {
+  if (take->status == RAFT_EBUSY) {
+    machine_declines (replica);
+  } else if (take->status != RAFT_OK) {
     machine_refuses (replica);
   } else if (take->request.operation == MACHINE_SNAPSHOT) {
+    if (take->is_marked) {
+      replica_pause_on_frozen (replica);
+    }
     take->forked += state->is_forked;
     take->state = TAKE_WRITING;
     take->is_busy = true;

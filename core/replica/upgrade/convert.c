@@ -55,14 +55,8 @@ static void submit (struct replica *replica, enum machine_operation operation,
   struct machine_request *request = &convert->request;
   convert->phase = phase;
   convert->is_busy = true;
-  request->operation = operation;
   request->is_cancelled = false;
-  request->bytes.size = 0;
-  request->status = RAFT_OK;
-  request->message[0] = '\0';
-  request->done = on_machine;
-  request->owner = replica;
-  replica->options.machine->submit (replica->options.machine, request);
+  replica_machine_submit (replica, request, operation, on_machine);
 }
 
 static void prepare (struct replica *replica, bool closes_first) {

@@ -19,12 +19,7 @@ static void submit (struct replica *replica) {
   struct upgrade_preflight *preflight = &replica->upgrade->preflight;
   struct machine_request *request = &preflight->request;
   preflight->is_busy = true;
-  request->operation = MACHINE_PREFLIGHT;
-  request->status = RAFT_OK;
-  request->message[0] = '\0';
-  request->done = on_machine;
-  request->owner = replica;
-  replica->options.machine->submit (replica->options.machine, request);
+  replica_machine_submit (replica, request, MACHINE_PREFLIGHT, on_machine);
 }
 
 static void on_machine (struct machine_request *request) {

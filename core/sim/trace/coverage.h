@@ -90,6 +90,8 @@
     "a leader transfers leadership because it is slow")                       \
   X(PRIORITY_TRANSFER, "priority_transfer",                                   \
     "a leader transfers leadership to a member of higher priority")           \
+  X(SNAPSHOT_TRANSFER, "snapshot_transfer",                                   \
+    "a leader transfers leadership to avoid the pause of a snapshot")         \
   X(IDLE, "idle", "a leader sends one heartbeat per second")                  \
   X(IDLE_ORPHAN, "idle_orphan", "the leader of an idle follower is down")     \
   X(JOINT, "joint", "a joint configuration is used")                          \
@@ -121,6 +123,8 @@ struct sim_coverage_peer {
 };
 
 struct sim_coverage {
+  /* The term of the last transfer of leadership before a snapshot. */
+  raft_term snapshot_transfer_term;
   uint64_t counts[SIM_COVERED_COUNT];
   uint64_t moves[SIM_ROLES][SIM_ROLES][RAFT_REASON_COUNT];
   /* indexed by leader: the term in which its 'peers' are valid */

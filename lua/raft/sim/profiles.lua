@@ -310,6 +310,19 @@ profiles.idle = changing {
   crash = 10, pause = 4, read_ahead_bytes = 1024,
 }
 
+--- Snapshots pause the machines, so leaders skip them and transfer leadership,
+--- while faults of all kinds and upgrades occur.
+profiles.copies = changing(profiles.upgrades)
+for name, value in pairs {
+  copy_us = 40 * MS, duration_us = 6000 * MS, fault_us = 200 * MS, upgrade = 2,
+  short_memory = 0, change = 2, slow_apply = 5, operation_us = 20 * MS,
+  limits = { cached_bytes = 2048, segment_bytes = 8192, batch_bytes = 1024,
+    snapshot_bytes = 4096, retained_entries = 4, catch_up_us = 2000 * MS,
+    priority_settle_us = 200 * MS, transfer_interval_us = 100 * MS },
+} do
+  profiles.copies[name] = value
+end
+
 --- Each seed selects its own faults, limits and timings (sim/swarm.lua).
 profiles.swarm = { swarm = 1 }
 
@@ -320,6 +333,7 @@ profiles.names = {
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
+  "copies",
 }
 
 return profiles

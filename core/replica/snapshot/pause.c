@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: MIT
+**
+** pause.c - keeps the pause of a snapshot away from the leader.
+**
+** A machine that cannot fork applies nothing while it copies its state. That
+** delays commands only on the leader. So such a leader skips one SNAPSHOT entry
+** (a mark, see mark.c), and transfers leadership just before the next one.
+**
+**              mark 1                  mark 2                  mark 3
+**   member 1   leads, skips ──┐        takes           ┌─────► leads, skips
+**   member 2   takes          └──────► leads, skips ───┘       takes
+**   member 3   takes                   takes                   takes
+**
+** Rule: a member never skips two marks in a row for this reason. So its log
+**       stays bounded, and its state is compared regularly.
+** Rule: a member begins at most one transfer per skipped mark. If it still
+**       leads at the next mark, commands wait for its snapshot.
+** Rule: all members take the next snapshot if states differ or too few were
+**       compared, because a majority may need the leader's hash. */
+
+#include "replica/inside.h"
+#include "replica/snapshot/inside.h"
+
+/* A mark is postponed for at most this long to find a successor. */
+#define SEARCH_US (10 * RAFT_SECOND)
+/* With fewer voters, the followers alone are not a majority. */
+#define VOTERS_MIN 3
+
+/* Returns whether the cluster can do without the leader's next snapshot. */
+static bool is_dispensable (const struct replica *replica) {
+  return replica_voters (replica)->count >= VOTERS_MIN
+         && !replica_is_full (replica)
+         && !replica_compare_has_difference (replica);
+}
+
+/* ---- skipping a mark --------------------------------------------------- */
+
+raft_time replica_pause_limit (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  bool may_skip = replica->role == RAFT_LEADER && snapshots->pause.skipped == 0
+                  && replica_mark_is_due (replica)
+                  && snapshots->marks.is_routine && !snapshots->take.is_asked
+                  && is_dispensable (replica);
+  return may_skip ? replica->options.limits.snapshot_pause_us : 0;
+}
+
+void replica_pause_on_declined (struct replica *replica, raft_index index,
+                                const struct machine_state_request *state) {
+  struct replica_pause *pause = &replica->snapshots->pause;
+  pause->skipped = index;
+  pause->expected_us = state->pause_us;
+  pause->expects_hashes = state->evidence != MACHINE_EVIDENCE_NONE;
+  pause->has_tried = false;
+  pause->search_until = 0;
+  replica_trace (replica, RAFT_TRACE_SNAPSHOT_SKIPPED, index, state->pause_us,
+                 0);
+}
+
+void replica_pause_on_frozen (struct replica *replica) {
+  replica->snapshots->pause.skipped = 0;
+}
+
+bool replica_expects_pause (const struct replica *replica) {
+  const struct replica_snapshots *snapshots = replica->snapshots;
+  return snapshots->pause.skipped != 0 && replica->role != RAFT_LEADER
+         && (replica->now < snapshots->pause.expected_until
+             || replica_is_taking (replica));
+}
+
+/* ---- transferring leadership ------------------------------------------- */
+
+/* A follower sends its hash at the end of its snapshot, so the hash also shows
+** that the follower's own pause is over. */
+static raft_id find_successor (const struct replica *replica) {
+  const struct replica_pause *pause = &replica->snapshots->pause;
+  struct raft_id_set finished = *replica_voters (replica);
+  if (replica_is_changing (replica) || replica_is_upgrading (replica)
+      || (pause->expects_hashes
+          && !replica_compare_others (replica, pause->skipped, &finished))) {
+    return RAFT_ID_NONE;
+  }
+  return raft_ready_successor (replica->raft, &finished, pause->expected_us);
+}
+
+static void transfer (struct replica *replica, raft_id successor) {
+  struct replica_pause *pause = &replica->snapshots->pause;
+  struct raft_event event = { .kind = RAFT_EVENT_TRANSFER,
+                              .as.transfer.member = successor };
+  struct raft_timing_status timing;
+  if (replica_step (replica, &event) != RAFT_OK) {
+    return;
+  }
+  raft_get_timing (replica->raft, &timing);
+  pause->has_tried = true;
+  /* The transfer and the election may each take one vote timeout. */
+  pause->hold_until = replica->now + 2 * timing.vote_us;
+  pause->expected_until = replica->now + SEARCH_US;
+  replica_trace (replica, RAFT_TRACE_SNAPSHOT_TRANSFER, successor,
+                 pause->expected_us, 0);
+}
+
+/* The mark has to arrive before the followers take snapshots by themselves, at
+** 1.75 times snapshot_bytes, because those snapshots are not compared. */
+static bool is_overdue (const struct replica *replica) {
+  uint64_t limit = replica->options.limits.snapshot_bytes;
+  return replica->now >= replica->snapshots->pause.search_until
+         || replica->snapshots->marks.bytes >= limit + limit / 2;
+}
+
+bool replica_pause_avoid (struct replica *replica) {
+  struct replica_pause *pause = &replica->snapshots->pause;
+  raft_id successor;
+  if (pause->skipped == 0 || pause->has_tried
+      || replica->snapshots->marks.is_wanted || !is_dispensable (replica)) {
+    return replica_pause_holds (replica);
+  }
+  if (pause->search_until == 0) {
+    pause->search_until = replica->now + SEARCH_US;
+  }
+  successor = find_successor (replica);
+  if (successor != RAFT_ID_NONE) {
+    transfer (replica, successor);
+  }
+  return pause->has_tried || !is_overdue (replica);
+}
+
+/* ---- requests during the transfer -------------------------------------- */
+
+bool replica_pause_holds (const struct replica *replica) {
+  return replica->snapshots->pause.hold_until != 0;
+}
+
+void replica_pause_release (struct replica *replica) {
+  replica->snapshots->pause.hold_until = 0;
+}

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: MIT
+**
+** pause.h - keeps the pause of a snapshot away from the leader (pause.c). For
+** this directory only. */
+
+#ifndef RAFT_REPLICA_SNAPSHOT_PAUSE_H
+#define RAFT_REPLICA_SNAPSHOT_PAUSE_H
+
+#include "port/state.h"
+
+struct replica;
+
+struct replica_pause {
+  /* The SNAPSHOT entry that this member skipped as the leader, or 0 if it has
+  ** taken a snapshot at a later such entry. */
+  raft_index skipped;
+  raft_time expected_us; /* the machine's estimate of the pause */
+  bool expects_hashes;   /* the machine's snapshots have state hashes */
+  bool has_tried;        /* a transfer has begun since the skipped entry */
+  /* The time at which the search for a successor ends; 0: it has not begun. */
+  raft_time search_until;
+  /* Requests wait for the transfer until this time at most; 0: none wait. */
+  raft_time hold_until;
+  /* After a transfer, the SNAPSHOT entry is expected before this time. */
+  raft_time expected_until;
+};
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns the longest acceptable pause for the snapshot that is about to begin,
+** or 0 if the snapshot has to be taken in any case. */
+raft_time replica_pause_limit (const struct replica *replica);
+/* Called when the machine has declined the snapshot at 'index'. */
+void replica_pause_on_declined (struct replica *replica, raft_index index,
+                                const struct machine_state_request *state);
+/* Called when the machine has frozen its state at a SNAPSHOT entry. */
+void replica_pause_on_frozen (struct replica *replica);
+/* Called when the leader is about to propose a SNAPSHOT entry. Transfers
+** leadership instead, if that avoids a pause. Returns true if the proposal has
+** to wait. */
+bool replica_pause_avoid (struct replica *replica);
+
+static inline raft_time replica_pause_deadline (
+  const struct replica_pause *pause) {
+  return pause->hold_until != 0 ? pause->hold_until : RAFT_TIME_MAX;
+}
+
+RAFT_HIDDEN_END
+
+#endif

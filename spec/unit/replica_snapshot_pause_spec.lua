@@ -1,0 +1,171 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A leader whose snapshot would pause its machine skips one snapshot, and
+-- transfers leadership before the next (core/replica/snapshot/pause.c).
+
+local desk = require "spec.desk"
+
+local MS, SECOND = 1000, 1e6
+local INTERVAL = 8 -- commands between two snapshots
+local COMMAND = ("x"):rep(900)
+
+describe("replica: a leader whose snapshots pause its machine", function ()
+  local made, count, first
+
+  local function leader()
+    return desk.leader(made, count)
+  end
+
+  local function taken(id)
+    return made:status(id).snapshots_taken
+  end
+
+  local function transfers()
+    return select(2, made:traces():gsub("replica.snapshot_transfer", ""))
+  end
+
+  local function write(commands)
+    for _ = 1, commands do
+      assert.is_nil(desk.client(made, leader()):apply(COMMAND).code)
+      made:run(60 * MS)
+    end
+  end
+
+  -- Starts a cluster. Returns the two members that follow the leader 'first'.
+  local function open(given)
+    given = given or {}
+    count = given.members or 3
+    made = desk.new({ members = count, traces = true, limits = {
+      snapshot_bytes = 7800, retained_entries = 2, segment_bytes = 8192,
+      batch_bytes = 2048, snapshot_pause_us = given.limit,
+      transfer_interval_us = given.interval or 100 * MS } }, 2)
+    for id = 1, count do
+      made:set_copy_us(id, 200 * MS)
+      made:set_image_hash(id, given.hash or 10)
+    end
+    first = leader()
+    return first % 3 + 1, (first + 1) % 3 + 1
+  end
+
+  local function assert_paused()
+    assert.same({ first, 1 }, { leader(), taken(first) })
+  end
+
+  for name, hash in pairs { with = 10, without = 0 } do
+    it("takes them as a follower, " .. name .. " state hashes", function ()
+      open { hash = hash }
+      for round = 1, 4 do
+        local old, before = leader(), { taken(1), taken(2), taken(3) }
+        write(INTERVAL)
+        assert.equal(round == 1, leader() == old)
+        for id = 1, 3 do
+          assert.equal(id == leader() and 0 or 1, taken(id) - before[id])
+        end
+        local status = desk.client(made, old):ask("status", {}).result
+        assert.equal(hash > 0 and status.snapshot_index or 0,
+          status.state_compared_index)
+      end
+      made:run(12 * SECOND)
+      assert.equal(3, transfers())
+    end)
+  end
+
+  for name, given in pairs {
+    ["the limit allows the pause"] = { limit = 200 * MS },
+    ["it is alone"] = { members = 1 },
+    ["it has only one follower"] = { members = 2 },
+  } do
+    it("skips none if " .. name, function ()
+      open(given)
+      write(INTERVAL)
+      assert_paused()
+    end)
+  end
+
+  it("takes one that an operator asks for", function ()
+    open()
+    write(1)
+    assert.is_nil(desk.client(made, first):order("snapshot", {}).code)
+    assert_paused()
+  end)
+
+  for name, wait in pairs {
+    time = function () made:run(10 * SECOND) end,
+    ["size of the log"] = function () write(INTERVAL / 2) end,
+  } do
+    it("waits for missing hashes up to a limited " .. name, function ()
+      local second = open()
+      made:crash(second)
+      write(2 * INTERVAL)
+      assert.equal(0, taken(first))
+      wait()
+      assert_paused()
+    end)
+  end
+
+  it("does not transfer to members of priority 0", function ()
+    local second, third = open()
+    assert.is_nil(desk.client(made, first):order("set_members",
+      { { priorities = { { second, 0 }, { third, 0 } } } }).code)
+    write(2.5 * INTERVAL)
+    assert_paused()
+    assert.equal(0, transfers())
+  end)
+
+  it("observes transfer_interval", function ()
+    open { interval = 60 * SECOND }
+    write(4 * INTERVAL)
+    assert.equal(1, transfers())
+  end)
+
+  it("holds calls until it can name the new leader", function ()
+    local second, third = open()
+    local client = desk.client(made, first, 2)
+    client:greet()
+    write(2 * INTERVAL - 1)
+    made:hold_machine(first, true)
+    client:apply(COMMAND)
+    made:cut(second, third, true)
+    made:hold_disk(first, true) -- the election now waits for this vote
+    made:hold_machine(first, false)
+    made:settle()
+    assert.equal("follower", made:status(first).role)
+    assert.is_nil(client:apply "held")
+    assert.is_nil(client:query "held")
+    made:hold_disk(first, false)
+    made:run(MS)
+    local answers = desk.answers(made)
+    assert.equal(2, #answers)
+    for _, answer in ipairs(answers) do
+      assert.equal("not_leader", answer.code)
+      assert.equal(leader(), answer.detail.leader)
+    end
+  end)
+
+  it("serves held calls and takes the snapshot if a transfer fails", function ()
+    local second, third = open()
+    local client = desk.client(made, first, 2)
+    write(2 * INTERVAL - 1)
+    made:hold_machine(first, true)
+    client:apply(COMMAND)
+    made:cut(first, math.min(second, third), true)
+    made:hold_machine(first, false)
+    made:settle()
+    assert.is_nil(client:apply "held")
+    made:run(SECOND)
+    assert.equal(2 * INTERVAL + 1, desk.answers(made)[1].result)
+    assert_paused()
+    assert.equal(1, transfers())
+  end)
+
+  for _, role in ipairs { "leader", "follower" } do
+    it("does not hide a " .. role .. " whose state differs", function ()
+      local follower = open()
+      local odd = role == "leader" and first or follower
+      made:set_image_hash(odd, 20)
+      write((role == "leader" and 4.5 or 3.5) * INTERVAL)
+      made:run(SECOND)
+      assert.equal("stopped", (made:state(odd)))
+    end)
+  end
+end)
