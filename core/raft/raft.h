@@ -334,9 +334,11 @@ uint64_t raft_step_count (const struct raft *raft);
 ** only one heartbeat per second (idle.c). */
 bool raft_is_idle (const struct raft *raft);
 
+/* Returns whether transfer_interval_us still forbids automatic transfers. */
+bool raft_transfer_is_too_soon (const struct raft *raft);
 /* Returns the best of the 'candidates' that is healthy, has caught up with
 ** applying, and could answer commands within 'within_us' of a transfer. Returns
-** RAFT_ID_NONE if there is none, or if the last transfer is too recent. */
+** RAFT_ID_NONE if there is none. */
 raft_id raft_ready_successor (const struct raft *raft,
                               const struct raft_id_set *candidates,
                               raft_time within_us);

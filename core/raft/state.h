@@ -219,8 +219,6 @@ void raft_on_installed (struct raft *raft, int status);
 /* ---- transfer.c ------------------------------------------------------- */
 int raft_on_transfer (struct raft *raft, const struct raft_event *event);
 void raft_maybe_transfer (struct raft *raft);
-/* Returns whether transfer_interval_us still forbids automatic transfers. */
-bool raft_transfer_is_too_soon (const struct raft *raft);
 void raft_end_transfer (struct raft *raft, int status);
 /* Returns the healthy voter best suited to lead next, or RAFT_ID_NONE. */
 raft_id raft_best_successor (const struct raft *raft);

@@ -106,8 +106,7 @@ raft_id raft_ready_successor (const struct raft *raft,
       best = progress;
     }
   }
-  return best == NULL || raft_transfer_is_too_soon (raft) ? RAFT_ID_NONE
-                                                          : best->id;
+  return best == NULL ? RAFT_ID_NONE : best->id;
 }
 
 /* ---- elections ---------------------------------------------------------- */

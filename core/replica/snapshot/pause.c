@@ -75,6 +75,7 @@ static raft_id find_successor (const struct replica *replica) {
   const struct replica_pause *pause = &replica->snapshots->pause;
   struct raft_id_set finished = *replica_voters (replica);
   if (replica_is_changing (replica) || replica_is_upgrading (replica)
+      || raft_transfer_is_too_soon (replica->raft)
       || (pause->expects_hashes
           && !replica_compare_others (replica, pause->skipped, &finished))) {
     return RAFT_ID_NONE;

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT
+**
+** take.h - the state of the snapshot that is being taken (take.c). For this
+** directory only. */
+
+#ifndef RAFT_REPLICA_SNAPSHOT_TAKE_H
+#define RAFT_REPLICA_SNAPSHOT_TAKE_H
+
+#include "port/machine.h"
+#include "replica/requests/requests.h"
+#include "replica/snapshot/rate_limit.h"
+#include "session/contents.h"
+#include "wal/snapshot/format.h"
+
+enum replica_take_state {
+  TAKE_IDLE,
+  /* Sessions are encoded over several loop iterations; applying is paused. */
+  TAKE_ENCODING,
+  TAKE_MACHINE,   /* waits for the machine to start or to return bytes */
+  TAKE_WRITING,   /* snapshot bytes are being written to the file */
+  TAKE_PAUSING,   /* waits for the rate limit or the encoding child process */
+  TAKE_NAMING,    /* the file is completed and renamed */
+  TAKE_CANCELLING,/* the unfinished file is being deleted */
+  TAKE_DROPPING,  /* cancelled: the machine drops its snapshot */
+  TAKE_REPORTING,   /* durable, but not yet reported to the engine */
+  TAKE_FREEING,/* the encoded sessions are freed, some in each loop
+                  iteration */
+  TAKE_CLEANING   /* older snapshots are deleted */
+};
+
+struct replica_take {
+  enum replica_take_state state;
+  bool is_asked;            /* take a snapshot, whatever the log's size */
+  bool has_no_method;       /* the machine does not support snapshots */
+  bool is_busy;             /* a disk or machine request is pending */
+  bool is_cleanup_due;
+  int status;               /* result of the last request */
+  int failed;               /* why the snapshot failed */
+  raft_index index;
+  struct replica_caller caller; /* the operator that waits; connection 0:
+                                   none */
+  /* Size of entries applied since the last snapshot. */
+  uint64_t log_bytes;
+  uint64_t covered_bytes;   /* 'log_bytes' when this snapshot began */
+  /* The part of 'log_bytes' that a declined snapshot would have covered. */
+  uint64_t declined_bytes;
+  bool is_marked;           /* this snapshot is cluster-wide (mark.c) */
+  struct replica_rate_limit rate; /* limits the rate of writing */
+  uint64_t taken;           /* snapshots taken since the process started */
+  uint64_t forked;          /* snapshots begun in a child process */
+  /* The machine is not asked for more snapshot bytes before this time. */
+  raft_time pull_at;
+  struct wal_snapshot_writer writer;
+  struct machine_request request;
+  /* This loop iteration has not yet encoded or freed its share of sessions. */
+  bool may_continue;
+  struct replica_meta_writer meta;
+  struct fs_request cleanup;
+  struct raft_buffer names; /* directory listing; uses raft_memory_plain */
+  size_t name_at;
+};
+
+#endif
