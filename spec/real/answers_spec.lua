@@ -27,7 +27,8 @@ local function receive(socket, rest, size)
   return all:sub(1, size), all:sub(size + 1)
 end
 
-local GIVEN = { machine = "scripts/machines/pieces.lua",
+-- A sandboxed machine would sometimes run on the event loop's thread.
+local GIVEN = { machine = "scripts/machines/pieces.lua", sandbox = false,
   limits = { connection_bytes = "64MiB" } }
 
 describe("large results", function ()

@@ -25,7 +25,7 @@ describe("core.ask", function()
     local pipe = assert(io.popen(LUA .. " " .. script))
     local port = pipe:read "*l"
     local value, message, code = core.ask("127.0.0.1:" .. port, "set_members",
-      select(2, assert(core.encode {})), 5000000)
+      select(2, assert(core.encode {})), 60e6)
     pipe:close()
     os.remove(script)
     assert.is_nil(value)

@@ -4,9 +4,46 @@
 -- the engine's event loop must never wait for the machine.
 
 local Cluster = require "spec.real.cluster"
-local helper = require "spec.helper"
 
 describe("a busy machine", function ()
+  it("holds up neither commits nor heartbeats", function ()
+    local cluster = Cluster.new { steady = true, member = { sandbox = false,
+      machine = "spec/real/machines/busy.lua",
+      limits = { apply_stall = "1h" } } }
+    local client, held = cluster:client(), cluster.dir .. "/held"
+    finally(function ()
+      client:close()
+      cluster:close()
+    end)
+    cluster:start_all()
+    assert(client:propose { "grow", 10 })
+    local _, before = cluster:ready()
+    client:send_propose { "hold", held }
+    cluster:wait("all three machines to be busy", function ()
+      local file = io.open(held)
+      local size = file and file:seek "end"
+      return file and file:close() and size == 3
+    end, client)
+    local call = client:send_propose { "collect", 1 }
+    for id = 1, 3 do
+      cluster:wait("member " .. id .. " to commit another entry", function ()
+        return cluster:status(id).commit >= before.last + 2
+      end, client)
+    end
+    -- No entries are left to send, so only heartbeats cause further answers.
+    for _, id in ipairs { 2, 3, 2, 3, 2, 3 } do
+      local since = Cluster.now()
+      cluster:wait("member " .. id .. " to answer a heartbeat", function ()
+        local passed_us = (Cluster.now() - since) * 1e6
+        return cluster:status(1).members[id].heard_age_us < passed_us
+      end)
+    end
+    assert.is_false(call:is_done())
+    assert(os.remove(held))
+    assert.same({ true, true }, { call:wait() })
+    assert.equal(before.term, select(2, cluster:ready()).term)
+  end)
+
   -- Calls body(client), which returns how long one of its commands took. If the
   -- event loop had waited for that command, one iteration would be about as
   -- long.
@@ -35,20 +72,20 @@ describe("a busy machine", function ()
     return (Cluster.now() - began) * 1e6
   end
 
-  it("that applies for two seconds changes no term", function ()
+  it("that applies for two seconds changes no term #full", function ()
     delays_nothing(function (client)
       return timed(client, { "spin", 2 })
     end)
   end)
 
-  it("whose whole memory is collected changes no term", function ()
+  it("whose whole memory is collected changes no term #full", function ()
     delays_nothing(function (client)
-      local mebibytes = helper.full and 500 or 100
+      local mebibytes = 500
       local growing_us = timed(client, { "grow", mebibytes })
       assert.is_true(select(2, client:query { "memory" }) >= mebibytes)
       -- Lengthen the command until it takes over 1 s, so that scheduling delays
       -- cannot be mistaken for waiting on the command.
-      local times, took_us = helper.full and 10 or 3
+      local times, took_us = 10
       repeat
         took_us = math.max(growing_us, timed(client, { "collect", times }))
         times = times * 2

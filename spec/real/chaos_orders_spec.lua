@@ -17,6 +17,8 @@ return Clock
 
 local HEAD = [[
 return raft.scenario { nodes = 2, machine = "clock.lua",
+-- The first leader stays: it never steps down, and its follower needs its vote.
+options = { check_quorum_us = "1h", limits = { sync_stall = "1h" } },
 run = function(cluster)
   ready(cluster)
   local client, before = cluster:client { deadline = "20s" }
@@ -24,12 +26,8 @@ run = function(cluster)
     fn(1)
     fn(2)
   end
-  -- Once a member answers a status request, it has read earlier fault commands.
-  local function await_faults(id)
-    assert(cluster:wait_until(function() return cluster:status(id).term end))
-  end
   local function takes(us)
-    each(await_faults)
+    await_faults(cluster)
     local from = cluster:now()
     client:propose "x"
     local took = cluster:now() - from
@@ -39,7 +37,7 @@ run = function(cluster)
 ]]
 
 local FAULTS = {
-  { "a way is slow", [[
+  { "a link is slow", [[
   cluster:slow_link(1, 2, "150ms")
   cluster:slow_link(2, 1, "150ms")
   takes(300000)]] },
@@ -48,21 +46,25 @@ local FAULTS = {
   takes(200000)]] },
   { "messages are lost", [[
   cluster:network { loss = "100%" }
-  each(await_faults)
+  await_faults(cluster)
   assert(not cluster:client { deadline = "500ms" }:try("propose", "x"))]] },
   { "disks are slow", [[
   each(function(id) cluster:disk(id, { slow = "200ms" }) end)
   takes(200000)]] },
   { "disks are full", [[
   each(function(id) cluster:disk(id, { full = true }) end)
+  await_faults(cluster)
   local code
   for _ = 1, 20 do
-    code = code or select(3, client:try("propose", ("x"):rep(200000)))
+    -- The outcome is unknown if the client had to send the command twice.
+    if code == nil or code == "unknown" then
+      code = select(3, client:try("propose", ("x"):rep(200000)))
+    end
   end
   assert(code == "disk_full", code)]] },
   { "clocks jump, and are as wrong when their members start again", [[
   each(function(id) cluster:clock(id, { jump = "300s" }) end)
-  each(await_faults)
+  await_faults(cluster)
   -- Entry timestamps jump only after the follower's clock confirms the jump.
   local jumped, ends = client:propose "x", cluster:now() + 60e6
   while jumped - before < 300e6 do
@@ -82,8 +84,9 @@ local FAULTS = {
   { "connections end", [[
   cluster:reset(1, 2)
   cluster:await("replica.link_down", 1)]] },
-  { "ways are cut, over which nobody greets either", [[
+  { "links are cut, which also blocks reconnecting", [[
   cluster:partition({ 1 }, { 2 })
+  await_faults(cluster)
   cluster:reset(1, 2)
   assert(not pcall(cluster.await, cluster, "replica.link_up", "1s"))
   cluster:heal()
@@ -133,7 +136,7 @@ return Own
   local function finds(text, options, body)
     local code, said = runs:run(runs:scenario("seen", ([[
 return raft.scenario { nodes = 3, %s, run = function(cluster)
-  local leader, client = cluster:await_leader(), cluster:client()
+  local leader, client = cluster:await_leader(), client_of(cluster)
   client:try("propose", { "set", "x", 1 })
   local handle = require("raft.support.user_line").unwrap(cluster).handle
   local members, other = handle.members, cluster:others(leader)[1]

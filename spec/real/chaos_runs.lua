@@ -8,11 +8,14 @@
 
 local Cluster = require "spec.real.cluster"
 local core = require "raft.core"
+local process = require "spec.real.process"
 
 local Runs = {}
 Runs.__index = Runs
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
+
+local ROOT = select(2, Cluster.sh "pwd"):gsub("%s+$", "")
 
 function Runs.new()
   return setmetatable({ dir = Cluster.folder() }, Runs)
@@ -27,10 +30,26 @@ function Runs:write(name, text)
   return path
 end
 
--- Defines ready(cluster) for scenarios. It waits until all members have machine
--- version 1 and have durably recorded their peers, and returns the leader. The
--- code adds no line to the scenario, because specs check line numbers.
-local READY = ([[
+-- Defines three functions for scenarios. The code adds no line to a scenario,
+-- because specs check line numbers.
+--
+-- client_of(cluster, id) returns a client whose calls may take a minute instead
+-- of 3 s. If 'id' is given, the client talks only to that member.
+--
+-- await_faults(cluster) waits until all members answer a status request. By
+-- then they have read the fault commands that were sent to them earlier.
+--
+-- ready(cluster) waits until all members have machine version 1 and have
+-- durably recorded their peers, and returns the leader.
+local PRELUDE = ([[
+local function client_of(cluster, id)
+  return cluster:client(id, { only = id and true, deadline = "60s" })
+end
+local function await_faults(cluster)
+  for _, id in ipairs(cluster:members()) do
+    assert(cluster:wait_until(function() return cluster:status(id).term end))
+  end
+end
 local function ready(cluster)
   local handle = require("raft.support.user_line").unwrap(cluster).handle
   for _, id in ipairs(cluster:members()) do
@@ -44,18 +63,17 @@ end ]]):gsub("%s+", " ")
 
 --- Writes a scenario. @return its path
 function Runs:scenario(name, text)
-  return self:write(name, READY .. "local raft = require \"raft\"\n" .. text)
+  return self:write(name, PRELUDE .. "local raft = require \"raft\"\n" .. text)
 end
 
 -- Builds the shell command for a run, with the members' data under self.dir.
 local function line_of(self, arguments, through)
-  local root = select(2, Cluster.sh("pwd")):gsub("%s+$", "")
   local environment = ("unset LUA_PATH LUA_CPATH; export TMPDIR=%s/tmp"
-    .. " RAFT_BUILD=%s/%s"):format(self.dir, root, os.getenv("RAFT_BUILD")
+    .. " RAFT_BUILD=%s/%s"):format(self.dir, ROOT, os.getenv("RAFT_BUILD")
       or "build/gcc")
   return ("mkdir -p %s/tmp && cd %s && %s; exec env --default-signal=HUP"
     .. " %s %s %s/scripts/luaraft chaos %s"):format(self.dir, self.dir,
-    environment, through or "", LUA, root, arguments)
+    environment, through or "", LUA, ROOT, arguments)
 end
 
 --- Runs luaraft chaos and waits for it to exit.
@@ -96,22 +114,35 @@ function Runs.wait(what, fn)
   error("waited 60 s for " .. what, 0)
 end
 
---- Returns the folders and the number of processes that a run left behind.
+-- Lists the process ids of the members whose data is under self.dir.
+local function members_of(self)
+  local pids = {}
+  for _, pid in ipairs(process.find(self.dir .. "/tmp")) do
+    if process.read(pid, "cmdline"):find "chaos.member" then
+      pids[#pids + 1] = pid
+    end
+  end
+  return pids
+end
+
+--- Returns the names of the run's temporary folders as one string, and the
+-- number of its member processes. After the run, these must be "" and 0.
 function Runs:left()
-  local _, folders = Cluster.sh(("ls %s/tmp"):format(self.dir))
-  local _, count = Cluster.sh(("grep -l %s/tmp /proc/[0-9]*/cmdline"
-    .. " 2> /dev/null | grep -v /self/ | xargs -r -n 1 dirname | while read"
-    .. " p; do grep -q [c]haos.member $p/cmdline 2> /dev/null && echo x; done"
-    .. " | wc -l"):format(self.dir))
-  return folders, tonumber(count:match "%d+")
+  local names = {}
+  for _, name in ipairs(core.file_list(self.dir .. "/tmp") or {}) do
+    names[#names + 1] = name ~= "." and name ~= ".." and name or nil
+  end
+  return table.concat(names, "\n"), #members_of(self)
 end
 
 --- Returns whether a member's process is stopped by a signal.
 function Runs:read_paused()
-  local _, text = Cluster.sh(("for p in $(grep -l %s/tmp /proc/[0-9]*/cmdline"
-    .. " 2> /dev/null); do grep State ${p%%cmdline}status; done"):format(
-      self.dir))
-  return text:find("(stopped)", 1, true) ~= nil
+  for _, pid in ipairs(members_of(self)) do
+    if process.is_stopped(pid) then
+      return true
+    end
+  end
+  return false
 end
 
 function Runs:read(name)

@@ -44,7 +44,13 @@ return raft.scenario { nodes = 3, run = function(cluster)
   ready(cluster)
   local one = raft.nemesis.membership { target = 3, every = "10ms",
                                         lasts = "1s" }
-  cluster:spawn(one.run, one, cluster, nil, 1)
+  local is_done = false
+  -- The nemesis does not notice if a change of leader drops its request.
+  cluster:spawn(function()
+    repeat
+      one:run(cluster, nil, 1)
+    until cluster:wait_until(function() return is_done end, "5s")
+  end)
   local handle = require("raft.support.user_line").unwrap(cluster).handle
   local members = raft.admin(handle.members[1].dir)
   local function votes()
@@ -53,6 +59,7 @@ return raft.scenario { nodes = 3, run = function(cluster)
   end
   assert(cluster:wait_until(function() return votes() == false end))
   assert(cluster:wait_until(function() return votes() == true end))
+  is_done = true
 end }]])
     local code, said = runs:run(path)
     assert.equal(0, code, said)
@@ -63,8 +70,9 @@ end }]])
     local path = runs:scenario("story", [[
 return raft.scenario { nodes = 3, run = function(cluster)
   cluster:partition({ 3 }, { 1, 2 })
-  local client = cluster:client()
+  local client = client_of(cluster)
   client:propose { "set", "x", 1 }
+  await_faults(cluster)
   assert(cluster:snapshot(3)) -- member 3 has applied nothing yet
   cluster:heal()
   assert(cluster:wait_until(function()
@@ -73,18 +81,20 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:settle()
   local leader = cluster:await_leader()
   cluster:partition({ leader }, cluster:others(leader))
-  local only = cluster:client(leader, { only = true })
+  await_faults(cluster)
+  local only = client_of(cluster, leader)
   local ok, _, code = only:try("query", { "get", "x" }, { deadline = "1s" })
   assert(not ok, code)
   assert(only:query({ "get", "x" }, { read = "stale" }) == 1)
   ok, _, code = only:try("query", { "get", "x" }, { read = "stale",
-    max_age = "50ms", deadline = "3s" })
+    max_age = "50ms" })
   assert(not ok and code == "too_stale", code)
   client:propose { "set", "x", 2 }
   assert(client:query({ "get", "x" }, { read = "follower" }) == 2)
   cluster:heal()
   cluster:settle()
   cluster:cut("clients", 1)
+  await_faults(cluster)
   local cut = cluster:client(1, { only = true, deadline = "1s" })
   assert(not cut:try("query", { "get", "x" }, { read = "stale" }))
   cluster:mend("clients", 1)
@@ -96,14 +106,15 @@ return raft.scenario { nodes = 3, run = function(cluster)
   cluster:restart(1)
   cluster:await("replica.opened", 1)
   cluster:disk(3, { fail = 1 })
-  client:propose { "set", "x", 3 }
+  -- Member 3 stops at its first write after it has read the fault command.
   assert(cluster:wait_until(function()
+    client:propose { "set", "x", 3 }
     return cluster:status(3).state == "stopped"
   end))
   cluster:heal_all()
   cluster:settle()
   for id = 1, 3 do
-    local own = cluster:client(id, { only = true })
+    local own = client_of(cluster, id)
     assert(own:query({ "get", "x" }, { read = "stale" }) == 3)
   end
 end }
@@ -118,7 +129,7 @@ end }
   it("damages only one log, which its member then refuses", function ()
     local code, said = runs:run(runs:scenario("rot", [[
 return raft.scenario { nodes = 3, run = function(cluster)
-  local leader, client = ready(cluster), cluster:client()
+  local leader, client = ready(cluster), client_of(cluster)
   for i = 1, 5 do
     client:propose { "set", "x", i }
   end
@@ -142,7 +153,7 @@ end }
   it("wipes a minority of disks, whose members are then refused", function ()
     local code, said = runs:run(runs:scenario("wipe", [[
 return raft.scenario { nodes = 5, run = function(cluster)
-  local leader, client = ready(cluster), cluster:client()
+  local leader, client = ready(cluster), client_of(cluster)
   for i = 1, 5 do
     client:propose { "set", "x", i }
   end
@@ -189,15 +200,16 @@ end }
 local workload = { model = "register", client = function() end }
 -- Unlike a client, setup is not stopped when the duration is over.
 function workload:setup(cluster)
-  local history, leader = cluster:history(), cluster:await_leader()
-  local old = cluster:client(leader, { only = true })
+  local history, leader = cluster:history(), ready(cluster)
+  local old = client_of(cluster, leader)
   local function write(value)
     local op = history:invoke(1, "write", nil, value, cluster:now())
-    cluster:client():propose { "set", "x", value }
+    client_of(cluster):propose { "set", "x", value }
     history:ok(op, value, cluster:now())
   end
   write(1)
   cluster:partition({ leader }, cluster:others(leader))
+  await_faults(cluster)
   write(2)
   local op = history:invoke(1, "read", nil, nil, cluster:now())
   history:ok(op, old:query({ "get", "x" }, { read = "stale" }),
@@ -240,14 +252,24 @@ return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
 
   it("draws a failure that happened early in the run", function ()
     local chaos, folder = require "raft.chaos", require "raft.chaos.directory"
-    local history = { model = "register" }
-    function history:client(cluster) -- luacheck: no self
+    local history, failed_at = { model = "register", client = function () end }
+    function history:setup(cluster) -- luacheck: no self
       local list = cluster:history()
+      local client = cluster:client { deadline = "60s" }
+      local function cause_messages()
+        for i = 1, 20 do
+          client:propose { "set", "x", i }
+        end
+      end
+      cluster:await_leader()
       local op = list:invoke(1, "read", nil, nil, cluster:now())
-      list:ok(op, 7, cluster:now())
+      cause_messages()
+      failed_at = cluster:now()
+      list:ok(op, 7, failed_at) -- the history has no write of this value
+      cause_messages()
       cluster:sleep "2500ms"
     end
-    local scenario = raft.scenario { nodes = 3, duration = "3s",
+    local scenario = raft.scenario { nodes = 3, duration = "10ms",
       concurrency = 1, workload = history }
     local dir, run = runs.dir .. "/own", nil
     Cluster.sh("mkdir " .. dir)
@@ -256,7 +278,7 @@ return raft.scenario { nodes = 3, duration = "100ms", concurrency = 1,
         run = folder.collect(handle, result, cluster, { title = "gone" })
       end })
     local first, last = run.records[1].time, run.records[#run.records].time
-    assert.is_true(last <= run.window.to and last < 2.9e6, last)
+    assert.is_true(last <= run.window.to and last < failed_at + 2.4e6, last)
     local sent = 0
     for _, record in ipairs(run.records) do
       sent = sent + (record.kind == "raft.send" and 1 or 0)
@@ -323,7 +345,7 @@ end }
   it("prints an object for each run with --json", function ()
     local path = runs:scenario("one", [[
 return raft.scenario { members = 3, run = function(cluster)
-  cluster:client():propose { "set", "x", 1 }
+  client_of(cluster):propose { "set", "x", 1 }
   cluster:kill(cluster:await_leader())
   error "on purpose"
 end }]])

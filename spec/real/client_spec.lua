@@ -10,14 +10,12 @@ local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match("%d.%d")
 describe("a client of three real members", function()
   local cluster, client
 
-  before_each(function()
-    cluster = Cluster.new { member = { machine = "raft.kv",
-      -- Keeps the leader from stepping down when it loses its majority.
-      check_quorum = "1h" } }
+  local function start(steady)
+    cluster = Cluster.new { steady = steady, member = { machine = "raft.kv" } }
     cluster:start_all()
     cluster:ready()
     client = cluster:client()
-  end)
+  end
 
   after_each(function()
     client:close()
@@ -25,6 +23,7 @@ describe("a client of three real members", function()
   end)
 
   it("gives the same results in all three calling styles", function()
+    start(true)
     assert.same({ true }, { client:propose { "set", "x", 1 } })
     assert.same({ true, 1 }, { client:propose { "set", "x", 2 } })
     local seen = {}
@@ -48,6 +47,7 @@ describe("a client of three real members", function()
   end)
 
   it("allocates nothing for a call without a callback", function()
+    start(true)
     local question, stale = { "size" }, { read = "stale" }
     local function bytes_per_call()
       collectgarbage "stop"
@@ -74,8 +74,9 @@ describe("a client of three real members", function()
   end)
 
   it("keeps 256 calls under way, and each is answered", function()
+    start(true)
     local sum = 0
-    for i = 1, 2000 do
+    for _ = 1, 2000 do
       client:propose({ "add", "n", 1 }, function(ok, now)
         assert(ok, now)
         sum = sum + 1
@@ -83,7 +84,6 @@ describe("a client of three real members", function()
       while client:outstanding() >= 256 do
         client:step "5ms"
       end
-      assert.is_true(i > 0)
     end
     client:run()
     assert.equal(2000, sum)
@@ -91,6 +91,7 @@ describe("a client of three real members", function()
   end)
 
   it("applies each proposal once while leaders are killed", function()
+    start(false)
     local answered, total, killed = 0, 3000, {}
     for i = 1, total do
       client:propose({ "add", "n", 1 }, { deadline = "30s" }, function(ok, why)
@@ -120,6 +121,7 @@ describe("a client of three real members", function()
 
   it("gets unknown without a majority, and the command may still apply",
     function()
+      start(true)
       assert.is_true((client:propose { "set", "t", 1 }))
       local leader = cluster:leader()
       for id = 1, 3 do
@@ -145,6 +147,7 @@ describe("a client of three real members", function()
     end)
 
   it("asks a member for its status by position or address", function()
+    start(true)
     local ok, status = client:status(2)
     assert.is_true(ok)
     assert.equal(2, status.id)
@@ -157,10 +160,17 @@ describe("a client of three real members", function()
 
   it("a value too large for an entry is refused, and nothing is lost",
     function()
+      start(true)
       for _, mebibytes in ipairs { 1, 2, 7, 9 } do
-        local ok, message, code = client:propose { "set", "big",
-          ("x"):rep(mebibytes * 1024 * 1024) }
-        assert.is_nil(ok)
+        local ok, message, code
+        -- If the leader is slow, the client sends the command twice and cannot
+        -- know that the unanswered attempt was refused too.
+        cluster:wait("an answer to a first attempt", function()
+          ok, message, code = client:propose { "set", "big",
+            ("x"):rep(mebibytes * 1024 * 1024) }
+          assert.is_nil(ok)
+          return not message:find "^an earlier attempt may be applied"
+        end)
         assert.equal("too_large", code, message)
       end
       assert.same({ true }, { client:propose { "set", "small", 1 } })
@@ -174,7 +184,7 @@ local function alone(member)
     cluster:close()
   end)
   cluster:start(1)
-  cluster:leader()
+  cluster:ready()
   return cluster
 end
 

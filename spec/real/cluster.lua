@@ -13,6 +13,7 @@
 -- writes involve only a majority. Pass steady = true if the leader must not
 -- change.
 
+local process = require "spec.real.process"
 local raft = require "raft"
 local shell = require "raft.support.shell"
 
@@ -146,6 +147,19 @@ end
 
 -- ---- processes ------------------------------------------------------------
 
+--- Adds defaults to the raft.node 'options' under which only the member that
+-- 'leads' starts elections. Neither silent followers nor a slow sync make that
+-- member give up leadership. @return options
+function Cluster.make_steady(options, leads)
+  local limits = { sync_stall = "1h" }
+  for name, value in pairs(options.limits or {}) do
+    limits[name] = value
+  end
+  options.limits, options.check_quorum = limits, options.check_quorum or "1h"
+  options.election_spread = options.election_spread or leads and "10ms" or "1h"
+  return options
+end
+
 --- Starts a member's process with the additional raft.node options in 'more'.
 -- If 'pipe' is given, such as "| head -n 1", it receives the member's output.
 function Cluster:start(id, pipe, more)
@@ -153,15 +167,14 @@ function Cluster:start(id, pipe, more)
     self:wait_end(id) -- the killed process may still hold the lock
   end
   local options = { dir = self:dir_of(id) }
-  if id <= self.steady_count then
-    options.check_quorum = "1h"
-    options.election_spread = id == 1 and "10ms" or "1h"
-  end
   for key, value in pairs(more or {}) do
     options[key] = value
   end
   for key, value in pairs(self.member) do
     options[key] = value
+  end
+  if id <= self.steady_count then
+    Cluster.make_steady(options, id == 1)
   end
   local base = ("%s/%d"):format(self.dir, id)
   local exit = ("%s.exit-%d"):format(base, #self.lives)
@@ -199,17 +212,10 @@ function Cluster:start_all()
   end
 end
 
--- A process, even an unreaped one, releases its locks and ports when its last
--- thread exits. That can be later than the exit of its main thread.
-local function has_ended(pid)
-  local status = read_all(("/proc/%s/status"):format(pid))
-  local state = status:match "State:%s+(%a)"
-  return state == nil or state == "X"
-    or state == "Z" and status:match "Threads:%s+(%d+)" == "1"
-end
+local has_ended = process.has_ended
 Cluster.has_ended = has_ended
 
---- Sends a signal; "KILL" is the default.
+--- Sends a signal; "KILL" is the default. Waits for "STOP" to take effect.
 function Cluster:kill(id, signal)
   if self.pids[id] then
     self.signals[id] = signal or "KILL"
@@ -219,6 +225,11 @@ function Cluster:kill(id, signal)
       self.steady_count = 0
     end
     Cluster.sh(("kill -%s %s"):format(self.signals[id], self.pids[id]))
+    if signal == "STOP" then
+      self:wait("member " .. id .. " to be stopped", function ()
+        return process.is_stopped(self.pids[id])
+      end)
+    end
   end
 end
 
@@ -238,18 +249,23 @@ function Cluster:is_running(id)
   return self.pids[id] ~= nil and not has_ended(self.pids[id])
 end
 
---- Connects to member 'id', posing as member 'as', which must never have run.
--- @return a descriptor of raft.probe
-function Cluster:greet(id, as)
-  local probe = require "raft.probe"
+--- Returns the greeting that member 'as' would send to the running member 'id'.
+function Cluster:greeting(id, as)
   local status = self:wait("member " .. id, function ()
     return self:status(id)
   end)
-  local socket = assert(probe.socket_connect(self.host, PORT + id))
-  assert(probe.socket_send(socket, probe.greeting_encode {
+  return require "raft.probe".greeting_encode {
     role = "member", protocol = 1, features = 0, group = 0,
     cluster = status.cluster, member = as, incarnation = 77,
-    machine_hash = 0, vm = status.vm, bulk = false }))
+    machine_hash = 0, vm = status.vm, bulk = false }
+end
+
+--- Connects to member 'id', posing as member 'as', which must never have run.
+-- @return a descriptor of raft.probe
+function Cluster:greet(id, as)
+  local probe, greeting = require "raft.probe", self:greeting(id, as)
+  local socket = assert(probe.socket_connect(self.host, PORT + id))
+  assert(probe.socket_send(socket, greeting))
   assert(probe.socket_receive(socket, WAIT * 1000):find("hello", 1, true))
   return socket
 end
@@ -270,6 +286,14 @@ function Cluster:wait(what, fn, client)
   end
 end
 
+--- Waits until a member's log matches 'pattern'. Another thread writes the log,
+-- so a line can appear after the status or the answer that it explains.
+function Cluster:await_log(id, pattern)
+  self:wait(("member %d to log %s"):format(id, pattern), function ()
+    return self:log_of(id):find(pattern)
+  end)
+end
+
 --- The last lines of all logs, for a failure's message.
 function Cluster:logs()
   local lines = {}
@@ -280,8 +304,8 @@ function Cluster:logs()
   return table.concat(lines, "\n")
 end
 
---- Returns a member's status, or nil if it does not answer. Waits longer for a
--- running member that was sent no signal.
+--- Returns a member's status, or nil if it does not answer. A request that
+-- times out is repeated, unless the member has ended or was sent a signal.
 function Cluster:status(id, given)
   local ends, ok, status, code = now() + WAIT
   repeat
@@ -296,6 +320,7 @@ function Cluster:leader()
   local found
   local id = self:wait("a leader", function ()
     local followers = {}
+    found = nil
     for id = 1, self.count do
       local status = self.pids[id] and self:status(id)
       if status and status.leader ~= 0 then
@@ -351,10 +376,13 @@ end
 
 --- Closes the last client that has a session, and waits until all members have
 -- applied the entry that ends the session. client:close() does not wait for it.
+-- An unused session may remain: if the leader is slow to answer, the client
+-- repeats its request for a session, and each request opens one.
 function Cluster:close_last(client)
+  local before = select(2, self:ready()).sessions
   client:close()
   self:wait("the session to end", function ()
-    return select(2, self:ready()).sessions == 0
+    return select(2, self:ready()).sessions < math.max(before, 1)
   end)
 end
 

@@ -9,8 +9,8 @@ local WRONG = 2
 
 describe("real: a member that computes something else", function ()
   local function run(count)
-    local cluster = Cluster.new { count = count, member = {
-      machine = "spec/real/machines/planted.lua", sandbox = false } }
+    local cluster = Cluster.new { count = count, steady = count == 2,
+      member = { machine = "spec/real/machines/planted.lua", sandbox = false } }
     finally(function ()
       cluster:close()
     end)

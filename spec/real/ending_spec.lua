@@ -4,6 +4,7 @@
 -- and while its state machine hangs.
 
 local Cluster = require "spec.real.cluster"
+local core = require "raft.core"
 
 describe("a process that runs a member", function ()
   local cluster
@@ -21,16 +22,17 @@ describe("a process that runs a member", function ()
     cluster:ready()
   end
 
-  -- Starts a member, and sends a command that blocks its machine for an hour.
+  -- Starts a member, and sends a command that blocks its machine forever.
+  -- @return the index of the command
   local function hang(close_us)
     start { machine = "spec/real/machines/busy.lua", sandbox = false,
       limits = { close_us = close_us } }
     local index = cluster:settle()[1].last + 1
     local client = cluster:client { session = false }
-    client:propose({ "spin", 3600 }, function () end)
-    cluster:wait("the command to be committed", function ()
-      local status = cluster:status(1)
-      return status and status.commit == index
+    local held = cluster.dir .. "/held"
+    client:send_propose { "hold", held }
+    cluster:wait("the machine to begin the command", function ()
+      return core.file_look(held)
     end, client)
     client:close()
     return index
@@ -69,7 +71,7 @@ describe("a process that runs a member", function ()
       local began = Cluster.now()
       cluster:kill(1, "TERM")
       assert.equal(1, cluster:exit_code(1))
-      assert.is_true(Cluster.now() - began < 5)
+      assert.is_true(Cluster.now() - began < 5) -- the default limit is 5 s
       local found, ms = cluster:log_of(1):match(
         "member: apply of index (%d+) has not returned for (%d+) ms: "
           .. "abandoned %(timeout%)\n")
@@ -80,7 +82,7 @@ describe("a process that runs a member", function ()
   it("exits immediately at the second signal", function ()
     hang "60s"
     cluster:kill(1, "TERM")
-    cluster:wait("the member to be deaf", function ()
+    cluster:wait("the member to stop answering", function ()
       return not cluster:status(1)
     end)
     assert.is_true(cluster:is_running(1))

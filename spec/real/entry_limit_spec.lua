@@ -69,7 +69,7 @@ describe("a command at the limit of an entry", function ()
     for id = 1, 3 do
       cluster:kill(id)
       cluster:wait_end(id)
-          end
+    end
     cluster:start_all()
     cluster:ready()
     local rows = cluster:settle()
@@ -77,7 +77,7 @@ describe("a command at the limit of an entry", function ()
     assert.equal(rows[1].state_hash, rows[3].state_hash)
     for id = 1, 3 do
       local one = assert(raft.client { cluster.addresses[id],
-        session = false })
+        session = false, timeout = "60s" })
       local done, found = one:query({ "get", "k" }, { read = "stale" })
       assert(done, found)
       assert.equal(AT[3], type(found) == "table" and found[1] or found)

@@ -9,7 +9,7 @@ local probe = require "raft.probe"
 local raft = require "raft"
 
 describe("node:fd", function ()
-  local name, dir, node, told
+  local name, dir, node, told, last_kind
 
   before_each(function ()
     name, told = os.tmpname(), 0
@@ -17,8 +17,8 @@ describe("node:fd", function ()
     assert(raft.init { id = 1, dir = dir,
       members = { host_of() .. ":7101" } })
     node = assert(raft.node { dir = dir, machine = "raft.kv",
-      on_log = function ()
-        told = told + 1
+      on_log = function (record)
+        told, last_kind = told + 1, record.kind
       end })
   end)
 
@@ -34,17 +34,12 @@ describe("node:fd", function ()
 
   it("#tsan is readable exactly while events are pending",
     function ()
-      local leads, polled = false, 0
-      while not leads do
+      repeat
         assert.is_true(probe.is_readable(node:fd(), 60000))
         local before = told
         assert(node:step())
         assert.is_true(told > before)
-        polled = polled + 1
-        local _, status = node:status()
-        leads = status.role == "leader" and status.machine_version == 1
-      end
-      assert.is_true(polled >= 1)
+      until last_kind == "replica.version" -- the last event of a first start
       assert(node:step())
       assert.is_false(probe.is_readable(node:fd(), 50))
       local before = told

@@ -27,6 +27,18 @@ describe("a connection that greets as a member", function ()
         last_index = 1, last_term = 1 } }, group, {})
   end
 
+  -- Raises the member's term to 8 with heartbeats. The member ignores a peer's
+  -- messages until it has durably stored the id of the peer's data directory.
+  local function await_acceptance()
+    local bytes = probe.message_encode({ kind = "message", now = 0, wall = 0,
+      random = 0, message = { kind = "append", from = 2, to = 1, term = 8,
+        previous_index = 99, previous_term = 8 } }, 0, {})
+    cluster:wait("a heartbeat to be accepted", function ()
+      assert(probe.socket_send(socket, bytes))
+      return cluster:status(1).term == 8
+    end)
+  end
+
   local function is_dropped(bytes, code)
     -- Send repeatedly, because the member ignores a peer's messages until it
     -- has durably stored the id of the peer's data directory (its incarnation).
@@ -45,7 +57,8 @@ describe("a connection that greets as a member", function ()
 
   it("is accepted if its messages are valid", function ()
     assert(probe.socket_send(socket, pre_vote(0)))
-    assert.is_nil(probe.socket_receive(socket, 200))
+    await_acceptance()
+    assert.is_nil(probe.socket_receive(socket, 0))
     assert.equal(0, cluster:status(1).messages_refused)
   end)
 
@@ -69,6 +82,7 @@ describe("a connection that greets as a member", function ()
   end)
 
   it("may send a large message in small segments", function ()
+    await_acceptance()
     local payload = ("x"):rep(60000)
     local entry = probe.entry_encode({ kind = "command", group = 0, term = 9,
       index = 100, payload_checksum = probe.checksum(payload, 0) }, payload)

@@ -17,15 +17,33 @@ describe("luaraft members #once", function ()
     return { all[first], all[last] }
   end
 
-  -- Starts a cluster with the raft.node options 'given', and returns its
-  -- leader. Without options, timeouts are set so that member 1 stays the
-  -- leader.
-  local function new(count, given)
-    local member = given or {}
-    member.machine = "raft.kv"
-    cluster = Cluster.new { count = count, member = member, steady = not given }
+  -- Starts a cluster in which member 1 stays the leader, and returns that id.
+  local function new(count)
+    cluster = Cluster.new { count = count, steady = true,
+      member = { machine = "raft.kv" } }
     cluster:start_all()
     finally(function () cluster:close() end)
+    return cluster:ready()
+  end
+
+  -- Starts three members with a long election timeout, which is also the time
+  -- limit of a transfer, and returns the leader. To get a first leader quickly,
+  -- member 1 runs with the default timeout until it has transferred leadership.
+  local function new_with_timeout(election_timeout)
+    local timings = { election_timeout = election_timeout }
+    cluster = Cluster.new { member = { machine = "raft.kv", limits = {
+      sync_stall = "1h", priority_settle = "500ms",
+      transfer_interval = "1ms" } } }
+    finally(function () cluster:close() end)
+    for id = 1, 3 do
+      cluster:start(id, nil, id > 1 and timings or { check_quorum = "1h" })
+    end
+    cluster:wait("another leader than member 1", function ()
+      raft.admin(cluster:dir_of(1)):transfer(2)
+      return cluster:ready() ~= 1
+    end)
+    cluster:kill(1)
+    cluster:start(1, nil, timings)
     return cluster:ready()
   end
 
@@ -52,7 +70,7 @@ describe("luaraft members #once", function ()
     return ok and now or nil
   end
 
-  -- Returns the current leader according to one of the members in 'ids'.
+  -- Waits until one of the members in 'ids' leads, and returns its id.
   local function leader_of(ids)
     return cluster:wait("a leader", function ()
       for _, id in ipairs(ids) do
@@ -150,7 +168,7 @@ describe("luaraft members #once", function ()
   end)
 
   it("transfers leadership on request and at shutdown", function ()
-    local leader = new(3, { election_timeout = "1s" })
+    local leader = new_with_timeout "3s"
     local heir = leader % 3 + 1
     cluster:wait("the heir to follow", function ()
       local now = seen(leader)
@@ -187,8 +205,7 @@ describe("luaraft members #once", function ()
   end)
 
   it("transfers leadership to the preferred member", function ()
-    local leader = new(3, { limits = { priority_settle_us = "500ms" },
-      election_timeout = "1s" })
+    local leader = new_with_timeout "10s"
     local heir = leader % 3 + 1
     local code, _, err
     cluster:wait("what a new leader changes itself to be done", function ()
@@ -215,7 +232,7 @@ describe("luaraft members #once", function ()
   -- The transfer target is paused, and the leader has not noticed yet. The long
   -- election timeout gives the command time to start.
   it("keeps leading if the target does not take over in time", function ()
-    local leader = new(3, { election_timeout = "2s" })
+    local leader = new_with_timeout "4s"
     local heir = leader % 3 + 1
     local id, before = cluster:leader()
     cluster:kill(heir, "STOP")
@@ -246,7 +263,7 @@ describe("luaraft members #once", function ()
         .. "yet (invalid)\n",
         err, 1, true)
       local function begin(name, format, ...)
-        Cluster.sh(("{ %s %s; echo $?; } > %s/%s 2>&1 &"):format(
+        Cluster.sh(("{ %s %s; echo $?; } > %s/%s.log 2>&1 &"):format(
           Cluster.COMMAND, format:format(...), cluster.dir, name))
       end
       begin("first", "members --dir %s --voters 1,2,3,5=%s",
@@ -258,14 +275,13 @@ describe("luaraft members #once", function ()
         .. " --learner", cluster:dir_of(6), at(1), cluster:dir_of(leader),
         at(6))
       cluster:wait("the directory", function ()
-        return Cluster.sh("test -e " .. cluster:dir_of(6)) == 0
+        return raft.core.file_look(cluster:dir_of(6))
       end)
       cluster.count = 5
       cluster:start(5, nil, { listen = at(5) }) -- now it can catch up
       for _, name in ipairs { "first", "second" } do
         local told = cluster:wait("the " .. name .. " to be done", function ()
-          local _, text = Cluster.sh(("cat %s/%s; echo"):format(cluster.dir,
-            name))
+          local text = cluster:log_of(name)
           return text:find "\n%d+%s+$" and text
         end)
         assert.matches('^{"index":%d+}\n0\n', told)

@@ -45,6 +45,16 @@ local MOVE = [[
   add $new
   kill $pids; wait $pids]]
 
+-- A member removes its file moved.json when the new addresses are committed.
+local function have_moved(cluster)
+  for id = 1, cluster.count do
+    if raft.core.file_look(cluster:dir_of(id) .. "/moved.json") then
+      return false
+    end
+  end
+  return true
+end
+
 describe("a cluster that moves to other addresses #once", function ()
   it("needs only luaraft move for each stopped member", function ()
     local cluster, host = Cluster.new { member = { machine = "raft.kv" } },
@@ -78,7 +88,7 @@ describe("a cluster that moves to other addresses #once", function ()
       cluster:start(id)
     end
     cluster:wait("all members to have committed the addresses", function ()
-      return Cluster.sh(("ls %s/*/moved.json"):format(cluster.dir)) ~= 0
+      return have_moved(cluster)
     end)
     assert.same({ true, 2 }, { after:propose { "add", "x", 1 } })
     local _, status = assert(after:status(new[1]))
@@ -98,7 +108,7 @@ describe("a cluster that moves to other addresses #once", function ()
       cluster:start(id)
     end
     cluster:wait("both members to have committed the address", function ()
-      return Cluster.sh(("ls %s/*/moved.json"):format(cluster.dir)) ~= 0
+      return have_moved(cluster)
     end)
     cluster:wait("the address of member 3 to be changed back", function ()
       return raft.admin(cluster:dir_of((cluster:leader()))):set {

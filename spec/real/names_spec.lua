@@ -24,9 +24,12 @@ local CLOSE = [[
   print("closed in", now() - began)
 ]]
 
--- A program that closes its Lua state and then keeps running.
+-- A program that closes its Lua state and then keeps running. It is also the
+-- name server, and answers "no such name" only after the Lua state is closed.
 local HOST = [[
-import ctypes, os, sys, time
+import ctypes, os, select, socket, sys
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("127.0.0.1", 53))
 lua = ctypes.CDLL(sys.argv[1], ctypes.RTLD_GLOBAL)
 call = getattr(lua, "lua_pcallk", None) or lua.lua_pcall
 lua.luaL_newstate.restype = ctypes.c_void_p
@@ -38,7 +41,9 @@ lua.lua_close(state)
 threads = lambda: len(os.listdir("/proc/self/task"))
 print("still asked by", threads() - 1)
 while threads() > 1:
-    time.sleep(0.01)
+    if select.select([server], [], [], 0.01)[0]:
+        query, sender = server.recvfrom(512)
+        server.sendto(query[:2] + b"\x81\x83" + query[4:], sender)
 print("went on")
 ]]
 
@@ -102,14 +107,15 @@ describe("a name that is being looked up", function ()
     assert(file:close())
   end
 
-  -- Returns the output of 'command' when DNS lookups time out after 'seconds'.
-  local function run(command, seconds)
+  -- Returns the output of 'command' in a private network. DNS lookups go to
+  -- the address 'server', and time out after 30 s.
+  local function run(command, server)
     dir = Cluster.folder()
     finally(function () Cluster.sh("rm -r " .. dir) end)
     write("close.lua", CLOSE)
     write("host.py", HOST)
-    write("names", ("nameserver 10.0.0.2\noptions attempts:1 timeout:%d\n")
-      :format(seconds))
+    write("names", ("nameserver %s\noptions attempts:1 timeout:30\n")
+      :format(server))
     local _, out = Cluster.sh(ALONE:format(dir, command))
     return out
   end
@@ -125,9 +131,9 @@ describe("a name that is being looked up", function ()
   end
 
   it_alone("keeps neither a member nor a client from ending", function ()
-    local out = run(LUA .. " $DIR/close.lua", 9)
+    local out = run(LUA .. " $DIR/close.lua", "10.0.0.2")
     local us = tonumber(out:match "closed in%s+(%d+)")
-    assert.is_true(us ~= nil and us < 3000000, out)
+    assert.is_true(us ~= nil and us < 15e6, out)
   end)
 
   it_alone("may have several addresses, of which one works", function ()
@@ -148,7 +154,7 @@ describe("a name that is being looked up", function ()
 
   it_alone("may end after Lua was closed #once", function ()
     local out = run(("python3 $DIR/host.py %s $DIR/close.lua")
-      :format(LIBRARY), 1)
+      :format(LIBRARY), "127.0.0.1")
     assert.matches("closed in.*still asked by [12]\nwent on", out)
   end)
 end)

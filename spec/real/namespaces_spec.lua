@@ -62,7 +62,7 @@ end
     local code, said = runs:run(runs:scenario("cut", [[
 local count = require "count"
 return raft.scenario { nodes = 3, run = function(cluster)
-  local leader, client = ready(cluster), cluster:client()
+  local leader, client = ready(cluster), client_of(cluster)
   client:propose { "set", "x", 1 }
   cluster:settle()
   local hosts = require("raft.support.user_line").unwrap(cluster).handle.hosts
@@ -77,7 +77,7 @@ return raft.scenario { nodes = 3, run = function(cluster)
   assert(cluster:wait_until(function()
     return cluster:leader() and cluster:leader() ~= leader
   end))
-  local only = cluster:client(leader, { only = true })
+  local only = client_of(cluster, leader)
   assert(only:query({ "get", "x" }, { read = "stale" }) == 1)
   cluster:heal()
   cluster:settle()

@@ -82,9 +82,6 @@ describe("a third-party client #once", function ()
     -- The client tries the stopped member first, and then a follower.
     addresses = { cluster.addresses[gone], cluster.addresses[gone % 3 + 1],
       cluster.addresses[leader] }
-    if gone % 3 + 1 == leader then
-      addresses[2] = cluster.addresses[leader % 3 + 2] or cluster.addresses[1]
-    end
     running = table.concat(addresses, ",")
   end)
 
@@ -108,7 +105,7 @@ describe("a third-party client #once", function ()
             return
           end
         end
-        local client = assert(raft.client(cluster.addresses))
+        local client = cluster:client()
         local before = select(2, assert(client:query { "get", "visits" })) or 0
         local command = (example.by_name and "MEMBERS=" .. running
           or example.first or "") .. " "

@@ -11,12 +11,7 @@ describe("a member that greeted with another address", function ()
   before_each(function ()
     cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
     cluster:start(1)
-    local status = cluster:wait("member 1", function ()
-      return cluster:status(1)
-    end)
-    hello = probe.greeting_encode { role = "member", protocol = 1,
-      features = 0, group = 0, cluster = status.cluster, member = 2,
-      incarnation = 77, machine_hash = 0, vm = status.vm, bulk = false }
+    hello = cluster:greeting(1, 2)
     -- Append a key and value to the map in [2, "hello", [map]].
     local other = cluster.host .. ":7103"
     hello = hello:gsub("(hello\145)(.)", function (head, map)

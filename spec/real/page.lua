@@ -11,6 +11,9 @@ local page = {}
 -- A wrapper that runs luaraft in the checkout, where the manual's machine files
 -- are. It is a script rather than a shell function, so that the pid of a
 -- background job is the member's pid.
+--
+-- If the page stores the leader's id in a variable, a short stall must not
+-- change the leader. The wrapper then gives the members longer timeouts.
 local SHIM = [[
 #!/bin/sh
 dir=$PWD
@@ -22,6 +25,10 @@ for word in "$@"; do
   esac
   shift
 done
+if [ $1 = serve ] && grep -q '^leader=' "$dir/page"; then
+  set -- "$@" --timings '{"election_timeout":"2s"}' \
+    --limits '{"sync_stall":"1h"}'
+fi
 case $1 in
   init | restore) ;;
   serve) echo $$ "$@" >> "$dir/served"; exec >> "$dir/log" 2>&1 ;;

@@ -59,7 +59,8 @@ describe("a real member whose assertion fails", function ()
       until not ok
       assert.equal("panic", code)
       assert.matches("^assert: .+ membership%.c:%d+$", message)
-      local client = assert(raft.client { neighbour:address() })
+      local client = assert(raft.client { neighbour:address(),
+        timeout = "60s" })
       assert.same({ true }, { client:propose { "set", "a", 1 } })
       client:close()
       assert(neighbour:close())

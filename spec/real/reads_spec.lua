@@ -27,11 +27,16 @@ describe("luaraft query --read #once", function ()
   end
 
   local function status(id)
-    local client = assert(raft.client { cluster.addresses[id] })
-    local ok, row = client:status(1, { deadline = "5s" })
-    client:close()
-    assert(ok, row)
-    return row
+    return assert(cluster:status(id))
+  end
+
+  -- Asserts that one read of this kind adds one to a counter of member 'id'.
+  -- Unlike the command, core.ask does not resend a request to a slow member.
+  local function counts_once(id, kind, counter)
+    local before = status(id)[counter]
+    local _, params = assert(raft.core.encode { { "get", "x" }, kind })
+    assert.equal(7, raft.core.ask(cluster.addresses[id], "query", params, 60e6))
+    assert.equal(before + 1, status(id)[counter])
   end
 
   it("serves every kind, and counts them", function ()
@@ -47,12 +52,14 @@ describe("luaraft query --read #once", function ()
     end
     -- Leases are off, so the lease read fell back to a heartbeat round.
     local row = status(leader)
-    assert.same({ 1, 0, false, 0 }, { row.reads_lease_missed,
+    assert.same({ true, 0, false, 0 }, { row.reads_lease_missed > 0,
       row.reads_lease, row.has_lease, row.lease_us })
+    counts_once(leader, "lease", "reads_lease_missed")
     -- A follower read is served by the follower that receives it.
     local before = status(follower).reads_follower
     assert.same({ 0, "7\n", "" }, { query(other, "--read follower") })
-    assert.equal(before + 1, status(follower).reads_follower)
+    assert.is_true(status(follower).reads_follower > before)
+    counts_once(follower, "follower", "reads_follower")
     assert.same({ 0, "7\n", "" },
       { query(other, "--read stale --max-age 10s") })
     local applied = status(follower).applied
@@ -114,6 +121,9 @@ describe("luaraft query --read #once", function ()
       cluster:kill(id)
       cluster:wait_end(id)
     end
+    cluster:wait("the follower to give up its leader", function ()
+      return status(follower).leader == 0
+    end)
     cluster:wait("a bound that is not kept", function ()
       local _, _, text = query({ cluster.addresses[follower] },
         "--read stale --max-age 1ms")
@@ -123,7 +133,7 @@ describe("luaraft query --read #once", function ()
     assert.same({ 0, "null\n", "" }, { query({ cluster.addresses[follower] },
       "--read stale") })
     local alone = assert(raft.client { cluster.addresses[follower],
-      session = false, deadline = "1s" })
+      session = false, deadline = "60s" })
     local _, text, why = alone:query({ "get", "x" }, { read = "stale",
       max_age = "1ms" })
     assert.same({ "expected a state of at most 1 ms ago; this member knows no"

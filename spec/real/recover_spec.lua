@@ -43,8 +43,7 @@ describe("luaraft recover #once", function ()
       .. " && cksum $(ls)"))
   end
 
-  -- Recovers a member's directory, and replaces it with the recovered
-  -- directory.
+  -- Runs luaraft recover on a member's directory DIR, which creates DIR.new.
   local function recover(id, lost)
     local code, out, err = luaraft("recover --dir %s --into %s.new --lost %s"
       .. " --accept-loss", cluster:dir_of(id), cluster:dir_of(id),
@@ -53,7 +52,8 @@ describe("luaraft recover #once", function ()
   end
 
   local function client_of(id)
-    local client = assert(raft.client { cluster.addresses[id] })
+    local client = assert(raft.client { cluster.addresses[id],
+      timeout = "60s" })
     finally(function ()
       client:close()
       cluster:close()

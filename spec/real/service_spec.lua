@@ -6,6 +6,7 @@
 local Cluster = require "spec.real.cluster"
 local Runs = require "spec.real.chaos_runs"
 local core = require "raft.core"
+local processes = require "spec.real.process"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 
@@ -230,13 +231,16 @@ end }
     assert.equal(0, code, said)
   end)
 
+  local function sleepers(seconds)
+    return processes.find("sleep\0" .. seconds .. "\0")
+  end
+
   -- Returns a unique sleep duration that identifies a process, and a function
   -- that checks whether that process exists.
   local function new_sleep()
     local seconds = 1000000 + math.random(8000000)
     return seconds, function()
-      return Cluster.sh(("pgrep -fx 'sleep %d' > /dev/null"):format(seconds))
-        == 0
+      return #sleepers(seconds) > 0
     end
   end
 
@@ -258,7 +262,9 @@ return raft.scenario { nodes = 2, concurrency = 2,
 ]]):format(seconds))
     local code, said = run_operations(path, 10)
     assert.equal(0, code, said)
-    assert.is_false(running())
+    Runs.wait("the killed service to end", function ()
+      return not running()
+    end)
     local lossy = runs:scenario("lossy", [[
 return raft.scenario { nodes = 1, concurrency = 1,
   driver = require "raft.chaos.driver.command" {
@@ -293,17 +299,20 @@ return raft.scenario { nodes = 1, concurrency = 1,
     local seconds, running = new_sleep()
     local pid = runs:start(runs:scenario("sleeps", ([[
 return raft.scenario { nodes = 2, run = function(cluster)
-    cluster:sleep "100ms"
+    cluster:wait_until(function() return raft.core.file_look "started.lua" end)
     cluster:pause(2)
     cluster:sleep "60s"
   end,
   driver = require "raft.chaos.driver.command" { start = "sleep %d; true" },
 }
 ]]):format(seconds)))
-    Runs.wait("a service that runs, and one that stands still", function ()
-      local _, states = Cluster.sh(("ps -o stat= -p $(pgrep -d, -fx"
-        .. " 'sleep %d')"):format(seconds))
-      return states:find "S" and states:find "T"
+    local pids = Runs.wait("both services to start", function ()
+      local found = sleepers(seconds)
+      return #found == 2 and found
+    end)
+    runs:write("started", "")
+    Runs.wait("one service to be paused", function ()
+      return processes.is_stopped(pids[1]) ~= processes.is_stopped(pids[2])
     end)
     Cluster.sh("kill -KILL " .. pid)
     Runs.wait("its end", function ()

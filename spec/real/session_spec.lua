@@ -21,10 +21,28 @@ describe("the session of a client", function ()
   it("is replaced when it has expired between two commands", function ()
     start "200ms"
     local client = cluster:client()
-    for i = 1, 3 do
-      assert.same({ true, i }, { client:propose { "add", "n", 1 } })
-      Cluster.sh "sleep 0.3"
+    local replaced = 0
+    local function count()
+      return select(2, assert(client:query { "get", "n" })) or 0
     end
+    -- If the member stalls, the client sends the command twice. If the session
+    -- has expired, the client must then report that the outcome is unknown.
+    local function add()
+      local before = count()
+      local ok, result = client:propose { "add", "n", 1 }
+      assert.equal(ok and before + 1 or "the session has expired; the command"
+        .. " may have been applied before", result)
+      return ok
+    end
+    cluster:wait("two sessions to be replaced", function ()
+      cluster:wait("a command that leaves a session open", add)
+      local expired = Cluster.now() + 0.3
+      cluster:wait("the session to expire", function ()
+        return Cluster.now() > expired
+      end)
+      replaced = replaced + (add() and 1 or 0)
+      return replaced == 2
+    end)
     client:close()
   end)
 
@@ -32,10 +50,11 @@ describe("the session of a client", function ()
     start "1h"
     local client, other = cluster:client(), cluster:client()
     assert(client:propose { "set", "x", 1 })
-    assert.equal(1, select(2, assert(other:status(1))).sessions)
+    -- If the member was slow, a repeated request has opened a second session.
+    local before = select(2, assert(other:status(1))).sessions
     client:close()
     cluster:wait("the session to end", function ()
-      return select(2, assert(other:status(1))).sessions == 0
+      return select(2, assert(other:status(1))).sessions == before - 1
     end)
     other:close()
   end)

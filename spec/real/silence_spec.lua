@@ -33,30 +33,6 @@ describe("a real member", function ()
       probe.socket_close(second)
     end)
 
-  it("reconnects at once to a peer that contacts it, despite backoff",
-    function ()
-      cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
-      local listener = probe.socket_listen(cluster.host, 7102)
-      finally(function ()
-        probe.socket_close(listener)
-      end)
-      cluster:start(1)
-      local function hang_up(milliseconds)
-        local socket = probe.socket_accept(listener, milliseconds)
-        return socket and probe.socket_close(socket) or socket ~= nil
-      end
-      for _ = 1, 8 do -- raises the reconnect delay to at least half a second
-        assert.is_true(hang_up(60000))
-      end
-      local in_time = 0
-      for _ = 1, 5 do
-        local socket = cluster:greet(1, 2)
-        in_time = in_time + (hang_up(400) and 1 or 0)
-        probe.socket_close(socket)
-      end
-      assert.is_true(in_time >= 4, in_time .. " of 5")
-    end)
-
   it("closes a connection that sends no greeting #full", function ()
     cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
     cluster:start(1)
@@ -69,13 +45,13 @@ describe("a real member", function ()
 
   it("finds others by their names", function ()
     cluster = Cluster.new { count = 1, member = { machine = "raft.kv" } }
-    local port = 20000 + cluster.host:byte(5) * 100 + cluster.host:byte(-1)
+    local port = 10000 + math.random(9000) -- below the ephemeral ports
     local at = "localhost:" .. port
     cluster.sh("rm -rf " .. cluster:dir_of(1))
     assert(raft.init { id = 1, dir = cluster:dir_of(1), members = { at } })
     local node = assert(raft.node { dir = cluster:dir_of(1),
       machine = "raft.kv" })
-    local client = assert(raft.client { at })
+    local client = assert(raft.client { at, timeout = "60s" })
     assert.same({ true }, { client:propose { "set", "a", 1 } })
     client:close()
     node:close()

@@ -55,7 +55,7 @@ describe("a client of a server that never answers", function ()
   end)
 
   it("replaces the silent connection", function ()
-    client = raft.client { host .. ":7101", deadline = "2s" }
+    client = raft.client { host .. ":7101", deadline = "60s" }
     local call = client:send_query { "get", "x" }
     local first, second
     while not call:is_done() and not second do
@@ -69,7 +69,7 @@ describe("a client of a server that never answers", function ()
     assert.is_number(second)
     local bytes
     repeat
-      bytes = probe.socket_receive(first, 1000)
+      bytes = probe.socket_receive(first, 60000)
     until not bytes or bytes == ""
     assert.equal("", bytes) -- the client has closed the connection
     probe.socket_close(first)
@@ -83,7 +83,8 @@ describe("a client of a server that never answers", function ()
     end)
     cluster:start_all()
     cluster:leader()
-    client = raft.client { host .. ":7101", cluster.addresses[1] }
+    client = raft.client { host .. ":7101", cluster.addresses[1],
+      timeout = "60s" }
     for i = 1, 3 do
       assert.is_true((client:propose { "set", "x", i }))
     end

@@ -99,6 +99,7 @@ local function run(cluster)
     return reported(cluster, long, what, id)
   end
 
+  await_applied(cluster, leader)
   assert.is_true(report("filled", leader).session_bytes > SESSIONS * RESULT)
   for _, id in ipairs(ids) do
     restart(cluster, id)

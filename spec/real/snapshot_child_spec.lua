@@ -3,6 +3,7 @@
 -- Tests the child process that a member forks to encode a snapshot.
 
 local Cluster = require "spec.real.cluster"
+local process = require "spec.real.process"
 
 describe("real: the child process of a snapshot", function()
   it("holds nothing, may be killed, and ends with its parent", function()
@@ -15,8 +16,7 @@ describe("real: the child process of a snapshot", function()
       cluster:close()
     end)
     local function state_of(pid)
-      return select(2, Cluster.sh("cat /proc/" .. pid .. "/stat"))
-        :match "%(raft%-snapshot%) ([^ZX])"
+      return process.read(pid, "stat"):match "%(raft%-snapshot%) ([^ZX])"
     end
     -- Writes until the member forks a snapshot process, and suspends that
     -- process.
@@ -32,6 +32,7 @@ describe("real: the child process of a snapshot", function()
       end)
     end
     cluster:start(1)
+    cluster:ready()
 
     local child = catch_child()
     assert.equal("0\n", select(2, Cluster.sh("ls /proc/" .. child .. "/fd")))

@@ -4,6 +4,7 @@
 -- and damages a snapshot file.
 
 local Cluster = require "spec.real.cluster"
+local core = require "raft.core"
 
 local LUA = rawget(_G, "jit") and "luajit" or "lua" .. _VERSION:match "%d.%d"
 local MIB = 6
@@ -13,7 +14,7 @@ describe("real snapshots #once", function ()
 
   local function new(count, limits)
     limits.snapshot_bytes = "1GiB"
-    cluster = Cluster.new { count = count, member = {
+    cluster = Cluster.new { count = count, steady = true, member = {
       machine = "scripts/machines/pieces.lua", limits = limits } }
     finally(function () cluster:close() end)
     cluster:start_all()
@@ -40,16 +41,15 @@ describe("real snapshots #once", function ()
   end
 
   local function has(id, pattern)
-    local _, names = Cluster.sh("ls " .. cluster:dir_of(id))
-    return names:match(pattern)
+    return table.concat(core.file_list(cluster:dir_of(id)), " "):match(pattern)
   end
 
   local function await(id, pattern)
     return cluster:wait(pattern, function () return has(id, pattern) end)
   end
 
-  -- Takes a snapshot and waits for compaction, so that a lagging member needs
-  -- the snapshot.
+  -- Takes a snapshot and waits until the first log segment is removed. The
+  -- member can then no longer rebuild its state from the log alone.
   local function take_for_good(id)
     take(id)
     cluster:wait("the log's beginning to go", function ()
@@ -63,13 +63,15 @@ describe("real snapshots #once", function ()
   end
 
   it("that are interrupted by a kill leave no files", function ()
-    new(1, { retained_entries = 2, snapshot_rate = "3MiB" })
+    -- At this rate the snapshot is still unfinished when the member is killed.
+    new(1, { retained_entries = 2, snapshot_rate = "64KiB" })
     fill(MIB)
     local before = cluster:settle()[1].state_hash
     begin(1)
     await(1, "snapshot%-new")
     kill(1)
     assert.truthy(has(1, "snapshot%-new"))
+    cluster.member.limits.snapshot_rate = nil
     cluster:start(1)
     cluster:leader()
     assert.equal(before, cluster:settle()[1].state_hash)
@@ -87,8 +89,13 @@ describe("real snapshots #once", function ()
     fill(MIB)
     for id = 1, 3 do
       if id ~= away then
-        take(id)
+        begin(id)
       end
+    end
+    for id = 1, 3 do
+      cluster:wait("the log to be compacted", function ()
+        return id == away or cluster:status(id).log_base > 2
+      end)
     end
     -- Kill the receiver during the transfer, then the sender, and then the
     -- receiver during the installation.
@@ -106,7 +113,9 @@ describe("real snapshots #once", function ()
     assert.equal(rows[1].state_hash, rows[2].state_hash)
     assert.equal(rows[1].state_hash, rows[3].state_hash)
     assert.is_true(rows[away].log_base > 2)
-    assert.is_nil(has(away, "snapshot%-new"))
+    cluster:wait("the partial file to be removed", function ()
+      return not has(away, "snapshot%-new")
+    end)
   end)
 
   it("that are damaged are refused with file and offset", function ()
@@ -130,7 +139,7 @@ describe("real snapshots #once", function ()
     assert.is_true(after.snapshot_index < before.snapshot_index)
     local text = name:gsub("%-", "%%-")
       .. ": the block at offset 66056 is damaged"
-    assert.matches(text, cluster:log_of(1))
+    cluster:await_log(1, text)
   end)
 
   it("that are damaged stop a member that has no other source", function ()
@@ -167,8 +176,8 @@ describe("real snapshots #once", function ()
     assert.equal(rows[leader].state_hash, rows[broken].state_hash)
     assert.equal(0, rows[broken].snapshot_awaited)
     assert.equal(1, rows[broken].snapshots_installed)
-    assert.matches("snapshot%-%d+: the block at offset 512 is damaged",
-      cluster:log_of(broken))
-    assert.matches("replica.snapshot_awaited", cluster:log_of(broken), 1, true)
+    cluster:await_log(broken,
+      "snapshot%-%d+: the block at offset 512 is damaged")
+    cluster:await_log(broken, "replica%.snapshot_awaited")
   end)
 end)

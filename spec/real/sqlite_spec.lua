@@ -171,8 +171,8 @@ describe("sqlite: real members", function ()
   end)
 
   it("continue from the database if the snapshots are damaged", function ()
-    new { snapshot_bytes = "1GiB", retained_entries = 2,
-      segment_bytes = "4KiB" }
+    new({ snapshot_bytes = "1GiB", retained_entries = 2,
+      segment_bytes = "4KiB" }, true)
     start_all()
     local client = cluster:client { deadline = "60s" }
     assert(client:propose(FIRST))
@@ -191,6 +191,10 @@ describe("sqlite: real members", function ()
     start(id)
     add(client, 31, 50)
     client:close()
+    cluster:wait("a snapshot from the leader", function ()
+      local status = cluster:status(id)
+      return status and status.snapshots_installed > 0
+    end)
     local row = cluster:settle()[id]
     assert.same({ 0, 1 }, { row.snapshot_awaited, row.snapshots_installed })
     end_all()
@@ -250,7 +254,7 @@ describe("sqlite: real members", function ()
       luaraft("members --dir %s --voters 1,2,3,4=%s", cluster:dir_of(id), at)
       add(client, 151, 170)
       client:close()
-      local newest = assert(raft.client { at })
+      local newest = assert(raft.client { at, timeout = "60s" })
       cluster:wait("member 4 to have all", function ()
         local ok, rows = newest:query("SELECT count(*) n FROM t",
           { read = "stale" })

@@ -21,7 +21,10 @@ describe("a leader whose machine is stalled", function ()
     end
   end
 
-  local function new()
+  -- A stalled leader waits for its 'election_timeout' to learn whether the
+  -- followers have stalled too. The followers get a long timeout, so that they
+  -- do not vote for member 1 again after it has transferred leadership.
+  local function new(election_timeout)
     cluster = Cluster.new { steady = true, member = { sandbox = false,
       machine = "spec/real/machines/held.lua",
       limits = { apply_stall_us = "1s" } } }
@@ -30,7 +33,8 @@ describe("a leader whose machine is stalled", function ()
       cluster:close()
     end)
     for id = 1, 3 do
-      cluster:start(id, nil, { options = cluster.dir .. "/held" .. id })
+      cluster:start(id, nil, { options = cluster.dir .. "/held" .. id,
+        election_timeout = id > 1 and "30s" or election_timeout })
     end
     return cluster:ready()
   end
@@ -45,11 +49,13 @@ describe("a leader whose machine is stalled", function ()
     local heir, after = cluster:leader()
     assert.not_equal(leader, heir)
     assert.is_true(after.term > before.term)
-    assert.matches('raft.transfer to=%d reason="its disk or machine is '
-      .. 'stalled"', cluster:log_of(leader))
+    cluster:await_log(leader,
+      'raft.transfer to=%d reason="its disk or machine is stalled"')
     assert.is_true(cluster:status(leader).apply_stalled)
     local health = cluster.addresses[leader] .. "/health"
-    assert.equal("503 overloaded", web.outcome(web.get(health)))
+    cluster:wait("the health check to report the stall", function ()
+      return web.outcome(web.get(health)) == "503 overloaded"
+    end)
     assert.equal("200", web.outcome(web.get(health .. "?live")))
     let_go()
     local rows = cluster:settle()
@@ -58,7 +64,7 @@ describe("a leader whose machine is stalled", function ()
   end)
 
   it("stays leader and reports it if all members are stalled", function ()
-    local leader, before = new()
+    local leader, before = new "1500ms"
     hold { 1, 2, 3 }
     local client = cluster:client { deadline = "30s" }
     local call = client:send_propose "hold"

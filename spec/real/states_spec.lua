@@ -3,6 +3,7 @@
 -- Real members take snapshots at the same indexes and compare their states.
 
 local Cluster = require "spec.real.cluster"
+local core = require "raft.core"
 
 local MACHINE = "spec/real/machines/drifting.lua"
 
@@ -28,11 +29,11 @@ describe("real: states of members", function()
     return #((cluster:status(id) or {}).state_differs_from or {})
   end
 
+  -- Sends a stale read exactly once, because the query "drift" changes the
+  -- state. A client would send the query again if the member were slow.
   local function ask(id, question)
-    local own = assert(require "raft".client { cluster.addresses[id] })
-    local _, answer = assert(own:query(question, { read = "stale" }))
-    own:close()
-    return answer
+    local _, params = assert(core.encode { question, "stale" })
+    return (assert(core.ask(cluster.addresses[id], "query", params, 60e6)))
   end
 
   local function restart(id, more)
@@ -85,6 +86,7 @@ describe("real: states of members", function()
     cluster = Cluster.new { steady = steady, member = { machine = MACHINE,
       limits = { snapshot_bytes = "8KiB" } } }
     cluster:start_all()
+    cluster:ready()
     client = cluster:client { timeout = "60s" }
     await_agreement()
   end
@@ -178,7 +180,7 @@ describe("real: states of members", function()
   end)
 
   it("are only reported without a majority, or without proof", function()
-    start()
+    start(true)
     local leader = cluster:leader()
     local second, third = leader % 3 + 1, (leader + 1) % 3 + 1
     cluster:kill(third)

@@ -11,6 +11,7 @@ local WAIT = 60 -- seconds; the limit for every wait
 
 describe("raft.admin, raft.join and raft.client, refused #once", function ()
   local folder, host, nodes, client
+  local candidate -- the only founding member that starts elections
 
   local function dir(id)
     return ("%s/%d"):format(folder, id)
@@ -21,8 +22,9 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
   end
 
   local function start(id, machine)
-    nodes[id] = assert(raft.node { dir = dir(id), listen = at(id),
-      machine = machine or "raft.kv", election_timeout = "1s" })
+    nodes[id] = assert(raft.node(Cluster.make_steady({ dir = dir(id),
+      listen = at(id), machine = machine or "raft.kv" },
+      id == candidate or id > 3)))
   end
 
   -- Polls fn until it returns a true value, running the client's loop
@@ -59,6 +61,7 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
 
   before_each(function ()
     folder, host, nodes = Cluster.folder(), Cluster.host(), {}
+    candidate = 1
   end)
 
   after_each(function ()
@@ -139,9 +142,16 @@ describe("raft.admin, raft.join and raft.client, refused #once", function ()
       assert.equal(1, (Cluster.sh("test -e " .. folder .. "/again")))
     end
     is_refused_for_ever()
-    for id = 1, 3 do
+    -- Restart with member 2 as the leader, which needs the whole log to win.
+    -- Member 1 stops last, so that no election adds an entry meanwhile.
+    wait("member 2 to have all entries", function ()
+      local _, status = assert(nodes[1]:status())
+      return status.members[2].lag == 0
+    end)
+    for id = 3, 1, -1 do
       nodes[id]:close()
     end
+    candidate = 2
     for id = 1, 3 do
       start(id)
     end

@@ -28,16 +28,27 @@ describe("luaraft wal #once", function ()
     file:close()
   end
 
+  -- Takes a snapshot, so that the next few entries trigger no automatic one.
+  local function snapshot()
+    cluster:wait("a snapshot of the whole log", function ()
+      raft.admin(at):snapshot()
+      local status = cluster:status(1)
+      return status.snapshot_index == status.last
+    end)
+  end
+
   lazy_setup(function ()
     cluster = Cluster.new { count = 1, member = { machine = "raft.kv",
       limits = LIMITS } }
     at = cluster:dir_of(1)
     cluster:start_all()
+    cluster:ready()
     local client = cluster:client()
     for i = 1, 150 do
       assert(client:propose { "set", "x" .. i % 5, ("v"):rep(600) })
     end
     cluster:close_last(client)
+    snapshot()
   end)
 
   lazy_teardown(function ()
@@ -77,6 +88,12 @@ describe("luaraft wal #once", function ()
   end)
 
   it("shows that a compacted log begins after its snapshot", function ()
+    snapshot()
+    local client = cluster:client()
+    for _ = 1, 2 do
+      assert(client:propose { "set", "y1", ("w"):rep(900) })
+    end
+    cluster:close_last(client)
     local ok, found = raft.inspect(at)
     assert.is_true(ok)
     assert.is_true(found.log.base > 1)
@@ -105,6 +122,8 @@ describe("luaraft wal #once", function ()
       local file = io.open(oldest)
       return not file or file:close() and nil
     end)
+    snapshot()
+    assert(client:propose { "set", "z", 1 })
     cluster:close_last(client)
     local last = select(2, raft.inspect(at)).log.last
     local values = {}

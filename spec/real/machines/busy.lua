@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- busy.lua - a machine that keeps its thread busy: { "spin", seconds },
--- { "grow", mebibytes }, { "collect", times }.
+-- { "grow", mebibytes }, { "collect", times }. The command { "hold", path }
+-- appends a byte to that file, and collects garbage until the file is removed.
 
 local Busy = {}
 Busy.__index = Busy
@@ -27,10 +28,22 @@ function Busy:grow(mebibytes)
   end
 end
 
+local function hold(path)
+  local file = assert(io.open(path, "a"))
+  file:write "x"
+  while file do
+    file:close()
+    collectgarbage()
+    file = io.open(path)
+  end
+end
+
 function Busy:apply(command)
   local operation, amount = command[1], command[2]
   if operation == "spin" then
     spin(amount)
+  elseif operation == "hold" then
+    hold(command[2])
   elseif operation == "grow" then
     self:grow(amount)
   elseif operation == "collect" then
