@@ -9,14 +9,6 @@
 #include "base/error.h"
 #include "base/panic.h"
 
-void raft_buffer_init (struct raft_buffer *buffer,
-                       struct raft_memory *memory) {
-  buffer->memory = memory;
-  buffer->data = NULL;
-  buffer->size = 0;
-  buffer->capacity = 0;
-}
-
 void raft_buffer_free (struct raft_buffer *buffer) {
   raft_release (buffer->memory, buffer->data, buffer->capacity);
   raft_buffer_init (buffer, buffer->memory);

@@ -23,8 +23,14 @@ struct raft_buffer {
 
 RAFT_HIDDEN_BEGIN
 
-void raft_buffer_init (struct raft_buffer *buffer,
-                       struct raft_memory *memory);
+static inline void raft_buffer_init (struct raft_buffer *buffer,
+                                     struct raft_memory *memory) {
+  buffer->memory = memory;
+  buffer->data = NULL;
+  buffer->size = 0;
+  buffer->capacity = 0;
+}
+
 /* Frees the bytes. The buffer is then empty and can be used again. */
 void raft_buffer_free (struct raft_buffer *buffer);
 /* The slow path of raft_buffer_reserve, which enlarges the buffer. */

@@ -66,12 +66,6 @@ void *raft_resize (struct raft_memory *memory, void *block, size_t old_size,
   return memory->resize (memory, block, old_size, size);
 }
 
-void raft_release (struct raft_memory *memory, void *block, size_t size) {
-  if (block != NULL) {
-    (void)memory->resize (memory, block, size, 0);
-  }
-}
-
 __attribute__ ((noinline))
 void raft_zero_bytes (void *block, size_t size) {
   memset (block, 0, size);

@@ -54,7 +54,12 @@ void *raft_allocate (struct raft_memory *memory, size_t size);
 void *raft_allocate_zeroed (struct raft_memory *memory, size_t size);
 void *raft_resize (struct raft_memory *memory, void *block, size_t old_size,
                    size_t size);
-void raft_release (struct raft_memory *memory, void *block, size_t size);
+static inline void raft_release (struct raft_memory *memory, void *block,
+                                 size_t size) {
+  if (block != NULL) {
+    (void)memory->resize (memory, block, size, 0);
+  }
+}
 
 /* These wrappers force a call to the C library's memset and memcpy. When gcc
 ** knows an upper bound on the size, it inlines "rep stos" and "rep movs", which

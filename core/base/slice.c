@@ -23,17 +23,6 @@ struct raft_block *raft_block_new (struct raft_memory *memory, size_t size) {
   return block;
 }
 
-void raft_block_release (struct raft_block *block) {
-  if (block == NULL) {
-    return;
-  }
-  raft_assert (block->owners > 0);
-  block->owners--;
-  if (block->owners == 0) {
-    raft_release (block->memory, block, sizeof *block + block->size);
-  }
-}
-
 int raft_slice_copy (struct raft_memory *memory, const void *data,
                      size_t size, struct raft_slice *slice) {
   struct raft_block *block = raft_block_new (memory, size);
@@ -45,11 +34,4 @@ int raft_slice_copy (struct raft_memory *memory, const void *data,
   }
   *slice = raft_slice_of (block, 0, size);
   return RAFT_OK;
-}
-
-void raft_slice_release (struct raft_slice *slice) {
-  raft_block_release (slice->block);
-  slice->block = NULL;
-  slice->data = NULL;
-  slice->size = 0;
 }

@@ -36,7 +36,17 @@ static inline void raft_block_retain (struct raft_block *block) {
   block->owners++;
 }
 
-void raft_block_release (struct raft_block *block); /* NULL is allowed */
+/* NULL is allowed. */
+static inline void raft_block_release (struct raft_block *block) {
+  if (block == NULL) {
+    return;
+  }
+  raft_assert (block->owners > 0);
+  block->owners--;
+  if (block->owners == 0) {
+    raft_release (block->memory, block, sizeof *block + block->size);
+  }
+}
 
 /* Returns a slice of 'block' without adding a reference. */
 static inline struct raft_slice raft_slice_of (struct raft_block *block,
@@ -70,7 +80,13 @@ static inline struct raft_slice raft_slice_retain (struct raft_slice slice) {
   return slice;
 }
 
-void raft_slice_release (struct raft_slice *slice); /* leaves the slice empty */
+/* Leaves the slice empty. */
+static inline void raft_slice_release (struct raft_slice *slice) {
+  raft_block_release (slice->block);
+  slice->block = NULL;
+  slice->data = NULL;
+  slice->size = 0;
+}
 
 RAFT_HIDDEN_END
 

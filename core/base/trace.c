@@ -311,6 +311,7 @@ uint64_t raft_trace_hash (uint64_t hash, const struct raft_trace *trace) {
   hash = raft_mix (hash ^ trace->group);
   hash = raft_mix (hash ^ trace->term);
   hash = raft_mix (hash ^ (uint64_t)trace->kind);
+#pragma GCC unroll 6
   for (size_t i = 0; i < 6; i++) {
     hash = raft_mix (hash ^ trace->fields[i]);
   }

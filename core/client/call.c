@@ -28,25 +28,6 @@ static void link_push (struct client_link *list, struct client_link *link) {
   list->previous = link;
 }
 
-/* Returns the request that follows 'link' in 'list', or NULL. */
-static struct client_call *request_after (const struct client_link *list,
-                                          const struct client_link *link) {
-  if (link->next == list) {
-    return NULL;
-  }
-  return (void *)((char *)link->next - offsetof (struct client_call, link));
-}
-
-struct client_call *client_first (const struct client *client,
-                                  enum client_place place) {
-  return request_after (&client->lists[place], &client->lists[place]);
-}
-
-struct client_call *client_next (const struct client *client,
-                                 const struct client_call *request) {
-  return request_after (&client->lists[request->place], &request->link);
-}
-
 void client_request_move (struct client *client, struct client_call *request,
                           enum client_place place) {
   link_remove (&request->link);

@@ -143,11 +143,27 @@ int client_request_start (struct client *client, struct client_call *request,
 ** list. */
 void client_request_move (struct client *client, struct client_call *request,
                           enum client_place place);
-struct client_call *client_first (const struct client *client,
-                                  enum client_place place);
+
+/* Returns the request after 'link', or NULL at the end of 'list'. */
+static inline struct client_call *client_after (
+  const struct client_link *list, const struct client_link *link) {
+  if (link->next == list) {
+    return NULL;
+  }
+  return (void *)((char *)link->next - offsetof (struct client_call, link));
+}
+
+static inline struct client_call *client_first (const struct client *client,
+                                                enum client_place place) {
+  return client_after (&client->lists[place], &client->lists[place]);
+}
+
 /* Returns the next request of the same list, or NULL. */
-struct client_call *client_next (const struct client *client,
-                                 const struct client_call *request);
+static inline struct client_call *client_next (
+  const struct client *client, const struct client_call *request) {
+  return client_after (&client->lists[request->place], &request->link);
+}
+
 /* Returns the request with this id, or NULL if it is finished. */
 struct client_call *client_request_find (const struct client *client,
                                          uint32_t id);

@@ -52,11 +52,6 @@ static raft_time repeat_us (const struct raft *raft) {
 
 /* ---- on a leader -------------------------------------------------------- */
 
-uint64_t raft_silent_since (const struct raft_progress *progress) {
-  return progress->heard > progress->paused_until ? progress->heard
-                                                  : progress->paused_until;
-}
-
 raft_time raft_silence_us (const struct raft *raft,
                            const struct raft_progress *progress) {
   raft_time since = raft_silent_since (progress);

@@ -43,7 +43,12 @@ raft_time raft_idle_grace_us (const struct raft *raft);
 /* Returns the time from which a follower counts as silent. That is the time of
 ** its last response, or the end of a heartbeat pause that it has confirmed,
 ** which may be in the future. */
-uint64_t raft_silent_since (const struct raft_progress *progress);
+static inline uint64_t raft_silent_since (
+  const struct raft_progress *progress) {
+  return progress->heard > progress->paused_until ? progress->heard
+                                                  : progress->paused_until;
+}
+
 raft_time raft_silence_us (const struct raft *raft,
                            const struct raft_progress *progress);
 

@@ -137,8 +137,8 @@ int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs) {
 
 /* Returns the run (the range of entries with one term) that contains
 ** 'index'. */
-static const struct raft_term_run *log_run (const struct raft_log *log,
-                                            raft_index index) {
+static inline const struct raft_term_run *log_run (const struct raft_log *log,
+                                                   raft_index index) {
   size_t lo = 0;
   size_t hi = log->run_count;
   raft_assert (index > log->base && index <= log->last && hi > 0);

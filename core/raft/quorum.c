@@ -6,17 +6,6 @@
 
 #include "base/panic.h"
 
-/* This is a step of insertion sort without a branch that depends on the
-** values, which is the fastest way to sort so few elements. */
-void raft_quorum_insert (uint64_t *sorted, uint32_t count, uint64_t value) {
-  for (uint32_t i = 0; i < count; i++) {
-    uint64_t other = sorted[i];
-    sorted[i] = other < value ? other : value;
-    value = other < value ? value : other;
-  }
-  sorted[count] = value;
-}
-
 /* Example with five voters:  2  4  7  7  9
 **                                  ^ (5 - 1) / 2 = 2
 ** Three of five values are at or to the right of this position, so a majority

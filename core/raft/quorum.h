@@ -16,8 +16,18 @@ enum raft_vote_outcome { RAFT_VOTE_PENDING, RAFT_VOTE_WON, RAFT_VOTE_LOST };
 
 RAFT_HIDDEN_BEGIN
 
-/* Inserts 'value' into an ascending array that has 'count' elements so far. */
-void raft_quorum_insert (uint64_t *sorted, uint32_t count, uint64_t value);
+/* Inserts 'value' into an ascending array that has 'count' elements so far.
+** This is a step of insertion sort without a branch that depends on the
+** values, which is the fastest way to sort so few elements. */
+static inline void raft_quorum_insert (uint64_t *sorted, uint32_t count,
+                                       uint64_t value) {
+  for (uint32_t i = 0; i < count; i++) {
+    uint64_t other = sorted[i];
+    sorted[i] = other < value ? other : value;
+    value = other < value ? value : other;
+  }
+  sorted[count] = value;
+}
 
 /* Returns the highest value that a majority of voters has reached. 'reached'
 ** has one value per voter, 0 for a voter without any. For an empty set (count

@@ -115,7 +115,13 @@ void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);
 /* Replaces replica_enter in a frequent call that usually leaves no pending
 ** work. If it does leave work, the call must use replica_unsettle. */
-void replica_enter_routine (struct replica *replica);
+static inline void replica_enter_routine (struct replica *replica) {
+  if (replica->depth == 0) {
+    replica->now = replica->options.clock->now (replica->options.clock);
+  }
+  replica->depth++;
+}
+
 /* Stops the member: answers all waiting requests, then reports 'stopped'. If
 ** 'text' is NULL, the standard text of 'status' is used. */
 void replica_stop (struct replica *replica, int status, const char *text);
@@ -161,7 +167,12 @@ void replica_process_pending (struct replica *replica);
 
 /* ---- message.c: outgoing bytes ---------------------------------------- */
 /* Clears and returns the buffer in which the next message is encoded. */
-struct raft_buffer *replica_message_begin (struct replica *replica);
+static inline struct raft_buffer *replica_message_begin (
+  struct replica *replica) {
+  replica->scratch.size = 0;
+  return &replica->scratch;
+}
+
 /* Sends the contents of the buffer to a member. 'status' is the result of
 ** encoding it. If memory runs out, the message is dropped, as if the network
 ** had lost it. */

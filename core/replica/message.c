@@ -4,11 +4,6 @@
 
 #include "replica/inside.h"
 
-struct raft_buffer *replica_message_begin (struct replica *replica) {
-  replica->scratch.size = 0;
-  return &replica->scratch;
-}
-
 int replica_copy (struct replica *replica, const void *data, size_t size,
                   struct raft_slice *copy) {
   return raft_chunk_copy (&replica->chunk, data, size, copy);

@@ -14,13 +14,6 @@
 
 /* ---- entering and leaving --------------------------------------------- */
 
-void replica_enter_routine (struct replica *replica) {
-  if (replica->depth == 0) {
-    replica->now = replica->options.clock->now (replica->options.clock);
-  }
-  replica->depth++;
-}
-
 void replica_enter (struct replica *replica) {
   replica_enter_routine (replica);
   replica_unsettle (replica);

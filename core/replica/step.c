@@ -12,6 +12,9 @@
 #include <string.h>
 
 #include "replica/inside.h"
+#include "replica/log/work.h"
+#include "replica/members/work.h"
+#include "replica/requests/work.h"
 
 int replica_step (struct replica *replica, struct raft_event *event) {
   struct port_clock *clock = replica->options.clock;

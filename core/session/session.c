@@ -182,10 +182,6 @@ static void session_reuse (struct session_table *table,
   table->free_session_count++;
 }
 
-bool replica_session_is_swept (const struct session_table *table) {
-  return table->garbage == NULL && table->dropped == NULL;
-}
-
 static size_t sweep_garbage (struct session_table *table) {
   struct session_record *record = table->garbage;
   table->garbage = record->next;

@@ -239,7 +239,10 @@ void replica_session_batch_end (struct session_table *table);
 /* Frees a limited number of expired sessions and records, and returns true once
 ** none are left. Must not be called while a batch is being applied. */
 bool replica_session_sweep (struct session_table *table);
-bool replica_session_is_swept (const struct session_table *table);
+static inline bool replica_session_is_swept (
+  const struct session_table *table) {
+  return table->garbage == NULL && table->dropped == NULL;
+}
 
 /* If the stored results exceed their size limit, expires the least recently
 ** used session and returns its id. Call this function until it returns 0. */

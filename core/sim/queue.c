@@ -158,6 +158,7 @@ static void heap_add (struct sim_queue *queue, struct sim_event *event) {
   sift_up (queue, queue->count++, event);
 }
 
+__attribute__ ((noinline))
 static void heap_remove (struct sim_queue *queue, struct sim_event *event) {
   struct sim_event *last;
   size_t at = event->position;
@@ -256,6 +257,7 @@ struct sim_event *sim_queue_first (const struct sim_queue *queue) {
            ? queue->heap[0] : event;
 }
 
+__attribute__ ((flatten))
 struct sim_event *sim_queue_pop (struct sim_queue *queue, raft_time end) {
   struct sim_event *event = sim_queue_first (queue);
   if (event == NULL || event->time > end) {

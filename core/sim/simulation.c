@@ -93,9 +93,10 @@ struct simulation *simulation_new (const struct sim_options *options,
   sim->checks = sim_checks_new (sim);
   sim->nemesis = sim_nemesis_new (sim);
   sim->record = options->record > 0 ? sim_schedule_new () : NULL;
-  if (options->keep_traces > 0) {
-    sim->traces
-      = calloc ((size_t)options->keep_traces, sizeof *sim->traces);
+  if (options->keep_traces > 0
+      && options->keep_traces <= SIZE_MAX / sizeof *sim->traces) {
+    /* The ring is not cleared, because most runs use only a small part. */
+    sim->traces = malloc ((size_t)options->keep_traces * sizeof *sim->traces);
     sim->trace_capacity
       = sim->traces != NULL ? (size_t)options->keep_traces : 0;
   }
@@ -127,7 +128,7 @@ void simulation_free (struct simulation *sim) {
   sim_checks_free (sim->checks);
   sim_net_free (sim->net);
   sim_queue_free (&sim->queue);
-  for (size_t i = 0; i < sim->trace_capacity; i++) {
+  for (size_t i = 0; i < sim->trace_capacity && i < sim->trace_count; i++) {
     free ((char *)(uintptr_t)sim->traces[i].text);
   }
   sim_decisions_free (&sim->decisions);

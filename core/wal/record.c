@@ -165,14 +165,6 @@ void wal_record_encode (const struct wal_record *record, uint8_t *bytes) {
   raft_store_u64 (bytes + 24, record->checksum);
 }
 
-void wal_record_decode (const uint8_t *bytes, struct wal_record *record) {
-  record->kind = bytes[0];
-  record->size = raft_load_u32 (bytes + 4);
-  record->a = raft_load_u64 (bytes + 8);
-  record->b = raft_load_u64 (bytes + 16);
-  record->checksum = raft_load_u64 (bytes + 24);
-}
-
 static const char *check_bodies (const uint8_t *data, uint64_t salt,
                                  const struct wal_batch_head *head) {
   size_t left = head->size - WAL_BATCH_HEAD

@@ -130,6 +130,7 @@
 #ifndef RAFT_WAL_RECORD_H
 #define RAFT_WAL_RECORD_H
 
+#include "base/bytes.h"
 #include "base/error.h"
 #include "base/types.h"
 #include "wal/wal.h"
@@ -242,7 +243,14 @@ bool wal_batch_head_decode (const struct wal_bytes *bytes, uint64_t at,
                             struct wal_batch_head *head);
 
 void wal_record_encode (const struct wal_record *record, uint8_t *bytes);
-void wal_record_decode (const uint8_t *bytes, struct wal_record *record);
+static inline void wal_record_decode (const uint8_t *bytes,
+                                      struct wal_record *record) {
+  record->kind = bytes[0];
+  record->size = raft_load_u32 (bytes + 4);
+  record->a = raft_load_u64 (bytes + 8);
+  record->b = raft_load_u64 (bytes + 16);
+  record->checksum = raft_load_u64 (bytes + 24);
+}
 
 /* Verifies the records and bodies of a batch. Returns NULL, or a short
 ** description of the error. */

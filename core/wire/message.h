@@ -36,6 +36,7 @@
 #define RAFT_WIRE_MESSAGE_H
 
 #include "base/buffer.h"
+#include "base/checksum.h"
 #include "base/error.h"
 #include "base/slice.h"
 #include "raft/raft.h"
@@ -222,8 +223,10 @@ uint64_t wire_message_checksum (uint64_t group, raft_id from, raft_id to,
 
 /* Returns the checksum of a message with the fields 'start' and 'batch'.
 ** 'checksum' is the result of wire_message_checksum. */
-uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
-                                 uint64_t batch);
+static inline uint64_t wire_position_checksum (uint64_t checksum,
+                                               uint64_t start, uint64_t batch) {
+  return raft_mix (raft_mix (checksum + start) + batch);
+}
 
 /* Decodes and validates the params of a "raft" notification. The checksum must
 ** match, ids and terms must not be 0, and numbers must be below 2^53. Each
@@ -244,6 +247,28 @@ int wire_message_open (const struct wire_envelope *envelope,
                        struct wire_message_scratch *scratch,
                        struct wire_message *message,
                        struct raft_detail *detail);
+
+/* Returns whether a build understands messages of this kind, an enum
+** raft_message_kind or enum wire_message_kind. */
+static inline bool wire_version_supports_message (
+  const struct wire_version *version, uint64_t kind) {
+  if (kind == RAFT_MESSAGE_READ || kind == RAFT_MESSAGE_READ_RESULT) {
+    return (version->features & WIRE_FEATURE_READ) != 0;
+  }
+  if (kind == WIRE_MESSAGE_UPGRADE || kind == WIRE_MESSAGE_STATE_HASH) {
+    return (version->features & WIRE_FEATURE_FORMAT_2) != 0;
+  }
+  if (kind == WIRE_MESSAGE_PROBE) {
+    return (version->features & WIRE_FEATURE_PROBE) != 0;
+  }
+  if (kind == WIRE_MESSAGE_POSITION) {
+    return (version->features & WIRE_FEATURE_POSITION) != 0;
+  }
+  if (kind == WIRE_MESSAGE_SNAPSHOT_REQUEST) {
+    return (version->features & WIRE_FEATURE_SNAPSHOT_REQUEST) != 0;
+  }
+  return true;
+}
 
 RAFT_HIDDEN_END
 

@@ -83,8 +83,8 @@ static inline int read_number (struct message_reader *reader, const char *name,
   return RAFT_OK;
 }
 
-static int read_flag (struct message_reader *reader, const char *name,
-                      bool *flag) {
+static inline int read_flag (struct message_reader *reader, const char *name,
+                             bool *flag) {
   if (wire_cursor_boolean (&reader->cursor, flag) != RAFT_OK) {
     return raft_fail (reader->detail, RAFT_EMALFORMED,
                       "message: %s must be a boolean", name);

@@ -29,18 +29,13 @@ struct message_frame {
   uint64_t salt;
 };
 
-static uint64_t salt_of (uint64_t group, raft_id from, raft_id to) {
+static inline uint64_t salt_of (uint64_t group, raft_id from, raft_id to) {
   return raft_mix (raft_mix (raft_mix (group) + from) + to);
 }
 
 uint64_t wire_message_checksum (uint64_t group, raft_id from, raft_id to,
                                 struct wire_view body) {
   return raft_checksum (body.data, body.size, salt_of (group, from, to));
-}
-
-uint64_t wire_position_checksum (uint64_t checksum, uint64_t start,
-                                 uint64_t batch) {
-  return raft_mix (raft_mix (checksum + start) + batch);
 }
 
 /* This function is not inlined, to keep the code for each field short. */

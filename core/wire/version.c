@@ -61,23 +61,3 @@ bool wire_version_supports_entry (const struct wire_version *version,
   return (kind >= RAFT_ENTRY_NOOP && kind <= RAFT_ENTRY_SESSION_CLOSE)
          || kind >= RAFT_ENTRY_MUST_UNDERSTAND;
 }
-
-bool wire_version_supports_message (const struct wire_version *version,
-                                    uint64_t kind) {
-  if (kind == RAFT_MESSAGE_READ || kind == RAFT_MESSAGE_READ_RESULT) {
-    return (version->features & WIRE_FEATURE_READ) != 0;
-  }
-  if (kind == WIRE_MESSAGE_UPGRADE || kind == WIRE_MESSAGE_STATE_HASH) {
-    return (version->features & WIRE_FEATURE_FORMAT_2) != 0;
-  }
-  if (kind == WIRE_MESSAGE_PROBE) {
-    return (version->features & WIRE_FEATURE_PROBE) != 0;
-  }
-  if (kind == WIRE_MESSAGE_POSITION) {
-    return (version->features & WIRE_FEATURE_POSITION) != 0;
-  }
-  if (kind == WIRE_MESSAGE_SNAPSHOT_REQUEST) {
-    return (version->features & WIRE_FEATURE_SNAPSHOT_REQUEST) != 0;
-  }
-  return true;
-}

@@ -69,11 +69,6 @@ int wire_version_negotiate (const struct wire_version *own,
 bool wire_version_supports_entry (const struct wire_version *version,
                                   uint8_t kind);
 
-/* Returns whether a build understands messages of this kind, an enum
-** raft_message_kind or enum wire_message_kind. */
-bool wire_version_supports_message (const struct wire_version *version,
-                                    uint64_t kind);
-
 RAFT_HIDDEN_END
 
 #endif

@@ -122,7 +122,6 @@ struct raft_slice replica_log_cached (const struct replica *replica,
 int replica_log_entries (struct replica *replica,
                          const struct raft_message_append *append,
                          uint64_t ticket, const struct raft_slice **entries);
-bool replica_log_is_cache_full (const struct replica *replica);
 /* Drops cached entries before 'below'. */
 void replica_log_evict (struct replica *replica, raft_index below);
 

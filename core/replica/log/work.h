@@ -29,4 +29,9 @@ static inline raft_time replica_log_stalls_at (const struct replica *replica) {
            : RAFT_TIME_MAX;
 }
 
+static inline bool replica_log_is_cache_full (const struct replica *replica) {
+  return replica->log->cache.bytes > replica->options.limits.cached_bytes
+         || replica->log->cache.count > RAFT_CACHED_APPLIED_MAX;
+}
+
 #endif

@@ -317,10 +317,6 @@ static bool await_voters (struct replica *replica) {
 
 /* ---- driving ------------------------------------------------------------- */
 
-bool replica_is_changing (const struct replica *replica) {
-  return replica->members->admin.is_changing || replica->members->is_joint;
-}
-
 static bool take_step (struct replica *replica,
                        const struct wire_configuration *next) {
   int status = change_step (replica, next);

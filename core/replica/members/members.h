@@ -197,8 +197,6 @@ void replica_admin_transferred (struct replica *replica, raft_id member,
 bool replica_process_transfer (struct replica *replica);
 /* Takes the next step of a configuration change. */
 bool replica_process_change (struct replica *replica);
-/* Returns whether a configuration change may need another step. */
-bool replica_is_changing (const struct replica *replica);
 /* Appends the configuration that the engine has accepted. */
 void replica_append_configuration (struct replica *replica,
                                    struct wire_entry *entry);

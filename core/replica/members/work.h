@@ -14,8 +14,13 @@ static inline bool replica_peers_may_work (const struct replica *replica) {
   return replica->members->peers.has_work;
 }
 
-static inline bool replica_change_may_work (const struct replica *replica) {
+/* Returns whether a configuration change may need another step. */
+static inline bool replica_is_changing (const struct replica *replica) {
   return replica->members->admin.is_changing || replica->members->is_joint;
+}
+
+static inline bool replica_change_may_work (const struct replica *replica) {
+  return replica_is_changing (replica);
 }
 
 static inline bool replica_transfer_may_work (const struct replica *replica) {

@@ -43,8 +43,6 @@ void replica_requests_free (struct replica *replica);
 ** nothing was proposed. Otherwise it is 'unknown', because the entry may still
 ** be committed. */
 void replica_requests_fail (struct replica *replica);
-/* Returns whether proposals or reads have arrived since the last flush. */
-bool replica_has_requests (const struct replica *replica);
 bool replica_is_connected (const struct replica *replica,
                            const struct replica_caller *caller);
 void replica_requests_get_status (const struct replica *replica,
@@ -99,7 +97,6 @@ bool replica_is_querying (const struct replica *replica);
 
 /* ---- keep_alive.c: messages to clients that wait ---------------------- */
 void replica_keep_alive_on_time (struct replica *replica);
-raft_time replica_keep_alive_deadline (const struct replica *replica);
 
 /* ---- reply.c: answers ------------------------------------------------- */
 /* Sends one encoded value; it is copied. */

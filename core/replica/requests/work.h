@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** work.h - tests whether reads may have pending work.
+** work.h - tests whether requests may have pending work.
 **
 ** replica/pending.c states the rules for these tests. */
 
@@ -14,6 +14,18 @@ static inline bool replica_reads_may_work (const struct replica *replica) {
   const struct replica_reads *reads = &replica->requests->reads;
   return reads->lists[READ_APPLYING].first != 0
          || reads->lists[READ_READY].first != 0;
+}
+
+static inline raft_time replica_keep_alive_deadline (
+  const struct replica *replica) {
+  return replica->requests->keep_alive_at;
+}
+
+/* Returns whether proposals or reads have arrived since the last flush. */
+static inline bool replica_has_requests (const struct replica *replica) {
+  const struct replica_requests *requests = replica->requests;
+  return requests->calls.proposal_count > 0
+         || requests->reads.lists[READ_INTAKE].count > 0;
 }
 
 #endif

@@ -26,4 +26,28 @@ static inline bool replica_upgrade_may_work (const struct replica *replica) {
                : upgrade->versions.proposed.number != 0);
 }
 
+static inline raft_time replica_decide_deadline (
+  const struct replica *replica) {
+  const struct upgrade_decide *decide = &replica->upgrade->decide;
+  if (decide->stage == DECIDE_TRYING
+      && replica_preflight_deadline (replica) < decide->deadline) {
+    return replica_preflight_deadline (replica);
+  }
+  return decide->stage != DECIDE_IDLE && decide->stage <= DECIDE_POLLING
+           ? decide->deadline : RAFT_TIME_MAX;
+}
+
+static inline raft_time replica_upgrade_deadline (
+  const struct replica *replica) {
+  const struct upgrade_forward *forward = &replica->upgrade->forward;
+  raft_time leader = replica_decide_deadline (replica);
+  raft_time member = replica->upgrade->versions.current.number == 0
+                       ? replica_first_deadline (replica)
+                       : replica_convert_deadline (replica);
+  if (forward->is_pending && forward->deadline < member) {
+    member = forward->deadline;
+  }
+  return leader < member ? leader : member;
+}
+
 #endif

@@ -24,13 +24,6 @@ static const uint8_t zeros[SIM_SECTOR_BYTES];
 
 /* ---- sharing ----------------------------------------------------------- */
 
-struct sim_sector *sim_sector_retain (struct sim_sector *sector) {
-  if (sector != NULL) {
-    sector->owners++;
-  }
-  return sector;
-}
-
 void sim_sector_release (struct sim_sector *sector) {
   if (sector != NULL && --sector->owners == 0) {
     free (sector);

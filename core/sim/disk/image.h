@@ -24,8 +24,14 @@ struct sim_image {
 
 RAFT_HIDDEN_BEGIN
 
-/* Both functions accept NULL. */
-struct sim_sector *sim_sector_retain (struct sim_sector *sector);
+/* sim_sector_retain and sim_sector_release accept NULL. */
+static inline struct sim_sector *sim_sector_retain (struct sim_sector *sector) {
+  if (sector != NULL) {
+    sector->owners++;
+  }
+  return sector;
+}
+
 void sim_sector_release (struct sim_sector *sector);
 
 void sim_image_free (struct sim_image *image);

@@ -83,10 +83,6 @@ void sim_net_heal (struct sim_net *net) {
   sim_trace_event (net->sim, RAFT_TRACE_SIM_HEAL, RAFT_ID_NONE);
 }
 
-bool sim_net_is_blocked (const struct sim_net *net, raft_id from, raft_id to) {
-  return net->blocked[from][to] != 0;
-}
-
 void sim_net_slow (struct sim_net *net, raft_id from, raft_id to,
                    raft_time by) {
   const uint64_t fields[4] = { from, to, by };

@@ -89,7 +89,10 @@ void sim_net_port (struct port_net *port);
 void sim_net_block (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_unblock (struct sim_net *net, raft_id from, raft_id to);
 void sim_net_heal (struct sim_net *net); /* removes all blocks and delays */
-bool sim_net_is_blocked (const struct sim_net *net, raft_id from, raft_id to);
+static inline bool sim_net_is_blocked (const struct sim_net *net, raft_id from,
+                                       raft_id to) {
+  return net->blocked[from][to] != 0;
+}
 
 /* Sets the additional delay of one direction; 0: none. */
 void sim_net_slow (struct sim_net *net, raft_id from, raft_id to,

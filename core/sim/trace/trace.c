@@ -29,8 +29,10 @@ struct raft_trace *sim_trace_next (struct simulation *sim) {
     return NULL;
   }
   next = &sim->traces[sim->trace_count % sim->trace_capacity];
-  free ((char *)(uintptr_t)next->text);
-  memset (next, 0, sizeof *next);
+  if (sim->trace_count >= sim->trace_capacity) {
+    free ((char *)(uintptr_t)next->text);
+  }
+  raft_zero (next, sizeof *next);
   sim->trace_count++;
   return next;
 }
@@ -45,14 +47,10 @@ const struct raft_trace *sim_trace_at (const struct simulation *sim,
   return &sim->traces[(number - 1) % sim->trace_capacity];
 }
 
-
-void sim_trace_fields (struct simulation *sim, enum raft_trace_kind kind,
-                       raft_id member, const uint64_t fields[4]) {
+void sim_trace_keep (struct simulation *sim, enum raft_trace_kind kind,
+                     raft_id member, const uint64_t fields[4]) {
   struct raft_trace *record = sim_trace_next (sim);
-  if (record == NULL) {
-    return;
-  }
-  raft_assert (member <= sim->member_count);
+  raft_assert (record != NULL && member <= sim->member_count);
   record->time = sim->now;
   record->member = member;
   record->term = sim->checks->members[member].term;

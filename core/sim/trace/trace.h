@@ -50,10 +50,19 @@ const struct raft_trace *sim_trace_at (const struct simulation *sim,
 ** particular member. */
 void sim_trace_event (struct simulation *sim, enum raft_trace_kind kind,
                       raft_id member);
+/* The part of sim_trace_fields for a run that keeps its traces. */
+void sim_trace_keep (struct simulation *sim, enum raft_trace_kind kind,
+                     raft_id member, const uint64_t fields[4]);
 /* Like sim_trace_event, with fields, whose meaning is in the table of
 ** base/trace.h. */
-void sim_trace_fields (struct simulation *sim, enum raft_trace_kind kind,
-                       raft_id member, const uint64_t fields[4]);
+static inline void sim_trace_fields (struct simulation *sim,
+                                     enum raft_trace_kind kind, raft_id member,
+                                     const uint64_t fields[4]) {
+  if (sim->trace_capacity > 0) {
+    sim_trace_keep (sim, kind, member, fields);
+  }
+}
+
 /* Adds a trace record for a message that did not arrive. */
 void sim_trace_lost_message (struct simulation *sim,
                              const struct sim_event *event,
