@@ -159,7 +159,7 @@ static int fail (lua_State *L, struct handle *handle, int status) {
 
 /* Pops an operation's operand or a state of the model from the stack and stores
 ** its numeric id in *number. A string is interned to get an id, a number is its
-** own id, and nil or false gives 0. */
+** own id, and nil or false gives 0. Other values raise an error. */
 static int read_number (lua_State *L, struct handle *handle,
                         const char *where, uint32_t *number) {
   struct call call = { .bytes = NULL };
@@ -267,8 +267,8 @@ static void push_parts (lua_State *L) {
   lua_getfield (L, 1, "initial");
 }
 
-/* Creates an empty search with the limits from 'options', and pushes its
-** userdata. */
+/* Pushes a new userdata that has no search yet, and copies the search limits
+** from 'options' into *call. */
 static struct handle *new_handle (lua_State *L,
                                   const struct field_table *options,
                                   struct call *call) {
@@ -416,9 +416,10 @@ static void push_list (lua_State *L, const uint32_t *numbers, uint32_t count,
   }
 }
 
-/* furthest () -> order, states, blocked; or nil, message, code
-** Returns the longest valid order of operations that the search found, the
-** model's state after each of them, and the operation that did not fit. */
+/* furthest () -> order, states, blocked; or nil, message, code. Returns the
+** longest valid order of operations that the search found, the model's state
+** after each of them, and the operation that could not be added to that order
+** (nil if there is none). */
 static int method_furthest (lua_State *L) {
   struct handle *handle = check_handle (L);
   struct call call = { .number = 0 };
@@ -439,7 +440,7 @@ static int method_furthest (lua_State *L) {
   return 3;
 }
 
-/* state (number) -> bytes */
+/* state (id) -> the bytes of the model state with that id */
 static int method_state (lua_State *L) {
   struct handle *handle = check_handle (L);
   lua_Number number = luaL_checknumber (L, 2);

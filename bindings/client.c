@@ -10,8 +10,9 @@
 **   handle:take () -> number, true, result
 **                  -> number, nil, message, code, leader, retry_ms
 **                  -> nothing when no call has completed
-**   handle:take_batch (numbers, results) -> count: takes calls before the first
-**                  that failed, and stores their numbers and results
+**   handle:take_batch (numbers, results) -> count: moves the numbers and
+**                  results of completed calls into the two lists; stops at
+**                  the first failed call, or after BATCH_BYTES of results
 **   handle:fd ()
 **   handle:wait () -> microseconds until the next deadline, or nil: none
 **   handle:close ()   handle:is_closed ()
@@ -211,8 +212,9 @@ static int push_failed (lua_State *L, const struct real_call *call) {
   return 5;
 }
 
-/* Pushes the result of a successful call. Decoding fails if this Lua version
-** cannot represent the result, even though the command was applied. */
+/* Pushes true and the result of a successful call. If this Lua version cannot
+** represent the result, pushes nil, message, code instead. For a command that
+** code is RAFT_ERESULT_LOST, because the command was applied nevertheless. */
 static int push_result (lua_State *L, const struct real_call *call) {
   struct raft_detail detail = { "" };
   int status = RAFT_OK;
@@ -339,8 +341,8 @@ static struct client_box *push_box (lua_State *L) {
   return box;
 }
 
-/* Raises an error inside a state machine, because a machine that called its own
-** member would deadlock. */
+/* Raises an error if 'L' belongs to a state machine. A machine may not create a
+** client, because a request to its own member would deadlock. */
 static void refuse_machine (lua_State *L) {
   machine_push_slots (L);
   if (!lua_isnil (L, -1)) {

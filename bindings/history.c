@@ -131,8 +131,8 @@ static void push_position (lua_State *L, uint32_t position) {
   }
 }
 
-/* Pushes a time, as an integer if it is a whole number. Pushes nil for a
-** negative time. */
+/* Pushes a time, as an integer if it is a whole number. A negative number
+** stands for a missing time, and is pushed as nil. */
 static void push_time (lua_State *L, double time) {
   if (time < 0) {
     lua_pushnil (L);
@@ -256,7 +256,7 @@ static int method_begins_with_zero (lua_State *L) {
 /* counts () -> { operations = …, events = …, bytes = …, has_ages = …,
 ** back_us = …, back_line = …, is_sorted = … }. If the timestamps jump backwards
 ** significantly, back_us is the size of the jump and back_line is its line in
-** the file. Otherwise both are nil. */
+** the file. Without such a jump, these two fields and is_sorted are nil. */
 static int method_counts (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history *history = &handle->history;

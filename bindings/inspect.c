@@ -176,7 +176,8 @@ static int read_whole (struct inspection *box, const char *name) {
   return status;
 }
 
-/* Checks a segment. A failed assertion is reported as an error. */
+/* Verifies the log segment in box->view. A failed assertion is caught and
+** returned as RAFT_EPANIC. */
 static int check_segment (struct inspection *box, bool is_last,
                           struct wal_segment_summary *stretch) {
   struct raft_guard guard;
@@ -457,8 +458,8 @@ static void on_done (struct wal_snapshot_reader *reader, int status,
   box->status = status;
 }
 
-/* Reads the header, and with 'with_blocks' all blocks. Returns the first
-** error. */
+/* Reads the header of a snapshot file, and also its data blocks if
+** 'with_blocks' is set. Returns RAFT_OK or the first error. */
 static int read_snapshot (struct inspection *box, raft_index index,
                           bool with_blocks) {
   struct wal_snapshot_reader *reader = &box->reader;

@@ -10,8 +10,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds survey (dir) to the table on top of the stack. It returns a userdata
-** (see inspect.c), or nil, message, code. */
+/* Adds the functions survey and survey_entry (see inspect.c) to the table on
+** top of the stack. */
 void binding_inspect_open (lua_State *L);
 
 RAFT_HIDDEN_END

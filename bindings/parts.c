@@ -157,8 +157,9 @@ static int body_events (struct handle *handle, struct call *call) {
   return status;
 }
 
-/* events (record) -> true; or nil, message, code: adds all events of a history
-** that was read from a file. */
+/* events (history) -> true; or nil, message, code. Adds the events of a
+** raft.history userdata: the start of every operation, and the return of each
+** operation whose outcome is "ok". */
 static int method_events (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .history = binding_history_get (L, 2) };
@@ -169,7 +170,7 @@ static int body_finish (struct handle *handle, struct call *call) {
   return parts_finish (&handle->parts, call->flag);
 }
 
-/* finish (unite) -> number of parts; or nil, message, code If 'unite' is true,
+/* finish (unite) -> number of parts; or nil, message, code. If 'unite' is true,
 ** the history is not split by key, and all operations form a single part. */
 static int method_finish (lua_State *L) {
   struct handle *handle = parts_handle (L);
@@ -266,7 +267,7 @@ static int method_search (lua_State *L) {
   return binding_check_push (L, 3, range->member_count, fill, &filling);
 }
 
-/* bytes () -> memory that the parts need */
+/* bytes () -> the number of bytes that this userdata has allocated */
 static int method_bytes (lua_State *L) {
   lua_pushnumber (L, (lua_Number)parts_handle (L)->arena.bytes);
   return 1;

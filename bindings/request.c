@@ -34,8 +34,8 @@
 
 struct exchange {
   struct port_clock clock;
-  /* The request's time limit. It starts with the connection attempt, so it does
-  ** not cover resolving the host name. */
+  /* The request's time limit. It starts anew with each address that is tried,
+  ** and does not cover resolving the host name. */
   raft_time patience;
   raft_time deadline;
   int socket;
@@ -200,8 +200,8 @@ static int put_plain (struct exchange *exchange, struct raft_slice bytes) {
                                                       : RAFT_ENOMEM;
 }
 
-/* Fills the chunk from the socket, and passes it to the TLS session if there is
-** one. Errors: RAFT_ECLOSED, RAFT_ETIMEOUT. */
+/* Reads from the socket into exchange->chunk, and passes the bytes to the TLS
+** session if there is one. Errors: RAFT_ECLOSED, RAFT_ETIMEOUT. */
 static int get_chunk (struct exchange *exchange) {
   ssize_t count;
   while ((count = recv (exchange->socket, exchange->chunk,

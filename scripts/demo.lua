@@ -226,7 +226,8 @@ end
 
 -- ---- reading back ---------------------------------------------------------
 
--- Counts the acknowledged writes whose value is missing or different.
+-- Reads back every path with an acknowledged write. Counts the paths that hold
+-- neither that write's value nor the value of a later write of unknown outcome.
 local function count_lost(load)
   local expected, lost, read, failed = {}, 0, 0, nil
   for path in pairs(load.acknowledged) do

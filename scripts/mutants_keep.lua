@@ -63,7 +63,8 @@ local function with_random_faults(given)
 end
 
 -- Returns the schedule with a longer duration, because another seed may take
--- longer to fail.
+-- longer to fail. A schedule that has no duration, or that ends with a phase
+-- without faults (settle_us), is returned unchanged.
 local function lengthened(given)
   local options = given.options
   if options.settle_us ~= 0 or not options.duration_us then
@@ -154,7 +155,8 @@ local function write(bug, best)
 end
 
 -- Returns the schedule restricted to its original seed, provided that this seed
--- reproduces the failure.
+-- fails with the bug and passes without it. Returns nil otherwise, or if the
+-- schedule is longer than ROWS.
 local function with_own_seed(bug, check, best)
   local with = sim.replay(best, { bug = bug })
   if #best.schedule <= ROWS and with.violation

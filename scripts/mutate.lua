@@ -241,8 +241,8 @@ local ENVIRONMENT = "LUA_PATH='lua/?.lua;lua/?/init.lua;./?.lua;;' "
 local XCPU = 128 + 24 -- exit code after SIGXCPU, the signal of ulimit -t
 
 -- Runs a command with limits on memory and time. The limit counts processor
--- time, since other processes may slow the command down; after five times as
--- many seconds of real time it ends in any case.
+-- time, since other processes may slow the command down; a command that hangs
+-- is ended after 5 * seconds of real time.
 ---@return string output
 ---@return integer code exit code; 124: the command exceeded the time limit
 local function run(command, seconds)
@@ -312,7 +312,8 @@ local function write(path, text)
   file:close()
 end
 
--- Checks first that all tests pass without a change.
+-- Checks that the tests pass on the unmodified sources. Otherwise every
+-- mutation would seem to be detected.
 local function check_tests(changes)
   local is_checked = {}
   for _, change in ipairs(changes) do

@@ -46,8 +46,8 @@ local function replay_of(given, seed, duration)
     :format(given.profile, seed, duration)
 end
 
--- Adds the numbers of a result to the sums, under names without spaces such as
--- "move_candidate_leader_VOTES".
+-- Adds each numeric field of 'counts' to 'sums'. Its name there is the prefix
+-- plus the field's name with "_" for spaces: "move_candidate_leader_VOTES".
 local function add_numbers(sums, counts, prefix)
   for name, value in pairs(counts) do
     if type(value) == "number" and name ~= "now" and name ~= "seed" then

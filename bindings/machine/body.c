@@ -37,8 +37,9 @@ void machine_set_slot (lua_State *L, int slot) {
 
 /* ---- values ------------------------------------------------------------ */
 
-/* Appends the value on top of the stack to the answer. Raises an error if it
-** cannot be encoded, and halts the machine if memory runs out. */
+/* Appends the encoding of the value on top of the stack to the request's output
+** buffer. Raises an error if the value cannot be encoded, and halts the machine
+** if memory runs out. */
 void machine_encode_top (lua_State *L, struct machine_job *job) {
   struct raft_detail detail;
   struct raft_buffer *bytes = &job->request->bytes;

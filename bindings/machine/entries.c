@@ -45,7 +45,7 @@ static void push_payload (lua_State *L, const struct machine_entry *entry) {
 }
 
 /* Appends the value on top of the stack as the answer to a client. Raises an
-** error if it is larger than the limit. */
+** error if its encoding is larger than MACHINE_RESULT_MAX. */
 static void encode_answer (lua_State *L, struct machine_job *job) {
   struct raft_buffer *bytes = &job->request->bytes;
   size_t size;

@@ -28,7 +28,7 @@
 **       closes_first = …, trial = … }
 **     -> hash of the old state; then machine:switch () or machine:discard ()
 **   machine:preflight (as prepare) -> a true value, or nil, message, code.
-**     While the code is "busy", call machine:preflight () for the result
+**     After the error code "busy", poll machine:preflight () for the result
 **   core.machine_null () -> an open handle for the null machine
 **
 ** 'instructions' is the instruction count of the longest call since the

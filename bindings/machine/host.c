@@ -157,7 +157,8 @@ static bool raised_by_machine (lua_State *L, lua_State *of, int level) {
 }
 
 /* Halts the machine if the message at 'index' is a stack overflow or a lack of
-** memory. The error was raised in thread 'of' at 'level'. */
+** memory. The error was raised at stack level 'level' of the thread 'of'. A
+** message that the machine itself passed to error() or assert() is ignored. */
 static void check_error (lua_State *L, struct lua_machine *self, int index,
                          lua_State *of, int level) {
   if (is_overflow (L, index) && !raised_by_machine (L, of, level)) {

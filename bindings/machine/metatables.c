@@ -57,8 +57,8 @@ void machine_check_metatables (lua_State *L, struct lua_machine *self,
     if (!lua_isnil (L, -1)) {
       (void)lua_error (L);
     }
-    /* Not an error, because the metatable with the forbidden field was
-    ** garbage. */
+    /* The Lua check found nothing to report, because the metatable with the
+    ** forbidden field has been garbage-collected in the meantime. */
     lua_pop (L, 1);
   }
 }

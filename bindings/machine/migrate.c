@@ -157,8 +157,9 @@ static void migrate (lua_State *L, struct machine_job *job) {
 }
 
 /* Upgrades a machine that keeps its state in its own files. After a crash, only
-** its opened() method can tell which version wrote the files. So an upgrade is
-** refused unless opened() reports the right version. */
+** its opened() method can tell which version wrote the files. So the upgrade is
+** refused if opened() reports no version, or if it does not report the new
+** version after migrate(). */
 static void import_files (lua_State *L, struct machine_job *job) {
   struct lua_machine *self = job->self;
   const struct lua_machine *from = upgrade_of (job)->from;

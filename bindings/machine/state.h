@@ -165,7 +165,7 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade);
 ** restore(), and then frees that buffer. */
 bool machine_upgrade_import (struct machine_upgrade *upgrade);
 /* Encodes the new version's state into the buffer upgrade->image, which stays
-** empty if the new code has no snapshot(). */
+** empty if the new code lacks snapshot() or restore(). */
 bool machine_upgrade_save (struct machine_upgrade *upgrade);
 /* Passes the encoded state in upgrade->image to the new version's restore(),
 ** and then frees that buffer. */
@@ -223,7 +223,8 @@ void machine_body_message (lua_State *L, struct machine_job *job);
 ** (metatables.c). */
 void machine_push_refused (lua_State *L);
 /* Raises an error if a metatable has a field that the sandbox forbids (__gc,
-** __mode or __close), and removes the field. 'names' is the stack index of the
+** __mode or __close), and removes the field. If the machine has very many
+** metatables, some calls skip the search. 'names' is the stack index of the
 ** first name pushed by machine_push_refused. */
 void machine_check_metatables (lua_State *L, struct lua_machine *self,
                                int names);
@@ -243,7 +244,8 @@ bool machine_push_method (lua_State *L, const char *name);
 ** string, or returns NULL at the end of the snapshot. */
 const char *machine_push_piece (lua_State *L, struct lua_machine *self, int at,
                                 size_t *size);
-/* Appends the value on top of the stack to the bytes of the request. */
+/* Appends the encoding of the value on top of the stack to job->request->bytes.
+** Raises an error if the value cannot be encoded. */
 void machine_encode_top (lua_State *L, struct machine_job *job);
 
 /* Frees the snapshot that is being taken or restored. Does not use Lua. */

@@ -222,8 +222,10 @@ struct preflight {
   struct machine_request *request;
 };
 
-/* Only mistakes in the new code count as failures. After other errors, the
-** conversion at the VERSION entry decides. */
+/* Tries the upgrade in the forked child. A mistake in the new code is reported
+** as RAFT_EAPPLY_FAILED, which refuses the upgrade. Other errors, such as a
+** lack of memory, are inconclusive: the upgrade is still proposed, and is
+** tested when its log entry is applied. */
 static void prepare_in_child (struct machine_child *child, void *argument,
                               struct child_result *result) {
   const struct preflight *preflight = argument;
@@ -237,8 +239,10 @@ static void prepare_in_child (struct machine_child *child, void *argument,
   memcpy (result->message, request->message, sizeof result->message);
 }
 
-/* Code without the sandbox could change files from the child. The child needs
-** memory for the encoded state, the new state and copy-on-write pages. */
+/* Returns whether the upgrade can be tried in a forked child. Both versions
+** must be sandboxed, because unsandboxed code could change the member's files.
+** Free memory must exceed three times the state's size, for the encoded state,
+** the new state and copy-on-write pages. */
 static bool can_fork (const struct lua_machine *running,
                       struct machine_version version) {
   struct wire_view bytes = { version.code, version.code_size };

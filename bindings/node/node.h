@@ -23,8 +23,8 @@ struct node_init_options {
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds node_start (options) -> node and node_init (options) -> true to the
-** table on top of the stack. Both return nil, message, code on an error. */
+/* Adds node_start, node_init and node_join (see node.c) to the table on top of
+** the stack. */
 void binding_node_open (lua_State *L);
 
 /* ---- options.c: reading options ---------------------------------------- */

@@ -135,7 +135,9 @@ static int replay_limit (lua_State *L) {
   return 0;
 }
 
-/* Returns RAFT_OK, or why the entry is refused. */
+/* Applies the entry to the session table. Sets *is_fresh if it is a command
+** that the machine must apply, as opposed to a retry. Returns RAFT_OK, or the
+** error code with which a member would refuse the entry. */
 static int admit (struct replay *self, const struct wire_entry *entry,
                   bool *is_fresh) {
   struct session_table *table = &self->meta.sessions;

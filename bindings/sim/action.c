@@ -24,7 +24,7 @@
 **   v, w  numbers, stored in 'value' and 'more'
 **   j     a signed 'value'; negative means backwards
 **   u     an optional number, stored in 'value' plus 1, or as 0 if absent
-**   t     a name
+**   t     a string: the name of an option, or the code of a machine
 **   i     a command, whose encoding is in the row's field "bytes"
 ** Capital letters are named fields of the row. F (file) and A (max_age) are
 ** stored in 'value'; P (place) and D (deadline) are stored in 'more'.

@@ -28,7 +28,7 @@ struct lua_provider {
   /* a template that holds the options for new machines; never opened */
   struct machine *pattern;
   struct simulation *sim;
-  uint64_t processes; /* number of processes started so far, of all members */
+  uint64_t processes; /* total number of member starts in this simulation */
 };
 
 struct checked_machine {

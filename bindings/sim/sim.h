@@ -17,8 +17,8 @@ struct sim_schedule;
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds sim_new (options) -> world and sim_options () to the table on top of
-** the stack. */
+/* Adds sim_new and the other sim_* functions to the table on top of the
+** stack. */
 void binding_sim_open (lua_State *L);
 
 /* ---- tables.c: Lua tables for structs of core/sim ---------------------- */

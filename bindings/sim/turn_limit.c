@@ -25,7 +25,7 @@ struct turn {
   /* The thread that resumes the coroutine. The hook must ignore it, because
   ** LuaJIT applies hooks to all threads. */
   lua_State *driver;
-  lua_State *thread; /* NULL: no turn */
+  lua_State *thread; /* the coroutine being limited, or NULL */
   int patience;      /* multiplies the limit on processor time */
   lua_Number count;  /* instructions so far */
   lua_Number limit;

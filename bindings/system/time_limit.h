@@ -23,7 +23,8 @@ struct timed_turn {
 RAFT_HIDDEN_BEGIN
 
 /* Adds to the table on top of the stack:
-**   patience (seconds)  limits the processor time of a turn; 0: no limit
+**   patience (seconds)  limits the processor time of one uninterrupted run of
+**                       user code; 0: no limit
 **   last_words (descriptor, exit code, before, after)  sets the texts that are
 **                       written around the message when the limit is exceeded
 ** */

@@ -118,8 +118,8 @@ static int encode_refuse (struct encoder *encoder, int index,
 
 /* ---- keys -------------------------------------------------------------- */
 
-/* Returns whether the number at 'index' is a valid key, and if so stores it in
-** *integer. */
+/* Returns whether the number at 'index' is an integer that may be a table key,
+** and if so stores it in *integer. */
 static bool integer_key (lua_State *L, int index, int64_t *integer) {
   double real;
 #if LUA_VERSION_NUM >= 503

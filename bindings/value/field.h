@@ -60,7 +60,8 @@ uint64_t field_required (const struct field_table *table, const char *name,
 /* Reads the integer at 'position' of a list. */
 uint64_t field_item (const struct field_table *list, uint32_t position,
                      uint64_t max);
-/* Reads a 64-bit value, given as an integer or as 16 hexadecimal digits. */
+/* Reads a 64-bit value, given as an integer or as 16 hexadecimal digits.
+** Returns 0 if the field is absent. */
 uint64_t field_bits (const struct field_table *table, const char *name);
 uint64_t field_bits_item (const struct field_table *list, uint32_t position);
 /* Pushes a string field and returns it. Returns NULL if the field is absent. */

@@ -17,7 +17,8 @@
 #define BUFFER_NAME "raft.buffer"
 #define NULL_VALUE "raft.null.value" /* key in the registry */
 #define LEVEL_SLOTS 3 /* stack slots for a table, a key and a value */
-/* a value with more elements than this is validated before it is decoded */
+/* Once the containers of a value have declared more elements than this in
+** total, the whole value is validated before decoding continues. */
 #define UNCHECKED_ELEMENTS 256
 
 /* ---- raft.null and raft.map -------------------------------------------- */

@@ -48,8 +48,8 @@ end
 
 local COMMAND = { "set", "key", ("x"):rep(load.BYTES - 3) }
 
--- The sockets take turns, and each sends 'burst' puts in one write. The puts
--- have no session.
+-- Sends puts without a session for SECONDS, and returns their number. The
+-- sockets take turns, and each sends 'burst' puts in one write.
 local function put_through(sockets, burst)
   local request = encode({ 0, 1, "propose", { COMMAND } }):rep(burst)
   local answer = encode({ 1, 1, core.null, COMMAND[3] }):rep(burst)

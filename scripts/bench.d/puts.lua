@@ -7,7 +7,7 @@
 
 local load = require("lib.load")
 
-local WARM_UP, SECONDS = 1, 3 -- duration of each measurement
+local WARM_UP, SECONDS = 1, 3 -- seconds before and during each measurement
 
 local function sync_counts(cluster)
   local counts = {}

@@ -97,7 +97,9 @@ report("pull", "snapshot read")
 report("apply", "changed meanwhile")
 set_all()
 report("apply", "changed afterwards")
-timed("snapshot", true) -- the first fork has split the huge pages
+-- A second fork can take longer than the first, because writes after the first
+-- fork have split the heap's huge pages into small ones.
+timed("snapshot", true)
 report("snapshot", "next snapshot begun")
 timed("restore", pieces)
 report("restore", "restored")

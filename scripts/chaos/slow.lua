@@ -64,7 +64,7 @@ local function slow_all_disks(cluster, bound)
   cluster:sleep(by) -- waits until the last slow sync has ended
 end
 
--- Runs one fault, with a random round-trip time and normal sync times.
+-- Runs one fault. Round trips are random, and syncs are slowed by 0 or 100 ms.
 local function phase(cluster, bound)
   local trip = cluster:random(ROUND_TRIPS_MS)
   local sync = cluster:random(2) == 1 and "100ms"

@@ -22,7 +22,7 @@ local diff = require "scripts.patches.diff"
 local switched = {}
 
 -- Assigns an edit to the function that contains it, or to the list of additions
--- outside of functions.
+-- outside of functions. Returns an error message if the edit fits neither.
 local function sort_edit(found, lines, bug, edit)
   local first, open, close = diff.function_at(lines, edit.at)
   if not first or edit.at <= first and edit.removed == 0 then

@@ -177,8 +177,9 @@ local function required(line, exists)
   return exists[path] and path or nil -- old module names have no file
 end
 
--- Returns the table row of a file. C code needs a row for each directory, Lua
--- code only for each module.
+-- Returns the row of the dependency table that covers a file, or nil. A C file
+-- needs a row for its own directory, while a Lua file may use the row of a
+-- parent directory.
 local function own_row(rows, path)
   local row = include.row_of(rows, path)
   if row and (path:find("%.lua$") or row.path == path:match("^(.*)/")) then

@@ -38,8 +38,8 @@ end
 local LARGE_HEADERS = { ["core/raft/raft.h"] = true,
   ["core/wal/wal.h"] = true }
 
--- Most headers have up to 150 lines. The public headers of the engine and the
--- log need more, and so do the internal headers of directories.
+-- Size limits. The headers in LARGE_HEADERS, the public interfaces of the
+-- engine and the log, may have more lines than other headers.
 local LIMITS = {
   c_file = 600,
   header = 300,

@@ -278,7 +278,8 @@ int LLVMFuzzerTestOneInput (const uint8_t *data, size_t size) {
     if (data[0] == 1 && real_protocol_of (data[2]) != REAL_PROTOCOL_TLS) {
       raft_assert (plain == transmit (data + 2, size - 2, 1u + data[1], true));
     }
-    if (real_protocol_of (data[2]) != REAL_PROTOCOL_HTTP) { /* see http.c */
+    /* HTTP has its own fuzz target, http.c. */
+    if (real_protocol_of (data[2]) != REAL_PROTOCOL_HTTP) {
       send_to_member (raft_slice_borrowed (data + 2, size - 2), 1u + data[1],
                       data[0] == 3);
     }

@@ -86,7 +86,8 @@ static int base_limits_set (lua_State *L) {
   return 1;
 }
 
-/* u64_bytes (hex) -> its 8 bytes as stored, and the hex as loaded again */
+/* u64_bytes (hex) -> the 8 bytes that raft_store_u64 writes for this number,
+** and the number that raft_load_u64 reads back from them, in hex */
 static int base_u64_bytes (lua_State *L) {
   uint8_t bytes[9] = { 0 };
   uint64_t value;

@@ -63,8 +63,8 @@ struct probe_client {
   unsigned completed_count;
   bool holds_next;        /* the next message stays queued, as 'held' */
   struct raft_slice held;
-  bool cancels_next;      /* the next completion cancels the call after it */
-  bool calls_again;       /* the next completion makes another call */
+  bool cancels_next;      /* see client_l_cancel_next */
+  bool calls_again;       /* see client_l_call_again */
   int again_status;       /* status of the call caused by calls_again */
 };
 
@@ -314,14 +314,15 @@ static int client_l_cancel (lua_State *L) {
   return 0;
 }
 
-/* client:cancel_next (): the next completion cancels the call that was made
-** after it. */
+/* client:cancel_next (): when the next call completes, its callback cancels the
+** call with the following number. */
 static int client_l_cancel_next (lua_State *L) {
   client_at (L)->cancels_next = true;
   return 0;
 }
 
-/* client:call_again (): the next completion makes another call. */
+/* client:call_again (): when the next call completes, its callback starts a
+** query. */
 static int client_l_call_again (lua_State *L) {
   client_at (L)->calls_again = true;
   return 0;

@@ -68,7 +68,7 @@ struct cluster_member {
   raft_time copy_us;      /* the pause that the machine claims for snapshots */
   uint64_t image_hash;    /* state hash that snapshots report; 0: none */
   raft_index skew_from;   /* first index with wrong results; 0: none */
-  int machine_fails;      /* status of the next apply; 0: it succeeds */
+  int machine_fails;      /* error code with which commands fail; 0: none */
   char vm[16];
   /* The authenticated sender of the next request. Unused if its name is
   ** empty. */
@@ -154,7 +154,7 @@ void cluster_close (struct cluster *cluster, raft_id id);
 
 /* Delivers a greeting or refusal. 'dialled' is the member that this connection
 ** was opened to, or 0 for an incoming connection. Returns the replica's error
-** code. A refusal does not count as an error. */
+** code. Delivering a well-formed refusal returns RAFT_OK. */
 int cluster_greet (struct cluster *cluster, raft_id id, const uint8_t *data,
                    size_t size, raft_id dialled);
 

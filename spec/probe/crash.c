@@ -290,7 +290,7 @@ static void write_again (struct crash_run *run, struct sim_disk *image,
 }
 
 /* Checks the log on a disk. Then cuts the power at each point of that log's
-** recovery, and checks each resulting disk. */
+** recovery and of two further writes, and checks each resulting disk. */
 static void check_with_crashes (struct crash_run *run, struct sim_disk *image,
                                 const struct crash_states *valid) {
   struct sim_disk *copy = sim_disk_copy (image);

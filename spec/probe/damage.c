@@ -27,8 +27,8 @@ struct damage_run {
   uint64_t opened;
 };
 
-/* Checks that the log opens with all contents, or refuses with file and
-** offset. */
+/* Checks that the damaged log either opens with all its contents, or fails with
+** RAFT_ECORRUPT and a message that names the file and the offset. */
 static void check_damaged (struct damage_run *damage, struct sim_disk *disk,
                            const char *name) {
   struct crash_run *run = &damage->run;

@@ -307,7 +307,8 @@ static int disk_trouble (lua_State *L) {
   return 0;
 }
 
-/* pass (us) -> the next deadline, or nil */
+/* pass (us): advances the clock. Returns the microseconds until the next
+** deadline, or nil if there is none. */
 static int disk_pass (lua_State *L) {
   struct probe_disk *self = probe_disk_check (L, 1);
   raft_time deadline;

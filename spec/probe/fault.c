@@ -8,7 +8,7 @@
 **   net:send (peer, bytes); net:reply (connection, bytes)
 **     (replies on connection 1 are exempt from faults)
 **   net:reaches (peer); net:hears_client ()
-**   net:pass (us) -> the next deadline, or nil
+**   net:pass (us) -> microseconds until the next deadline, or nil
 **   net:take () -> { "2:bytes", … }: what was forwarded since the last call
 **   local clock = probe.fault_clock ()
 **   clock:pass (us); clock:jump (us); clock:drift (ppm)

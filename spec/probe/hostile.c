@@ -455,8 +455,9 @@ static void push_counters (lua_State *L, const struct hostile *hostile) {
 #undef X
 }
 
-/* hostile_run (seed, warm up, count) -> { inputs = …, … }, with the resident
-** memory in KiB before the counted inputs and at their peak */
+/* hostile_run (seed, warm_up, count) -> { inputs = …, … }. Tries warm_up +
+** count inputs. The field kib_before is the resident memory after the warm-up,
+** and kib_peak is its peak from then on. */
 static int probe_run (lua_State *L) {
   double seed = luaL_checknumber (L, 1);
   uint64_t warm_up = (uint64_t)luaL_checknumber (L, 2);

@@ -69,7 +69,8 @@ static void push_batch (lua_State *L, const struct wal_bytes *bytes,
   push_records (L, bytes->data + at, head);
 }
 
-/* Pushes the batches of a segment, from the first on. */
+/* Implements wal_scan. Returns the header fields of a segment, and its batches
+** up to the first invalid one. */
 static int log_scan (lua_State *L) {
   struct wal_segment_head segment;
   struct wal_bytes bytes;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** prefill.c - lets specs test prefilling, which writes zeros after the latest
-** write to a preallocated file. Here it is on for every file system. */
+** write to a preallocated file. The probe ignores the file system type. */
 
 #include <fcntl.h>
 #include <unistd.h>

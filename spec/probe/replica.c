@@ -378,8 +378,8 @@ static int cluster_l_fail_pull (lua_State *L) {
   return 0;
 }
 
-/* desk:snapshot (id) -> true; or nil, message, code. Also settles the
-** cluster. */
+/* desk:snapshot (id) -> true; or nil, message, code. Starts a snapshot, and
+** runs all pending work of the cluster. */
 static int cluster_l_snapshot (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   int status = cluster_snapshot (member->cluster, member->id);
@@ -423,7 +423,8 @@ static int cluster_l_set_version (lua_State *L) {
   return 0;
 }
 
-/* desk:fail_machine (id): its next batch of commands runs out of memory. */
+/* desk:fail_machine (id): from now on, the member's state machine reports a
+** lack of memory when it applies commands. */
 static int cluster_l_fail_machine (lua_State *L) {
   member_at (L, 2)->machine_fails = RAFT_ENOMEM;
   return 0;

@@ -200,7 +200,8 @@ static const luaL_Reg table_methods[] = {
 };
 
 /* digest_poll ({ voters }, { { member, index, hash }, … }, interval)
-** -> for each report: "open" | "decided" | "undecidable" | "ignored", hash */
+** -> a list with the state of the comparison after each reported hash:
+** "open" | "decided" | "undecidable" | "ignored" */
 static int digest_poll_run (lua_State *L) {
   static const char *const names[] = { "open", "decided", "undecidable" };
   struct replica_digest *digest = lua_newuserdata (L, sizeof *digest);

@@ -5,7 +5,7 @@
 **   local writer = probe.snapshot_writer(disk, { index = 7, term = 2 })
 **   writer:add("bytes"), writer:finish(), writer:give_up()
 **       each begins an operation, which proceeds as the spec runs the disk
-**   writer:state() -> { busy = false, ended = true, status = "ok", text = "" }
+**   writer:state() -> { busy = false, ends = 1, status = "ok", text = "" }
 **   probe.snapshot_read(disk, 7)
 **       -> "ok", content, { index = 7, term = 2, … }; or status, text */
 

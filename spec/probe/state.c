@@ -181,7 +181,9 @@ struct mutation {
   const char *missed; /* the first field that does not change the hash */
 };
 
-/* Sets tried[list .. name] = true in the table at stack index 2. */
+/* Checks that changing a field has changed raft_hash. If so, sets the key list
+** .. name in the table at stack index 2. If not, stores that name in
+** mutation->missed. */
 static void check_change (struct mutation *mutation, const char *list,
                           const char *name) {
   if (raft_hash (mutation->raft) == mutation->before) {

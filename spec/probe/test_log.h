@@ -86,7 +86,7 @@ void test_log_read (struct test_log *log, struct wal_load *load,
                     raft_index first,
                     uint32_t count);
 
-/* Closes the log, running disk requests and advancing the clock as needed. */
+/* Closes the log, and runs all pending disk requests. */
 void test_log_close (struct test_log *log);
 
 /* Leaves the log idle until its next deadline, and performs the disk

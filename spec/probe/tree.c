@@ -91,7 +91,8 @@ static int read_next (lua_State *L) {
   return 2;
 }
 
-/* Raises an error unless the subtree is balanced. */
+/* Returns the height of a subtree. Raises an error if its leaves differ in
+** depth, or if a node has too few records. */
 static int height_of (lua_State *L, const struct tree_node *node,
                       unsigned fewest) {
   int height = 0;

@@ -95,7 +95,8 @@ static const char *try_round_trip (struct meter *meter,
   if (inner == NULL) {
     return "refused"; /* LuaJIT rejects custom allocators on some platforms */
   }
-  /* Pushing a light C function allocates no memory. */
+  /* Push the function and its argument before allocations start to fail,
+  ** because an error outside lua_pcall would abort the process. */
   lua_pushcfunction (inner, run_round_trip);
   lua_pushlightuserdata (inner, trip);
   meter->fail_at = meter->calls + fail_after;
@@ -107,9 +108,9 @@ static const char *try_round_trip (struct meter *meter,
   return how;
 }
 
-/* value_lua_fail (bytes, n) -> how decoding and encoding end when all
-** allocations of Lua from the nth on fail, the number of bytes that were not
-** freed, and the encoded bytes */
+/* value_lua_fail (bytes, n): decodes and re-encodes the bytes while Lua's
+** allocations fail from the nth on. Returns the outcome (see try_round_trip),
+** the number of leaked bytes, and the size of the encoded output. */
 static int probe_lua_fail (lua_State *L) {
   struct round_trip trip;
   struct raft_arena arena;

@@ -29,7 +29,7 @@ static void set_view (lua_State *L, const char *name, struct wire_view view) {
   lua_setfield (L, -2, name);
 }
 
-/* Returns the bytes of an encoder, or its error. */
+/* Pushes the bytes in 'out', or nil, message, code if 'status' is an error. */
 static int push_encoded (lua_State *L, int status,
                          const struct raft_buffer *out) {
   if (status != RAFT_OK) {

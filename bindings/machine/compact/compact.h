@@ -45,7 +45,8 @@ struct compact_map *machine_compact_test (lua_State *L, int index);
 void machine_compact_push (lua_State *L, struct machine_compact *shared,
                            struct wire_view table);
 /* Like compact_map_set. If 'answer' is not NULL, also appends the old value (or
-** nil) to it. Halts the machine if memory runs out. */
+** nil) to that buffer. Halts the machine and raises an error if memory runs
+** out. */
 void machine_compact_set (lua_State *L, struct compact_map *map,
                           const struct compact_key *key, struct wire_view value,
                           struct raft_buffer *answer);
@@ -76,7 +77,7 @@ void machine_compact_check_migrated (lua_State *L, struct lua_machine *self);
 ** on top of the stack. */
 void machine_compact_opened (lua_State *L, struct lua_machine *self);
 /* Returns the compact map of a raft.kv instance, or NULL if there is none. The
-** instance keeps the same map until restore() is called. */
+** pointer stays valid until a snapshot is restored. */
 struct compact_map *machine_kv_map (lua_State *L, struct lua_machine *self);
 /* Fast path for a plain get, set or delete. Appends the same answer that kv.lua
 ** would give. Returns false without changing anything if the command must be

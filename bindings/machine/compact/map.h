@@ -53,8 +53,8 @@ RAFT_HIDDEN_BEGIN
 void compact_map_init (struct compact_map *map, struct raft_memory *memory);
 void compact_map_clear (struct compact_map *map);
 
-/* Returns NULL if the key is missing. The records are valid until the map
-** changes. */
+/* Returns the record for 'key', or NULL if the key is missing. The record is
+** valid until the map changes. */
 const struct tree_record *compact_map_find (const struct compact_map *map,
                                             const struct compact_key *key);
 /* Returns the first record after *after, or the very first record if 'after' is

@@ -71,7 +71,8 @@ bool tree_node_search (const struct tree_node *node, struct wire_view key,
 void tree_node_insert (struct tree_node *node, unsigned at,
                        struct tree_record *record, struct tree_node *child,
                        enum node_side side);
-/* Removes a record and the child on one side of it. Returns the record. */
+/* Removes and returns the record at position 'at'. In an inner node, the child
+** pointer on the given side of that record is removed too. */
 struct tree_record *tree_node_remove (struct tree_node *node, unsigned at,
                                       enum node_side side);
 /* Returns the record that was replaced. */

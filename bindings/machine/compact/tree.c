@@ -98,7 +98,8 @@ static void maybe_drop_root (struct tree *tree) {
   }
 }
 
-/* Splits the full child at 'at'. Its middle record moves to the parent. */
+/* Splits the full child at 'at'. Its middle record moves to the parent. Returns
+** false if out of memory. */
 static bool split (struct tree *tree, struct tree_node *parent, unsigned at) {
   struct tree_node *left, *right;
   if (!tree_node_unshare (tree->memory, &parent->children[at])) {
@@ -115,8 +116,8 @@ static bool split (struct tree *tree, struct tree_node *parent, unsigned at) {
   return true;
 }
 
-/* Moves the parent's record at 'at' down to the child on one side, and replaces
-** it by the nearest record of the other child. */
+/* Moves the parent's record at 'at' down into its child on the given side. The
+** nearest record of the child on the opposite side moves up to fill the gap. */
 static void rotate (struct tree_node *parent, unsigned at,
                     enum node_side side) {
   enum node_side other = side == NODE_LEFT ? NODE_RIGHT : NODE_LEFT;
@@ -131,8 +132,9 @@ static void rotate (struct tree_node *parent, unsigned at,
 }
 
 /* Rebalances the two children of the record at 'at'. The smaller child takes a
-** record from its sibling. Children of equal size must have NODE_MIN records
-** each, and are merged. */
+** record from its sibling. Children of equal size are merged instead; callers
+** ensure that both then have NODE_MIN records. Returns false if out of
+** memory. */
 static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   struct tree_node *left, *right;
   if (!tree_node_unshare (tree->memory, &parent->children[at])
@@ -216,7 +218,9 @@ int tree_put (struct tree *tree, struct wire_view key, struct wire_view value,
   return RAFT_OK;
 }
 
-/* Removes *key from a subtree, or its last record if 'key' is NULL. */
+/* Removes the record for *key from the subtree *place, and stores it in *old.
+** If 'key' is NULL, removes the subtree's last record. Returns false if out of
+** memory; a missing key is not an error. */
 static bool remove_record (struct tree *tree, struct tree_node **place,
                            const struct wire_view *key,
                            struct tree_record **old) {
@@ -268,8 +272,9 @@ void tree_clear (struct tree *tree) {
   *tree = (struct tree){ .memory = tree->memory };
 }
 
-/* Descends to the leftmost leaf. At each level, the reader retains the node's
-** records and children, and releases the node itself. */
+/* Descends to the leftmost leaf. At each level, the reader takes its own
+** references to the node's records and children, and releases the node. Each
+** record can then be freed as soon as it has been read. */
 static void descend (struct tree_reader *reader, struct tree_node *node) {
   while (node != NULL) {
     struct tree_node *first = tree_node_retain (tree_node_child (node, 0));

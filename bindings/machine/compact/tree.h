@@ -62,8 +62,8 @@ RAFT_HIDDEN_BEGIN
 void tree_record_release (struct raft_memory *memory,
                           struct tree_record *record);
 
-/* These return NULL if there is no such record. A record is valid until the
-** tree changes. */
+/* tree_find and tree_after return NULL if there is no such record. A record is
+** valid until the tree changes. */
 const struct tree_record *tree_find (const struct tree *tree,
                                      struct wire_view key);
 /* Returns the first record after *key, or the first of all if 'key' is NULL. */

@@ -58,7 +58,9 @@ static void collect_garbage (lua_State *L, struct machine_compact *shared) {
     machine_collect (L, self);
     self->limit = limit;
   } else if (self->bytes < self->collector.restart_at) {
-    shared->unreported = 0; /* a step would run the postponed cycle */
+    /* Garbage collection is postponed after a fork (memory/collector.h), so no
+    ** collection step may run now. */
+    shared->unreported = 0;
   } else if (shared->unreported >= REPORT_BYTES) {
     int kib = (int)(shared->unreported / 1024);
     shared->unreported = 0;

@@ -159,8 +159,8 @@ static bool hangs (struct machine_child *child) {
 
 int machine_child_read (struct machine_child *child, struct raft_buffer *out,
                         size_t most, struct child_result *result) {
-  /* Checked before the read, so that an empty pipe then proves that the child
-  ** has no more output. */
+  /* Check for the child's exit before reading. If it had already exited, an
+  ** empty pipe proves that all its output has been read. */
   bool had_ended = has_ended (child);
   ssize_t size;
   if (raft_buffer_reserve (out, most) != RAFT_OK) {

@@ -40,7 +40,7 @@ void machine_child_write (struct machine_child *child,
 ** hangs), RAFT_ENOMEM. */
 int machine_child_read (struct machine_child *child, struct raft_buffer *out,
                         size_t most, struct child_result *result);
-/* Kills the child if it still runs. Accepts NULL. */
+/* Kills the child process if it still runs, and frees 'child'. Accepts NULL. */
 void machine_child_free (struct machine_child *child);
 
 /* Returns how many more bytes this process may use according to the kernel and

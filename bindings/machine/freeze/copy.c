@@ -15,7 +15,8 @@
 ** borrowed. Because that costs memory, borrowing begins only after this many
 ** bytes of long strings. */
 #define BORROW_AFTER_BYTES ((size_t)1024 * 1024)
-/* The limits of one machine_copy_free_part. */
+/* One call of machine_copy_free_part frees at most this many heap blocks, or
+** this many bytes of the copy's buffer. */
 #define PART_BLOCKS 1024
 #define PART_BYTES ((size_t)4 * 1024 * 1024)
 #define ALIKE_KEYS 256 /* keys that machine_values_are_alike compares at most */
@@ -24,8 +25,8 @@ struct copier {
   lua_State *L;
   struct machine_heap *heap;
   struct raft_buffer *out;
-  /* If true, the value is copied, and the hashes are meaningless. If false, it
-  ** is hashed, with 'out' as scratch space. */
+  /* If true, the value is copied into 'out' and no valid hash is computed. If
+  ** false, the value is only hashed, and 'out' is scratch space. */
   bool keeps;
   unsigned depth;
   struct machine_copy *copy;
@@ -247,7 +248,8 @@ int machine_hash_value (lua_State *L, struct machine_heap *heap,
 }
 
 /* Returns whether each key of the table at 'from' has the identical value in
-** the table at 'to'. May leave values on the stack. */
+** the table at 'to'. Also returns false if there are more than ALIKE_KEYS keys.
+** May leave values on the stack. */
 static bool is_subset (lua_State *L, int from, int to) {
   unsigned keys = 0;
   for (lua_pushnil (L); lua_next (L, from) != 0; lua_pop (L, 2)) {

@@ -13,8 +13,9 @@
 **   COPY_TABLE, struct copy_table, then key, value, key, value, …
 **   COPY_TABLE, struct copy_table, the uint64_t hash of a compact map
 **
-** Lua strings never change, so long ones are borrowed from the heap. The pairs
-** of a compact map are not copied either: the copy shares them. */
+** Lua strings never change, so a long string can be "borrowed": the copy stores
+** only its address and size. A compact map is shared with the copy, using
+** copy-on-write. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_COPY_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_COPY_H
@@ -25,7 +26,9 @@
 #include "bindings/machine/memory/heap.h"
 
 #define COPY_TABLE 0xc1 /* marks a table; MessagePack never uses this byte */
-#define COPY_BORROWED 0xc7 /* an extension type, which values never contain */
+/* Marks a string that is stored as an address and a size. In MessagePack this
+** byte begins an extension type, which encoded Lua values never contain. */
+#define COPY_BORROWED 0xc7
 
 struct copy_table {
   uint64_t end; /* offset after the table's last value */
@@ -38,7 +41,9 @@ struct machine_copy {
   struct raft_buffer bytes;
   struct compact_pairs *maps;
   size_t map_count, map_capacity;
-  struct machine_heap *lender; /* keeps the borrowed strings; NULL: none */
+  /* The heap that holds the strings to which this copy points, or NULL if all
+  ** strings were copied. */
+  struct machine_heap *lender;
 };
 
 struct copy_encoder;
@@ -53,17 +58,20 @@ void machine_copy_free (struct machine_copy *copy);
 bool machine_copy_free_part (struct machine_copy *copy);
 
 /* Copies the value on top of the stack into the empty copy 'out'. 'heap' is the
-** heap of 'L', and can serve one copy at a time. The errors are those of
-** binding_value_encode. */
+** heap of 'L'. The copy may point to strings in that heap, and only one such
+** copy may exist at a time. The errors are those of binding_value_encode. */
 int machine_copy_value (lua_State *L, struct machine_heap *heap,
                         struct machine_copy *out, struct raft_detail *detail);
-/* Hashes the value on top of the stack (hash.h), with the same errors. The hash
-** ignores the order of keys and the raft.map marker. */
+/* Hashes the value on top of the stack (hash.h). Fails with RAFT_EINVALID if
+** the value cannot be encoded, or with RAFT_ENOMEM. The hash ignores the order
+** of keys and the raft.map marker. */
 int machine_hash_value (lua_State *L, struct machine_heap *heap,
                         uint64_t *hash);
-/* Returns true if the two values on top of the stack have the same hash because
-** they hold the same objects, as two results of "return { a = self.a }" do.
-** Gives up after a few keys, so false proves nothing. Pops both values. */
+/* Pops two values, and returns true if they are tables with identical keys and
+** values, such as two results of "return { a = self.a }". Such tables have the
+** same hash. Nested tables are compared by identity, and only a limited number
+** of keys is compared, so the hashes may also be equal if the result is
+** false. */
 bool machine_values_are_alike (lua_State *L);
 
 /* Creates an encoder that consumes 'copy'. The copy must outlive the encoder.

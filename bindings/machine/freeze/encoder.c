@@ -24,8 +24,8 @@ struct level {
   size_t at; /* offset of the first key that is not in the heap yet */
   struct pair *heap;
   size_t count;
-  uint64_t key_hash; /* of the pair that is being written */
-  uint64_t sum;      /* of the hashes of the pairs before it */
+  uint64_t key_hash; /* hash of the key whose value is being written */
+  uint64_t sum;      /* sum of the hashes of the finished pairs */
 };
 
 struct copy_encoder {
@@ -33,7 +33,7 @@ struct copy_encoder {
   struct compact_pairs *maps;
   struct compact_encoder compact; /* encodes the current compact map */
   bool has_begun;
-  uint64_t hash; /* of the whole value, at the end */
+  uint64_t hash; /* hash of the whole value, valid once encoding is done */
   unsigned depth;
   struct level levels[WIRE_VALUE_DEPTH];
 };
@@ -114,8 +114,9 @@ static void add_pair (const struct raft_buffer *copy, struct level *level) {
 
 /* ---- writing ----------------------------------------------------------- */
 
-/* Adds the hash of a complete value to the enclosing table, and leaves each
-** table that this value completes. */
+/* Adds the hash of a finished value to the hash of the enclosing table. If that
+** was the table's last value, the table is finished too, and the step is
+** repeated one level up. */
 static void end_value (struct copy_encoder *encoder, uint64_t hash) {
   for (; encoder->depth > 0; encoder->depth--) {
     struct level *level = &encoder->levels[encoder->depth - 1];

@@ -288,7 +288,8 @@ static void try_restoring (struct machine_job *job,
 
 /* In the forked child, releases the Lua heap once the snapshot value has been
 ** copied out of it and no more Lua code has to run. This saves memory, because
-** the parent writes to every page, which the kernel must then duplicate. */
+** the kernel duplicates each page that the parent changes while the child still
+** maps it. */
 static void maybe_abandon_state (struct lua_machine *self) {
   if (!self->has_pieces && self->frozen->copy.map_count == 0
       && self->frozen->copy.lender == NULL
@@ -334,7 +335,9 @@ static void in_child (struct machine_child *child, void *argument,
 ** copy-on-write pages and the child's copy of the snapshot value. If the child
 ** will also test restoring the snapshot, it needs three times the size. A state
 ** below FORK_BYTES is forked only if that test is needed. Compact maps do not
-** count towards FORK_BYTES, because they are never copied. */
+** count towards FORK_BYTES, because they are never copied. There is also no
+** fork for raft.kv, whose state is one compact map, or if the previous child
+** was killed or hung. */
 static bool should_fork (const struct lua_machine *self) {
   bool has_round_trip = self->frozen->evidence == MACHINE_EVIDENCE_WEAK;
   return self->options.sandbox && !self->has_lost_child

@@ -6,9 +6,9 @@
 
 #include <string.h>
 
-#define LARGE_KEYS 4096 /* a table with fewer keys is not worth a search */
+#define LARGE_KEYS 4096 /* prefetching starts after this many string keys */
 #define TABLE_WORDS 6   /* every Lua's table object has at least this size */
-#define AHEAD_BYTES 384 /* 10 to 16 pairs */
+#define AHEAD_BYTES 384 /* prefetch distance: 10 to 16 key-value pairs */
 #define STRING_HEAD_MAX 32 /* bytes from a string object to its text */
 #define OBJECT_BYTES 48    /* a short string may span two cache lines */
 /* LuaJIT stores the type of a value above the 47 bits of its address. */
@@ -20,8 +20,9 @@ static uintptr_t read_word (const char *at) {
   return word;
 }
 
-/* Selects the last giant block that the table object points to. An earlier one
-** is the table's array part. */
+/* Locates the hash part of a Lua table by searching the table object for
+** pointers to blocks of at least LARGE_GIANT_BYTES. If there are two such
+** pointers, the first is the array part, so the last one is used. */
 static void find_pairs (struct table_prefetch *prefetch, const char *table) {
   for (size_t i = 0; i < TABLE_WORDS; i++) {
     const char *block = (const char *)read_word (table + i * sizeof block);
@@ -35,7 +36,8 @@ static void find_pairs (struct table_prefetch *prefetch, const char *table) {
 
 static void advance (struct table_prefetch *prefetch, uintptr_t key) {
   const char *at = prefetch->at;
-  /* If addresses have more bits, this Lua stores no type in them. */
+  /* If the key's address needs more than 47 bits, the upper bits cannot be a
+  ** LuaJIT type tag, so nothing is masked out. */
   uintptr_t mask = key > ADDRESS_MASK ? UINTPTR_MAX : ADDRESS_MASK;
   while (at != prefetch->end
          && key - (read_word (at) & mask) > STRING_HEAD_MAX) {
@@ -54,7 +56,8 @@ void machine_prefetch (struct table_prefetch *prefetch, lua_State *L) {
   if (prefetch->at != prefetch->end) {
     advance (prefetch, (uintptr_t)lua_tostring (L, -2));
   } else {
-    /* At least the value's cache miss can overlap with the key's. */
+    /* The addresses of the following pairs are unknown. Prefetch only the
+    ** current value, so that it loads while the caller reads the key. */
     __builtin_prefetch (lua_topointer (L, -1));
   }
 }

@@ -8,7 +8,7 @@
 ** the current key in that block are prefetched as if they were addresses.
 **
 ** No result depends on this guess about Lua's tables. Only allocated memory is
-** read, and prefetching a word that is no address has no effect. */
+** read, and prefetching an invalid address has no effect. */
 
 #ifndef RAFT_BINDINGS_MACHINE_FREEZE_PREFETCH_H
 #define RAFT_BINDINGS_MACHINE_FREEZE_PREFETCH_H

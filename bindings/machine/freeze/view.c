@@ -85,8 +85,8 @@ static void body_state (lua_State *L, struct machine_job *job) {
   name_place (L, job->request, "apply");
 }
 
-/* Collects the instance's fields, except those that cannot be encoded, such as
-** functions. */
+/* Encodes the instance's fields as a map. Skips keys that are not strings, and
+** values that cannot be encoded, such as functions. */
 static void body_fields (lua_State *L, struct machine_job *job) {
   lua_newtable (L);
   lua_pushnil (L);

@@ -31,17 +31,18 @@ void machine_collector_observe (lua_State *L, struct lua_machine *self) {
   }
 }
 
-/* Returns the memory use at which the garbage is 'times' as large as the live
-** Lua objects. Lua does not count compact maps. */
+/* Returns the total memory use at which the garbage would be 'times' times the
+** size of the live Lua objects. Compact maps are left out of that size, because
+** Lua's collector does not see their memory. */
 static uint64_t with_garbage (const struct lua_machine *self, unsigned times) {
   uint64_t least = self->collector.least, maps = self->compact.bytes;
   return least + times * (least > maps ? least - maps : 0);
 }
 
-/* The collector is held only while three quarters of the memory limit stay
-** free, because garbage could otherwise make a command fail. Lua 5.1, LuaJIT
-** and the string buffers of later versions do not collect garbage when an
-** allocation fails. */
+/* Garbage collection is postponed only if the live data plus the allowed
+** garbage fit into a quarter of the memory limit. Nearer to the limit, garbage
+** could make a command fail, because Lua 5.1, LuaJIT and the string buffers of
+** later versions do not collect garbage when an allocation fails. */
 void machine_collector_hold (struct lua_machine *self) {
   uint64_t ceiling = with_garbage (self, 2);
   machine_heap_share (&self->heap);

@@ -3,14 +3,16 @@
 ** collector.h - postpones garbage collection while pages are shared with a
 ** forked child.
 **
-** Lua marks all keys and values of a table in one step, and writes to each of
-** them. Right after a fork, that step would also copy nearly every page. Only
-** sandboxed machines are forked, and they cannot observe the collector.
+** Lua's collector marks all keys and values of a table in one step, writing to
+** each object. Right after a fork, these writes would make the kernel copy
+** nearly every page in one long pause. Only sandboxed machines are forked, and
+** they have no access to the collector.
 **
 ** A restarted collector begins a cycle at once. So it is not restarted before
 ** Lua would have begun that cycle anyway, or each snapshot would add a cycle.
-** The C API does not tell that moment, so it is estimated: a cycle is due when
-** the memory has doubled since the last one (Lua 5.4 manual, 2.5.1). */
+** The C API does not say when a cycle is due. This module assumes that it is
+** due when memory use has doubled since the last cycle (Lua 5.4 manual,
+** 2.5.1). */
 
 #ifndef RAFT_BINDINGS_MACHINE_MEMORY_COLLECTOR_H
 #define RAFT_BINDINGS_MACHINE_MEMORY_COLLECTOR_H
@@ -25,31 +27,35 @@ struct machine_collector {
   /* The address of an unreachable table. When Lua frees that table, a cycle has
   ** reached its sweep phase, and this field becomes NULL. */
   const void *sentinel;
-  uint64_t least; /* lowest memory use since that sweep, in bytes */
-  uint64_t most;  /* highest memory use since the lowest */
+  uint64_t least; /* lowest memory use since the last sweep began, in bytes */
+  uint64_t most;  /* highest memory use since 'least' was last set */
   /* The memory use at which the collector restarts; 0: it is not stopped. */
   uint64_t restart_at;
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Updates the estimate, at the start of each protected call. May raise a memory
+/* Samples the memory use, from which the time of the next collection cycle is
+** estimated. Called at the start of each protected call. May raise a memory
 ** error. */
 void machine_collector_observe (lua_State *L, struct lua_machine *self);
 /* Call this function in the parent after a fork. It stops the collector, unless
-** the state is too close to its memory limit. The collector restarts by itself
-** once the garbage is twice the live data. */
+** the Lua state is small, unsandboxed or too close to its memory limit. The
+** collector restarts by itself once the garbage is twice the live data. */
 void machine_collector_hold (struct lua_machine *self);
-/* Unshares a part of the heap, and releases the collector after the last part.
-** Returns whether parts are left. */
+/* Writes to a few heap pages after a fork, so that their copy-on-write faults
+** happen now and not during garbage collection. Returns true if it should be
+** called again. After the last page it calls machine_collector_release. */
 bool machine_collector_unshare (struct lua_machine *self);
 /* Lets a stopped collector restart as soon as its next cycle is due. */
 void machine_collector_release (struct lua_machine *self);
 /* Restarts the collector now, if it is stopped. */
 void machine_collector_restart (struct machine_collector *collector,
                                 lua_State *L);
-/* Runs a full cycle. Use this function instead of LUA_GCCOLLECT, because Lua
-** ignores a restart that the allocator requests during a finalizer. */
+/* Restarts the collector if it is stopped, and runs a full cycle. With plain
+** LUA_GCCOLLECT, the allocator might request the restart from within a
+** finalizer. Lua ignores such a request, so the collector would stay
+** stopped. */
 void machine_collect (lua_State *L, struct lua_machine *self);
 
 /* The allocator calls this function after it has resized or freed 'block',

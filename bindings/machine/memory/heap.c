@@ -32,7 +32,7 @@ struct heap_page {
   uint32_t size;   /* size of each block */
   uint32_t used;   /* number of allocated blocks */
   uint32_t capacity;
-  uint32_t epoch;  /* the heap's epoch when this page was last empty */
+  uint32_t epoch;  /* machine_heap.epoch when the page was last empty */
 };
 
 static void push_page (struct heap_page **list, struct heap_page *page) {

@@ -35,11 +35,13 @@ struct machine_heap {
   ** heap's pages. */
   size_t strays;
   struct large_blocks large;
-  struct heap_page *shared; /* the chunk that is unshared next, or NULL */
+  /* The chunk in which machine_heap_unshare continues, or NULL. */
+  struct heap_page *shared;
   size_t shared_at;         /* offset in that chunk */
   uint32_t epoch;           /* number of calls of machine_heap_keep */
   bool is_keeping;
-  /* Freed blocks that are kept, linked through their first bytes. */
+  /* Lists of the blocks that Lua has freed but a snapshot may still read (see
+  ** machine_heap_keep). They are linked through their first bytes. */
   void *kept_small, *kept_large;
 };
 
@@ -62,16 +64,18 @@ void machine_heap_abandon (struct machine_heap *heap);
 /* Notes that the process has forked. From then on, the first write to each page
 ** causes a page fault, even after the child has ended. */
 void machine_heap_share (struct machine_heap *heap);
-/* Takes up to 'pages' of those faults in advance, so that the garbage collector
-** will not take all of them in one step. Returns whether pages may be left. */
+/* Writes to up to 'pages' pages that have been copy-on-write since the last
+** fork. This spreads out the page faults, which would otherwise all occur in
+** one garbage collection step. Returns true if it should be called again. */
 bool machine_heap_unshare (struct machine_heap *heap, size_t pages);
 
 /* Keeps the existing blocks of at least HEAP_KEPT_MIN bytes readable after they
-** are freed, except for their first word. This lets a snapshot borrow strings.
-** The kept memory never exceeds the size that the heap has now. */
+** are freed, except for their first word. A snapshot can then point to Lua
+** strings instead of copying them. The kept memory never exceeds the size that
+** the heap has now. */
 void machine_heap_keep (struct machine_heap *heap);
-/* Stops keeping blocks, and frees up to 'blocks' of those that were kept.
-** Returns whether blocks are left. */
+/* Ends the effect of machine_heap_keep, and frees up to 'blocks' of the blocks
+** whose release it delayed. Returns whether more such blocks remain. */
 bool machine_heap_free_kept (struct machine_heap *heap, size_t blocks);
 
 RAFT_HIDDEN_END

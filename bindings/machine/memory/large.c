@@ -113,9 +113,11 @@ void machine_large_share (struct large_blocks *blocks) {
   unshare_next (&blocks->giant, blocks->giant.first);
 }
 
-/* The collector writes only to the beginning of an object, so the other pages
-** of an ordinary block can stay shared. A giant block may be Lua's table of all
-** strings, which the collector changes everywhere. */
+/* Writes to one more page to trigger its copy-on-write fault, or returns false
+** if no page is left. For most blocks the first page is enough, because the
+** garbage collector writes only to an object's header. A block of at least
+** LARGE_GIANT_BYTES may be Lua's string table, which the collector changes
+** everywhere, so all its pages are written. */
 bool machine_large_unshare (struct large_blocks *blocks) {
   bool is_giant = blocks->giant.shared != NULL;
   struct large_list *list = is_giant ? &blocks->giant : &blocks->ordinary;

@@ -12,23 +12,27 @@
 
 #define HUGE_PAGE_BYTES ((size_t)2 * 1024 * 1024)
 #define SYSTEM_PAGE_BYTES ((size_t)4096) /* no system has smaller pages */
-#define LARGE_GIANT_BYTES ((size_t)1024 * 1024) /* minimum of a giant block */
+/* Blocks of at least this size are called giant, and have their own list. */
+#define LARGE_GIANT_BYTES ((size_t)1024 * 1024)
 
 struct large_list {
   struct large_head *first;  /* the newest block */
-  struct large_head *shared; /* the block that is unshared next, or NULL */
+  /* where machine_large_unshare continues, or NULL */
+  struct large_head *shared;
   size_t shared_at;          /* offset in that block */
 };
 
 /* A zeroed struct is valid and has no blocks. */
 struct large_blocks {
   struct large_list ordinary;
-  struct large_list giant; /* a list that is short enough to be searched */
+  struct large_list giant; /* kept apart so that searching them is fast */
 };
 
 RAFT_HIDDEN_BEGIN
 
-/* Like realloc, for a 'size' above 0. The block is stamped with 'epoch'. */
+/* Like realloc, for a 'size' above 0. Stores 'epoch' in the block's header, so
+** that the heap can tell whether the block is older than the current
+** snapshot. */
 void *machine_large_resize (struct large_blocks *blocks, void *block,
                             size_t size, uint32_t epoch);
 void machine_large_free (struct large_blocks *blocks, void *block);

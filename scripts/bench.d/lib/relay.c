@@ -27,7 +27,7 @@
 #include <unistd.h>
 
 #define PUT_BYTES 256
-#define LOG_BYTES (16 * 1024 * 1024) /* the log is overwritten in a circle */
+#define LOG_BYTES (16 * 1024 * 1024) /* writes wrap around at this size */
 #define ROUNDS_MAX 1000000
 
 static char batch[1024 * PUT_BYTES];
