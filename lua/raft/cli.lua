@@ -296,8 +296,12 @@ end
 
 local CLEAR = "\27[K" -- terminal code: clears the rest of the line
 
+-- shell.run could lose a Ctrl-C here, because system(3) ignores SIGINT.
 local function is_terminal()
-  return shell.run "test -t 2"
+  local pipe = shell.open "test -t 2 && echo yes"
+  local answer = pipe:read "*l"
+  pipe:close()
+  return answer == "yes"
 end
 
 local is_on_terminal -- whether stderr is a terminal; nil: not checked yet
