@@ -57,12 +57,15 @@ local function start(subject, seeds, given)
     "--seeds", ("%.0f..%.0f"):format(seeds.first, seeds.last),
     subjects.flags(given), given.twice and "--twice" or nil })
   local pipe = shell.open("echo $$; exec %s 2>&1", line)
-  return { pipe = pipe, number = pipe:read("*l"), line = line.text }
+  -- Ctrl-C makes a read fail, but the id is then needed to stop the worker.
+  local number = pipe:read("*l") or pipe:read("*l")
+  return { pipe = pipe, number = number, line = line.text }
 end
 
 -- Reads the output of a process. Returns the decoded last line, and the text
 -- that the scenario printed before it.
 local function read(job)
+  processes.check_interrupt() -- an earlier Ctrl-C would not end the read
   local text = job.pipe:read("*a") or ""
   processes.check_interrupt()
   job.pipe:close()
