@@ -19,6 +19,7 @@
 **       compared, because a majority may need the leader's hash. */
 
 #include "replica/inside.h"
+#include "replica/members/work.h"
 #include "replica/snapshot/inside.h"
 
 /* A mark is postponed for at most this long to find a successor. */
