@@ -105,7 +105,8 @@ void raft_refuse_old_leader (struct raft *raft, const struct raft_message *m) {
   raft_outbox_send (raft, &answer, RAFT_NEED_TERM);
 }
 
-/* Returns how many of the entries are already in the log. */
+/* Returns how many entries at the start of the message are already in the log
+** or covered by a snapshot. */
 static uint32_t append_count_known (const struct raft *raft,
                                     const struct raft_message_append *append) {
   uint32_t known = 0;

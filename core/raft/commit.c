@@ -153,7 +153,8 @@ void raft_on_applied (struct raft *raft, raft_index index) {
   raft_maybe_apply (raft);
 }
 
-/* Returns whether the loaded entries have the expected terms. */
+/* Returns whether at least one entry was loaded without damage, and each has
+** the term that the log records for its index. */
 static bool loaded_is_right (const struct raft *raft,
                              const struct raft_event *event,
                              raft_index first) {

@@ -7,7 +7,8 @@
 ** clocks:
 **
 ** - An entry advances the time by at most the elapsed monotonic time plus
-**   clock_step_us, unless the clocks of a majority confirm a larger step.
+**   clock_step_us, unless the median of the voters' known wall clocks confirms
+**   a larger step.
 ** - If the latest entry time is more than clock_step_us ahead of the wall
 **   clocks, entry times advance at 15/16 of real time until the clocks catch
 **   up. */

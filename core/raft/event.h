@@ -74,7 +74,7 @@ struct raft_snapshot {
 struct raft_report {
   raft_time sync_us;       /* duration of its latest syncs */
   raft_time backlog_us;    /* estimated time to apply its log */
-  raft_time round_trip_us; /* time to get answers from a majority */
+  raft_time round_trip_us; /* its round trip to a majority of voters */
   raft_time wall;          /* its wall clock */
 };
 
@@ -119,7 +119,8 @@ struct raft_event {
     struct {
       const struct raft_configuration *value; /* valid during raft_step */
       struct raft_entry entry; /* size and checksum of the encoded entry */
-      /* Index of the configuration that this change is based on; 0: any. */
+      /* The change is refused unless the latest configuration has this log
+      ** index. 0 disables the check. */
       raft_index expected;
     } configure;
     /* The new leader; RAFT_ID_NONE: the engine chooses. */

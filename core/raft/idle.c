@@ -179,8 +179,8 @@ void raft_idle_on_announcement (struct raft *raft) {
   }
 }
 
-/* Wakes the voters with an AppendEntries result that acknowledges no
-** entries. */
+/* Makes the other voters leave the idle state, by sending each an AppendEntries
+** result that lacks the 'idle' flag and acknowledges no entries. */
 static void wake_voters (struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   for (uint32_t i = 0; i < voters->count; i++) {

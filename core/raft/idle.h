@@ -30,19 +30,21 @@ RAFT_HIDDEN_BEGIN
 /* Called after each event. Ends idleness if the event brings work or suggests
 ** that a member has failed. */
 void raft_idle_after_event (struct raft *raft, const struct raft_event *event);
-/* Ends idleness without a message, and without moving a deadline. */
+/* Clears the idle state. It wakes no other member, and leaves the heartbeat and
+** election deadlines as they are. */
 void raft_idle_reset (struct raft *raft);
 
 /* On a leader: sends the heartbeat that is due. */
 void raft_idle_send_heartbeat (struct raft *raft);
 /* Called on a follower when the leader announces a pause of heartbeats. */
 void raft_idle_on_announcement (struct raft *raft);
-/* Returns how much longer than usual a follower waits for its leader. */
+/* Returns how much longer than the election timeout an idle follower waits for
+** its leader. The result is 0 if the follower is not idle. */
 raft_time raft_idle_grace_us (const struct raft *raft);
 
 /* Returns the time from which a follower counts as silent. That is the time of
-** its last response, or the end of a heartbeat pause that it has confirmed,
-** which may be in the future. */
+** its last response or the end of a heartbeat pause that it has confirmed,
+** whichever is later. The result may be in the future. */
 static inline uint64_t raft_silent_since (
   const struct raft_progress *progress) {
   return progress->heard > progress->paused_until ? progress->heard

@@ -208,7 +208,8 @@ static void hash_progress (struct hash *hash,
   }
 }
 
-/* Adds all fields that this kind of message uses. */
+/* Hashes a message that waits for a disk write. Only vote requests and the
+** results of pre-votes, votes and AppendEntries ever wait. */
 static void hash_message (struct hash *hash, const struct raft_message *m) {
   hash_add (hash, m->kind);
   hash_add (hash, m->to);

@@ -68,7 +68,8 @@ int raft_log_copy (const struct raft_log *log, struct raft_memory *memory,
                    struct raft_log *copy);
 
 /* Reserves memory for 'entries' more entries, 'runs' more changes of term and
-** one more write. Errors: RAFT_ENOMEM. The log is then unchanged. */
+** one more pending disk write. Errors: RAFT_ENOMEM. The log is then
+** unchanged. */
 int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs);
 
 /* Gets the term of an entry. Index 0 has term 0.

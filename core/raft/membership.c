@@ -8,8 +8,8 @@
 
 #include "base/panic.h"
 
-/* The loop does not end at a match, because the processor would mispredict
-** that exit, which costs more than the remaining comparisons. */
+/* The loop continues after a match. An early exit would often be a mispredicted
+** branch, which costs more than the remaining comparisons. */
 bool raft_id_set_has (const struct raft_id_set *set, raft_id id) {
   bool has = false;
   for (uint32_t i = 0; i < set->count; i++) {
@@ -68,7 +68,8 @@ bool raft_configuration_has (const struct raft_configuration *value,
          || raft_id_set_has (&value->learners, id);
 }
 
-/* Merges a sorted set into a sorted array. */
+/* Adds the ids of 'set' to the sorted array 'ids', skipping duplicates. Returns
+** the new length of the array. */
 static uint32_t members_merge (raft_id *ids, uint32_t count,
                                const struct raft_id_set *set) {
   for (uint32_t i = 0; i < set->count; i++) {

@@ -50,7 +50,8 @@ bool raft_configuration_is_valid (const struct raft_configuration *value);
 void raft_membership_append (struct raft_membership *membership,
                              const struct raft_configuration *value,
                              raft_index index);
-/* Called when all entries from 'first' on are removed. */
+/* Called when all entries from 'first' on are removed. If they include the
+** latest configuration, the previous one takes its place. */
 void raft_membership_truncate (struct raft_membership *membership,
                                raft_index first);
 

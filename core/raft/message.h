@@ -128,8 +128,9 @@ struct raft_message_append_result {
   /* Up to this index the follower's log is durable and matches the leader's. */
   raft_index match_index;
   raft_index rejected_index; /* the previous_index that did not match */
-  /* The last index at which the logs may be equal: the follower's last entry
-  ** whose term is not above the leader's previous_term. */
+  /* In a rejection, the last index at which the logs may match. It is the
+  ** follower's last entry up to rejected_index whose term is not above the
+  ** leader's previous_term. */
   raft_index hint_index;
   raft_term hint_term; /* the term of that entry */
   uint64_t round;

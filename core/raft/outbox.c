@@ -34,7 +34,7 @@ int raft_outbox_reserve (struct raft *raft, size_t reads) {
   return status;
 }
 
-/* Adds an effect of which the caller sets every field. */
+/* Adds an effect without zeroing it, so the caller must set every field. */
 static struct raft_effect *outbox_push (struct raft *raft,
                                         enum raft_effect_kind kind) {
   struct raft_outbox *outbox = &raft->outbox;

@@ -42,7 +42,8 @@ enum raft_need {
 
 RAFT_HIDDEN_BEGIN
 
-/* Reserves memory for the effects of any single step. Errors: RAFT_ENOMEM. */
+/* Reserves memory for the effects of one step, which adds at most 'reads' new
+** reads. Errors: RAFT_ENOMEM. */
 int raft_outbox_reserve (struct raft *raft, size_t reads);
 struct raft_effect *raft_outbox_add (struct raft *raft,
                                      enum raft_effect_kind kind);
@@ -54,7 +55,8 @@ void raft_outbox_send (struct raft *raft, struct raft_message *message,
 void raft_outbox_release (struct raft *raft);
 /* Drops withheld vote requests, because the election is over. */
 void raft_outbox_drop_campaign (struct raft *raft);
-/* Adds one PERSIST effect with everything that this step has changed. */
+/* Adds one PERSIST effect if this step has changed the term, the vote or the
+** log. */
 void raft_outbox_persist (struct raft *raft);
 /* Adds a trace record, whose 'fields' the caller must set. Returns NULL if the
 ** level of the record is disabled. */
@@ -63,7 +65,8 @@ struct raft_trace *raft_outbox_trace (struct raft *raft,
 
 RAFT_HIDDEN_END
 
-/* Unlike memcpy, single assignments let the compiler omit the array. */
+/* The fields are assigned one by one, not with memcpy, so that the compiler can
+** optimise away the caller's temporary array. */
 static inline void raft_trace_fill (struct raft_trace *trace,
                                     const uint64_t fields[6]) {
   if (trace != NULL) {

@@ -39,7 +39,8 @@ raft_time raft_priority_pause (const struct raft *raft) {
   return 0;
 }
 
-/* Returns whether the follower has been able to take over for long enough. */
+/* Updates progress->healthy_since, and returns whether the follower has been
+** fit to lead for at least priority_settle_us without interruption. */
 static bool priority_is_settled (const struct raft *raft,
                                  struct raft_progress *progress) {
   const struct raft_limits *limits = &raft->options.limits;

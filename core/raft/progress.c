@@ -121,7 +121,7 @@ bool raft_progress_on_reject (struct raft_progress *progress,
                               raft_index rejected, raft_index hint) {
   raft_index next = hint + 1 < rejected ? hint + 1 : rejected;
   if (rejected <= progress->match || progress->mode == RAFT_SNAPSHOT) {
-    return false; /* a later acknowledgement supersedes this rejection */
+    return false; /* superseded by an acknowledgement or a snapshot */
   }
   if (progress->mode == RAFT_PROBE && rejected != progress->next - 1) {
     return false;

@@ -75,9 +75,9 @@ RAFT_HIDDEN_BEGIN
 ** follower has the same log as the leader. */
 void raft_progress_init (struct raft_progress *progress, raft_id id,
                          raft_index last, raft_time now);
-/* Returns how many more bytes may be sent to the follower. There is no limit
-** while no message is unacknowledged, so that an entry larger than the window
-** can be sent alone. */
+/* Returns how many more bytes may be sent to the follower. If nothing is in
+** flight, the result is UINT64_MAX, so that an entry larger than the limit
+** inflight_bytes can be sent alone. */
 uint64_t raft_progress_free_bytes (const struct raft_progress *progress,
                                    const struct raft_limits *limits);
 /* Returns whether a message with entries may be sent now. */
@@ -86,7 +86,8 @@ bool raft_progress_may_send (const struct raft_progress *progress,
 /* Records a message that contained entries up to 'last'. */
 void raft_progress_sent (struct raft_progress *progress, raft_index last,
                          uint64_t bytes);
-/* Handles an acknowledgement up to 'match'. Returns false if it is not new. */
+/* Handles an acknowledgement up to 'match'. Returns whether the follower's
+** match index has advanced. */
 bool raft_progress_on_ack (struct raft_progress *progress,
                            raft_index match);
 /* Handles a rejection of the previous index 'rejected'. 'hint' is the last

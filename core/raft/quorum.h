@@ -38,8 +38,9 @@ static inline void raft_quorum_insert (uint64_t *sorted, uint32_t count,
 ** responses it is the latest time since which a majority has responded. */
 uint64_t raft_quorum_reached (const uint64_t *reached, uint32_t count);
 
-/* Returns the result of an election among 'count' voters. An election without
-** voters is won. */
+/* Returns the result of an election among 'count' voters. An empty set counts
+** as won, so that the empty set of outgoing voters has no effect outside a
+** joint configuration. */
 enum raft_vote_outcome raft_quorum_vote (uint32_t granted, uint32_t refused,
                                          uint32_t count);
 

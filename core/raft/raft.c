@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
-** raft.c - handles events: the central function of the engine.
+** raft.c - creates the engine, and dispatches each event to its handler.
 **
-** All memory that a step may need is reserved before anything changes. A step
-** cannot fail afterwards, so an error always leaves the engine unchanged.
+** All memory that a step may need is reserved before anything changes. Each
+** handler also makes its checks first, so a failed step updates only the
+** engine's time, random bits and step count.
 **
 ** A message with a higher term makes this member a follower. A message with a
 ** lower term is ignored or answered with the current term (Paper 5.1).
@@ -129,8 +130,9 @@ static void step_trace_receive (struct raft *raft,
   raft_trace_event (raft, RECEIVE, m->kind, m->from, m->term, a, b, c);
 }
 
-/* Returns whether a higher term in this message is adopted. Vote and pre-vote
-** requests are handled in vote.c. */
+/* Returns whether a higher term in this message makes the receiver a follower
+** of that term. For vote requests, vote.c decides that. Pre-vote requests and
+** granted pre-votes name a term that has not started yet. */
 static bool message_adopts_term (const struct raft_message *m) {
   switch (m->kind) {
     case RAFT_MESSAGE_PRE_VOTE:

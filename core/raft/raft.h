@@ -179,8 +179,8 @@ struct raft_options {
   /* A leader steps down if no majority responds for this long, default: 500
   ** ms. */
   raft_time check_quorum_us;
-  /* Unless this is set, the three timeouts above grow with measured round trips
-  ** and syncs (timing.c). */
+  /* Unless this is set, the three timeouts above grow with the measured round
+  ** trips, and slow disk syncs give an election more time (timing.c). */
   bool has_fixed_timeouts;
   /* A leader that has had no work for this long sends fewer heartbeats
   ** (idle.c). With the default, 0, this member neither pauses heartbeats as a
@@ -234,7 +234,8 @@ void raft_options_default (struct raft_options *options);
 /* Creates an engine in the role of a follower. 'memory' must stay valid until
 ** raft_free.
 ** Errors: RAFT_ENOMEM; RAFT_EINVALID: id 0, an election timeout that is not
-** longer than the heartbeat interval, or an invalid configuration. */
+** longer than the heartbeat interval or is longer than check_quorum_us, a batch
+** or window limit of 0, or an inconsistent recovered state. */
 int raft_new (struct raft **raft, struct raft_memory *memory,
               const struct raft_options *options,
               const struct raft_recovered *recovered, raft_time now,
@@ -246,7 +247,8 @@ void raft_free (struct raft *raft);
 ** Errors: RAFT_ENOMEM, and by event:
 ** - PROPOSE: RAFT_ENOT_LEADER; RAFT_EOVERLOADED (limit unapplied_bytes);
 **   RAFT_ETOO_LARGE; RAFT_EDISK_FULL (on this member or on a majority);
-**   RAFT_EBUSY (leadership is being transferred)
+**   RAFT_EBUSY (leadership is being transferred, or the leader has lost its
+**   snapshots)
 ** - READ: RAFT_ENOT_LEADER; RAFT_EOVERLOADED (limit reads); RAFT_EBUSY (the
 **   leader has lost its snapshots)
 ** - CONFIGURE: RAFT_ENOT_LEADER; RAFT_EDISK_FULL; RAFT_ECONFLICT (based on

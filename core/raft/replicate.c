@@ -13,7 +13,8 @@
 
 #include "raft/state.h"
 
-/* Like raft_id_set_has, this loop avoids an unpredictable exit. */
+/* Returns NULL unless this member leads and replicates to 'id'. The loop
+** continues after a match, which is faster than a mispredicted early exit. */
 struct raft_progress *raft_find_progress (struct raft *raft, raft_id id) {
   struct raft_progress *found = NULL;
   for (uint32_t i = 0; i < raft->progress_count; i++) {
@@ -74,9 +75,9 @@ static bool any_is_full (const struct raft *raft) {
   return false;
 }
 
-/* Returns whether a majority has disk space and responds. A member that does
-** not respond is treated like a member with a full disk, since neither can help
-** to commit. */
+/* Returns false if a follower's disk is full and the remaining voters cannot
+** form a majority. Voters that do not respond are not counted, since they
+** cannot help to commit either. */
 static bool majority_can_write (const struct raft *raft) {
   uint64_t since;
   if (!any_is_full (raft)) {
@@ -228,8 +229,8 @@ void raft_replicate (struct raft *raft) {
   }
 }
 
-/* Sends loaded entries to the follower they are for. They are dropped if they
-** are no longer needed, for example because the follower has them by now. */
+/* Sends loaded entries to the follower they are for. They are dropped if flow
+** control does not allow sending them now, and are loaded again later. */
 int raft_on_loaded_for (struct raft *raft, const struct raft_event *event) {
   uint64_t bytes = 0;
   for (uint32_t i = 0; i < raft->progress_count; i++) {
@@ -328,7 +329,8 @@ void raft_on_link_up (struct raft *raft, raft_id member) {
 /* ---- quorum check ------------------------------------------------------- */
 
 /* Steps down if no majority has responded for check_quorum_us. 'heard' is the
-** time of the last response from a majority. */
+** latest time since which a majority has responded. An agreed pause of
+** heartbeats counts as a response at its end, which may be in the future. */
 void raft_check_quorum (struct raft *raft) {
   uint64_t heard = raft_majority_value (raft, raft_silent_since, raft->now);
   raft_time limit = raft_check_quorum_us (raft);

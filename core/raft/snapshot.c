@@ -6,8 +6,8 @@
 ** retained, so that a follower that is slightly behind does not need the whole
 ** state. A follower that needs removed entries gets the snapshot. If its log
 ** contains the last entry of the snapshot, the log is correct up to there and
-** is kept. Otherwise the snapshot replaces the whole log. The term of a
-** snapshot does not influence the current term (WRaft#118.4).
+** is kept. Otherwise the snapshot replaces the whole log. The term of the
+** snapshot's last entry never replaces the member's current term (WRaft#118.4).
 **
 ** While a snapshot is being installed, the member does not apply entries or
 ** start elections, and it does not append to a log that will be replaced.

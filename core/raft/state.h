@@ -176,7 +176,7 @@ void raft_on_vote_result (struct raft *raft, const struct raft_message *m);
 /* ---- append.c: on a follower -------------------------------------------- */
 void raft_on_append (struct raft *raft, const struct raft_message *m);
 void raft_refuse_old_leader (struct raft *raft, const struct raft_message *m);
-/* Handles any message from the leader of the current term. */
+/* Makes this member follow 'leader', and restarts the election timeout. */
 void raft_on_leader_contact (struct raft *raft, raft_id leader);
 /* Acknowledges entries that have become durable. */
 void raft_maybe_acknowledge (struct raft *raft);
@@ -230,8 +230,8 @@ bool raft_can_take_over (const struct raft *raft,
                          const struct raft_progress *progress);
 
 /* ---- priority.c ------------------------------------------------------- */
-/* Returns the additional time that this member waits before it starts an
-** election. */
+/* Returns the time that is added to this member's election timeout so that
+** voters with a higher priority can start an election first. */
 raft_time raft_priority_pause (const struct raft *raft);
 /* Returns the member to which this leader should transfer leadership because
 ** of its priority, or RAFT_ID_NONE. */

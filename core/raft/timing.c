@@ -25,7 +25,8 @@
 #define VOTE_MAX_US (60 * RAFT_SECOND)
 /* A member counts as responsive if it answered one of the last four probes. */
 #define RESPONDS_US (4 * RAFT_PROBE_US)
-/* A round trip that grows by less than this has not jumped. */
+/* A round trip is measured again at once if it took more than twice the
+** estimate plus this margin. */
 #define JITTER_US (50 * RAFT_MILLISECOND)
 
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
@@ -42,7 +43,8 @@ static uint32_t slot_of (const struct raft *raft, raft_id member) {
   return slot;
 }
 
-/* Returns the slot of a voter. A new voter takes the slot of a former voter. */
+/* Returns the slot for a voter's measurements. A voter without one gets a slot
+** that is unused or belongs to a former voter. */
 static struct raft_measured *take_slot (struct raft *raft, raft_id voter) {
   struct raft_measured *others = raft->timing.others;
   uint32_t slot = slot_of (raft, voter);

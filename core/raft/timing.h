@@ -37,7 +37,8 @@ struct raft_timing {
 RAFT_HIDDEN_BEGIN
 
 void raft_on_measured (struct raft *raft, const struct raft_event *event);
-/* Stops using a member's measurements, because the link to it is down. */
+/* Marks a member as unresponsive because the link to it is down. Its
+** measurements no longer affect timeouts or the choice of the next leader. */
 void raft_timing_forget (struct raft *raft, raft_id member);
 
 /* Returns the measurements of another voter regardless of their age, or

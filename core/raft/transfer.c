@@ -63,9 +63,9 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
 }
 
 /* Returns how long an impaired leader waits to see whether followers report the
-** same problem. The wait is not extended for slow links if a majority has
-** stored an entry before the leader, since that proves that their disks are
-** faster. */
+** same problem. That is normally the election timeout, as lengthened for slow
+** links. The configured timeout is enough if a majority has stored an entry
+** before the leader, since that proves that their disks are faster. */
 static raft_time transfer_patience_us (const struct raft *raft) {
   return raft->commit > raft->log.stable ? raft->options.election_us
                                          : raft_election_us (raft);

@@ -243,7 +243,8 @@ static void on_pre_vote (struct raft *raft, const struct raft_message *m) {
 }
 
 /* Returns whether this member can vote for the candidate in the current term.
-** It cannot if the term already has a leader. */
+** A vote may be repeated for the same candidate, but no new vote is cast once
+** the term's leader is known. */
 static bool vote_is_free (const struct raft *raft, raft_id candidate) {
   return raft->vote == candidate
          || (raft->vote == RAFT_ID_NONE && raft->leader == RAFT_ID_NONE);

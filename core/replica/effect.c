@@ -31,7 +31,7 @@ void replica_fill_entry (const struct replica *replica,
 
 /* ---- SEND ------------------------------------------------------------- */
 
-/* Without memory the message is dropped, as if the network had lost it. */
+/* If memory runs out, the message is dropped, as if the network had lost it. */
 static void perform_send (struct replica *replica,
                           const struct raft_effect *effect) {
   const struct raft_message *message = &effect->as.send.message;

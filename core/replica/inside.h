@@ -60,7 +60,8 @@ struct replica {
   raft_time now;         /* when the current call from the runtime began */
   /* When to retry after running out of memory; RAFT_TIME_MAX: never. */
   raft_time retry_at;
-  /* No part has pending work before this time (pending.c); 0: unknown. */
+  /* No module of the member has pending work before this time (pending.c). It
+  ** is 0 if the modules have to be checked again. */
   raft_time settled_until;
 
   /* Which callbacks to invoke when the outermost call from the runtime ends. */
@@ -122,8 +123,9 @@ static inline void replica_enter_routine (struct replica *replica) {
   replica->depth++;
 }
 
-/* Stops the member: answers all waiting requests, then reports 'stopped'. If
-** 'text' is NULL, the standard text of 'status' is used. */
+/* Stops the member: answers all waiting requests, then reports 'stopped'. A
+** member that is still opening passes the error to the callback 'opened'
+** instead. If 'text' is NULL, the standard text of 'status' is used. */
 void replica_stop (struct replica *replica, int status, const char *text);
 void replica_trace (struct replica *replica, enum raft_trace_kind kind,
                     uint64_t a, uint64_t b, uint64_t c);
@@ -141,7 +143,8 @@ void replica_retry (struct replica *replica);
 void replica_on_log_opened (struct replica *replica, int status,
                             const struct wal_recovered *recovered,
                             const struct raft_detail *detail);
-/* Called when the member starts from a snapshot that ends at 'index'. */
+/* Sets the initial commit index of a member that is opening, to the end of its
+** snapshot or to the last compacted entry. */
 void replica_commit_from (struct replica *replica, raft_index index);
 /* Creates the engine and reports 'opened'. Called once the log, the state
 ** machine and the snapshot are ready. */
@@ -153,11 +156,12 @@ void replica_open_engine (struct replica *replica);
 ** nothing. */
 int replica_step (struct replica *replica, struct raft_event *event);
 /* Like replica_step, for an event that must not be lost. Returns false if the
-** caller has to submit the event again later, or if the member has stopped. */
+** step failed. After running out of memory, the caller must submit the event
+** again later. Any other error stops the member. */
 bool replica_step_or_retry (struct replica *replica, struct raft_event *event);
 
 /* ---- pending.c: work that events leave -------------------------------- */
-/* Makes the next replica_process_pending look at every part of the member. */
+/* Makes the next replica_process_pending check every module for work. */
 static inline void replica_unsettle (struct replica *replica) {
   replica->settled_until = 0;
 }

@@ -8,7 +8,7 @@
 ** heartbeats and probes, which then need neither the tests nor the deadlines
 ** of the parts.
 **
-** Rule: if the test of a part is false, its function would do nothing.
+** Rule: if replica_PART_may_work is false, replica_process_PART does nothing.
 ** Rule: a test does not read the engine. A test that reads the time stays
 **       false until the deadline of its part.
 ** Rule: each call from the runtime unsettles the member, unless it begins with
@@ -28,7 +28,7 @@
 #define RAFT_CROSS_CHECK 0
 #endif
 
-/* The parts, in the order in which they are processed. */
+/* The modules of a member, in the order in which their work is processed. */
 #define PARTS(X)                                                            \
   X (log) X (peers) X (loads) X (snapshots) X (apply) X (sessions)          \
   X (reads) X (stall) X (change) X (transfer) X (members) X (features)      \
@@ -46,7 +46,8 @@ static raft_time parts_deadline (const struct replica *replica) {
 
 /* ---- cross-checks ----------------------------------------------------- */
 
-/* Processes a part whose test is false, and asserts that nothing happens. */
+/* Runs a module whose may_work function has returned false, and asserts that
+** the module really had nothing to do. */
 static void assert_no_work (struct replica *replica,
                             bool (*process) (struct replica *replica)) {
   uint64_t steps = raft_step_count (replica->raft);
@@ -67,8 +68,8 @@ static void assert_settled (const struct replica *replica) {
 
 /* ---- processing ------------------------------------------------------- */
 
-/* Makes one pass over the parts, each of which may stop the member. Returns
-** true if another pass is needed. */
+/* Runs each module that may have work, and returns early if one of them stops
+** the member. Returns true if another pass is needed. */
 static bool process_once (struct replica *replica) {
   bool is_settled = true;
   bool moved = false;

@@ -173,7 +173,8 @@ void replica_wake_soon (struct replica *replica) {
     = replica->state == REPLICA_OPEN && raft_is_idle (replica->raft);
 }
 
-/* Without memory the event is dropped; the client will ask again. */
+/* Passes a pending WAKE event to the engine. If memory runs out, the event is
+** dropped, and the client's next request causes another one. */
 static void maybe_wake (struct replica *replica) {
   if (replica->probes.has_to_wake) {
     struct raft_event event = { .kind = RAFT_EVENT_WAKE };

@@ -26,7 +26,8 @@ void replica_retry (struct replica *replica) {
   }
 }
 
-/* The machine is closed after it has answered all requests. */
+/* Advances the closing of the member. Snapshot work ends first, and then the
+** log and the state machine are closed. */
 static void process_close (struct replica *replica) {
   bool is_closed;
   if (!replica_snapshots_close (replica)) {

@@ -187,7 +187,8 @@ void replica_deny (struct replica *replica, const char *why);
 
 /* Handles a complete MessagePack object from another member. Errors, after
 ** which the runtime closes the connection: RAFT_EMALFORMED, RAFT_ECORRUPT,
-** RAFT_EREMOVED. */
+** RAFT_EREMOVED, RAFT_ECLOSED (the sender has restarted since it sent the
+** message). */
 int replica_on_message (struct replica *replica, raft_id from,
                         const uint8_t *data, size_t size);
 
@@ -201,11 +202,13 @@ void replica_on_malformed (struct replica *replica, raft_id from);
 int replica_on_client (struct replica *replica, uint64_t connection,
                        const struct raft_client *client, const uint8_t *data,
                        size_t size);
-/* Like replica_on_client, for a client of a member without TLS. */
+/* Like replica_on_client, for an anonymous client of a member that does not use
+** TLS. */
 int replica_on_request (struct replica *replica, uint64_t connection,
                         const uint8_t *data, size_t size);
 /* Like replica_on_client, for an operator, who has the role admin without a
-** certificate. Clients and operators share the connection numbers. */
+** certificate. 'connection' must differ from the numbers of all client
+** connections. */
 int replica_on_admin (struct replica *replica, uint64_t connection,
                       const uint8_t *data, size_t size);
 /* Called when a connection has closed. Its requests are no longer answered. */
@@ -228,9 +231,9 @@ int replica_snapshot (struct replica *replica);
 /* ---- closing ---------------------------------------------------------- */
 
 /* Answers all waiting requests ('closed' if nothing was proposed, else
-** 'unknown'), closes log and machine, then calls 'done'. Also to be called
-** after 'stopped', because requests to disk and machine may still be pending.
-*/
+** 'unknown'), closes log and machine, then calls 'done'. Call this even after
+** the callback 'stopped', because requests to disk and machine may still be
+** pending. */
 void replica_close (struct replica *replica, void (*done) (void *owner));
 /* Frees the member. Call this after replica_close has called 'done', or when no
 ** pending disk or machine request can complete any more. */
@@ -249,8 +252,8 @@ struct wal_position replica_position (const struct replica *replica);
 bool replica_is_full (const struct replica *replica);
 
 /* Returns the configured address of a member, or NULL if there is no such
-** member. Call it only after 'opened'. The result is valid until the next
-** call. */
+** member. Call it only after 'opened'. The result is valid until the member
+** handles its next event. */
 const char *replica_address_of (const struct replica *replica, raft_id id);
 
 /* Returns the bytes of an entry; empty if it is not in the cache. */

@@ -18,7 +18,8 @@ struct replica_mark {
 struct replica_stall {
   uint32_t mark_first;
   uint32_t mark_count;
-  /* When to look at the sync of an overdue write again; MAX: never. */
+  /* When to check again whether the pending disk sync has exceeded
+  ** sync_stall_us; RAFT_TIME_MAX: never. */
   raft_time sync_check;
   /* Age of the oldest unapplied commit at the last check. */
   raft_time apply_age;

@@ -86,7 +86,6 @@ void map_hash (struct status_map *map, const char *key,
   map_text (map, key, digits);
 }
 
-/* Appends the map in canonical order, and frees its memory. */
 int map_end (struct status_map *map, struct raft_buffer *out) {
   size_t start = out->size;
   uint32_t i;

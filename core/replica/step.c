@@ -202,15 +202,16 @@ static void flush_cache (struct replica *replica) {
   replica_log_evict (replica, below);
 }
 
-/* A configuration change counts because the engine may have refused its next
-** step as busy, so it is retried in each loop iteration. */
+/* Returns whether replica_flush has work. A pending configuration change counts
+** as work, because a step that the engine has refused as busy is retried in
+** each loop iteration. */
 static bool has_to_flush (const struct replica *replica) {
   return replica_has_requests (replica) || replica_log_is_cache_full (replica)
          || replica_is_changing (replica);
 }
 
-/* Every call into the member ends by processing pending work, so this is
-** repeated only if the clock has advanced since. */
+/* Processes pending work if the clock has advanced since the last call into the
+** member. Otherwise that call has already done all work that is due. */
 static void follow_clock (struct replica *replica) {
   struct port_clock *clock = replica->options.clock;
   if (replica->now != clock->now (clock)) {

@@ -44,7 +44,7 @@ struct replica_log {
   /* Ticket of a write whose term and vote are durable while its entries are
   ** still pending; 0 if there is nothing to report. */
   uint64_t voted;
-  raft_time write_since;   /* start of the oldest pending write */
+  raft_time write_since;   /* start of the wait for the next durable write */
   bool is_full;
   bool is_full_reported;       /* the engine knows that the disk is full */
 

@@ -44,8 +44,9 @@ void replica_log_map (const struct replica *replica, struct status_map *map);
 /* ---- log.c: starting -------------------------------------------------- */
 /* Returns the state that was recovered when the log was opened. */
 const struct wal_recovered *replica_recovered (const struct replica *replica);
-/* Returns whether the log continues after a snapshot that ends at this entry.
-** If not, the log is left over from an interrupted snapshot installation. */
+/* Returns whether the recovered log contains a snapshot's last entry, given by
+** 'index' and 'term', or starts right after it. If not, the log is left over
+** from an interrupted snapshot installation. */
 bool replica_log_goes_on (const struct replica *replica, raft_index index,
                           raft_term term);
 /* Ignores the recovered entries that are covered by the snapshot that the

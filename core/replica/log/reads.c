@@ -134,8 +134,9 @@ bool replica_process_loads (struct replica *replica) {
       load_start (replica, load);
       moved = load->state != LOAD_WANTED || moved;
     } else if (load->state == LOAD_READ) {
-      /* The entries may have been truncated since the read began. In that case
-      ** the engine ignores the event or reports an error. */
+      /* RAFT_EINVALID means that the entries are no longer in the log. The
+      ** engine ignores that if it no longer needs them, and otherwise reports a
+      ** corrupt log. */
       if (load->wal.status != RAFT_OK && load->wal.status != RAFT_EINVALID) {
         load_damaged (replica, load);
       } else {

@@ -74,7 +74,8 @@ static bool apply_read (struct replica *replica, raft_index index,
   return false;
 }
 
-/* Reserves memory in the session table for all that the batch may add. */
+/* Reserves memory for the sessions, command records and idempotency keys that
+** the entries before index 'end' may add to the session table. */
 static int plan_reserve (struct replica *replica, raft_index end) {
   struct session_table *table = &replica->machine->sessions;
   size_t sessions = 0, commands = 0;
@@ -319,7 +320,9 @@ static void result_of (struct replica *replica, raft_index index,
   }
 }
 
-/* Sends the machine's error message, which is an encoded string. */
+/* Answers with the error of a failed command. The text is the state machine's
+** message if there is one, and otherwise the standard text of the error
+** code. */
 static void answer_failed (struct replica *replica,
                            const struct replica_caller *caller,
                            const struct apply_outcome *outcome) {

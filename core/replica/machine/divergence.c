@@ -2,11 +2,12 @@
 **
 ** divergence.c - finds and stops members whose results differ.
 **
-** At regular indexes each follower sends its result hash to the leader. If a
-** majority, the leader included, has the same hash, the leader sends that hash
-** back. A member with a different hash stops, after stepping down if it is the
-** leader. If no hash can reach a majority, it is unknown which results are
-** right: then all keep serving, and the leader reports it in its status.
+** At regular indexes each follower sends its result hash to the leader. The
+** leader counts these hashes and its own, but ignores those of learners. If a
+** majority of the voters has the same hash, the leader sends that hash back. A
+** member with a different hash stops, after stepping down if it is the leader.
+** If no hash can reach a majority, it is unknown which results are right: then
+** all keep serving, and the leader reports it in its status.
 **
 **   follower ── hash at index 256 ──► leader ── hash of the majority ──► all */
 

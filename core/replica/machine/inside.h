@@ -14,7 +14,7 @@
 ** enforced. */
 #define REPLICA_APPLY_ENTRIES SESSION_TRIM_ENTRIES
 
-/* What happens with one entry of the batch. */
+/* How one entry of the batch gets its result. */
 enum replica_plan_kind {
   PLAN_SKIP,      /* not a command: the result is nil */
   PLAN_MACHINE,   /* the machine applies it; see results[slot] */
@@ -83,8 +83,8 @@ struct replica_machine {
   raft_time applied_time;    /* time of that entry */
   struct session_table sessions;
   bool is_diverged;          /* results differ, and no majority agrees */
-  /* These come last: replica_machine_new clears only what precedes
-  ** apply.plans, and apply.results. */
+  /* These fields must come last. To save time, replica_machine_new zeroes this
+  ** struct only up to apply.plans, and initialises the rest selectively. */
   struct replica_apply apply;
   struct replica_digest digest;
 };

@@ -114,8 +114,8 @@ void replica_apply_on_time (struct replica *replica);
 raft_time replica_apply_deadline (const struct replica *replica);
 /* Returns whether the machine is applying a batch of entries. */
 bool replica_is_applying (const struct replica *replica);
-/* Returns whether all committed entries are applied and reported to the
-** engine. */
+/* Returns whether all entries queued by replica_apply are applied and reported
+** to the engine. The engine may have further committed entries. */
 bool replica_has_applied (const struct replica *replica);
 /* Returns whether applied entries have yet to be reported to the engine. */
 bool replica_has_unreported (const struct replica *replica);

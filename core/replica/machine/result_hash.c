@@ -84,7 +84,8 @@ void replica_digest_trail (const struct replica_digest *digest,
 **   own        h1          h4        h5  h6      h9
 **   other      h1          h4        h5  h7      h8
 **
-** Each hash covers all before it, so all differ after the first difference. */
+** Each hash covers all earlier results. Once two members' hashes differ, they
+** therefore differ at every later index too. */
 struct digest_difference
 replica_digest_difference (const struct replica_digest *digest,
                            const struct digest_trail *trail) {

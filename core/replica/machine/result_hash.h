@@ -82,10 +82,10 @@ struct replica_digest {
   raft_index diverged;
   /* This member's hashes at the latest comparison indexes. */
   struct digest_point points[DIGEST_POINTS];
-  /* On a leader, the hashes that members have sent for those indexes. */
   raft_index kept_from;  /* hashes of [kept_from, kept_end) are kept */
   raft_index kept_end;
-  /* replica_digest_init does not clear the large arrays from here on. */
+  /* On a leader, the hashes that members have sent for the latest comparison
+  ** indexes. replica_digest_init zeroes only the fields before this one. */
   struct digest_poll polls[DIGEST_POINTS];
   uint64_t kept[DIGEST_KEPT];                /* at index % DIGEST_KEPT */
 };
@@ -122,8 +122,9 @@ void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
 /* Discards the hashes collected from all members. Called when the leader
 ** changes. */
 void replica_digest_polls_clear (struct replica_digest *digest);
-/* Records the hash that a member has reported. Returns NULL if the index is too
-** old or the member is not a voter. */
+/* Records the hash that a member has reported. Returns the state of the
+** comparison at 'index'. Returns NULL if the index is too old or not a
+** comparison index, or if the member is not a voter. */
 struct digest_poll *replica_digest_report (struct replica_digest *digest,
                                            const struct raft_id_set *voters,
                                            raft_id member, raft_index index,

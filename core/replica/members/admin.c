@@ -178,7 +178,8 @@ static int read_priorities (struct set_reader *reader) {
   return RAFT_OK;
 }
 
-/* Priorities may come before the members in the map, so they are set last. */
+/* Assigns the requested priorities. This is done after the whole request has
+** been read, because it may list the priorities before the members. */
 static int set_priorities (struct set_reader *reader) {
   struct wire_configuration *wanted = &reader->wanted;
   for (uint32_t i = 0; i < reader->priority_count; i++) {
@@ -320,7 +321,8 @@ static int check_members (const struct wire_configuration *now,
   return status == RAFT_OK ? check_count (now, wanted, why) : status;
 }
 
-/* Encodes and decodes the configuration, which checks addresses and limits. */
+/* Validates addresses and limits by encoding the configuration and running the
+** decoder's checks on the result. */
 static int check_encoding (struct replica *replica,
                            const struct wire_configuration *wanted,
                            struct raft_detail *why) {

@@ -5,8 +5,8 @@
 **
 ** Rule: entry 1 has the same bytes on every member, and the cluster's id is
 **       its hash. A member that joins gets entry 1 from the cluster, and all
-**       else from the leader. Every member and every snapshot stores entry 1,
-**       because the log may have been compacted. */
+**       later entries through normal replication. Every member and every
+**       snapshot stores entry 1, because the log may have been compacted. */
 
 #include <string.h>
 

@@ -134,7 +134,7 @@ static struct wire_member *put_member (struct wire_configuration *value,
 
 /* Step 1: adds all new members as learners. They are added together, because a
 ** new id must exceed all ids used so far. Adding member 7 alone would make it
-** impossible to add member 6. */
+** impossible to add member 6. Returns whether any member was added to *next. */
 static bool add_learners (const struct wire_configuration *wanted,
                           struct wire_configuration *next) {
   bool is_new = false;

@@ -93,8 +93,8 @@ raft_id replica_format_lacking (struct replica *replica) {
   return RAFT_ID_NONE;
 }
 
-/* Returns false if this build lacks a feature in use, and the member has
-** stopped. */
+/* Stops the member and returns false if this build lacks a feature that the
+** cluster uses. */
 static bool has_all_features (struct replica *replica) {
   struct raft_detail why;
   uint64_t unknown = replica->members->features.agreed
@@ -131,8 +131,9 @@ static int propose (struct replica *replica, uint64_t features) {
                               payload->size);
 }
 
-/* Proposes a feature once per term. That is enough because a leader's entries
-** are not truncated while it leads. */
+/* The leader appends the entry that enables a feature at most once per term.
+** That is enough because a leader's entries are not truncated while it
+** leads. */
 bool replica_process_features (struct replica *replica) {
   struct replica_features *features = &replica->members->features;
   uint64_t base = WIRE_FEATURES_PAIRWISE;

@@ -159,8 +159,8 @@ static struct replica_peer *meet (struct replica *replica, raft_id member,
 
 /* Warns that a peer runs different state machine code. The peer is not refused,
 ** because members may be restarted with new code one by one, and the result
-** hashes reveal any divergence. Nothing is traced once the log contains a code
-** version, which all members then follow. */
+** hashes reveal any divergence. There is no warning once the log contains the
+** machine's code, because all members then run that code. */
 static void compare_machine (struct replica *replica,
                              struct replica_peer *peer, uint64_t theirs) {
   if (peer != NULL && theirs != 0 && replica_machine_hash (replica) != 0
@@ -274,8 +274,8 @@ static bool is_shut_out (struct replica *replica) {
 }
 
 /* Stops this member if the refusals show that it can never take part. Only
-** refusals on connections that this member opened are considered. The caller
-** ignores a refusal from a peer that accepted this process earlier, because the
+** refusals on connections that this member opened are considered. A refusal
+** does not count if the same peer accepted this process earlier, because the
 ** cause must then be a change on that peer. */
 static void maybe_give_up (struct replica *replica,
                            const struct replica_origin *origin,

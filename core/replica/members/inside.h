@@ -99,8 +99,8 @@ RAFT_HIDDEN_BEGIN
 /* ---- configuration.c -------------------------------------------------- */
 /* Returns whether the network layer was told to connect to a member. */
 bool replica_is_connecting (const struct replica *replica, raft_id id);
-/* Connects to the sender of 'greeting' if the local configuration does not name
-** it yet, so that its messages can be answered. */
+/* If the sender of 'greeting' is not in the local configuration yet, connects
+** to the address in the greeting, so that its messages can be answered. */
 void replica_connect_newer (struct replica *replica,
                             const struct wire_greeting *greeting);
 

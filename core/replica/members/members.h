@@ -54,22 +54,22 @@ const struct wire_configuration *replica_configuration (
   const struct replica *replica);
 raft_index replica_configuration_index (const struct replica *replica);
 raft_time replica_election_us (const struct replica *replica);
-/* Returns the configuration in force at 'index', and the index of its entry.
-** Returns NULL if only later configurations are stored. */
+/* Returns the configuration in force at 'index', and sets *own to the index of
+** its log entry. Returns NULL if only later configurations are stored. */
 const struct wire_configuration *replica_configuration_at (
   const struct replica *replica, raft_index index, raft_index *own);
 /* Returns whether this member would still know a configuration if all entries
 ** after 'index' were truncated. */
 bool replica_configuration_is_known (const struct replica *replica,
                                      raft_index index);
-/* Returns the voters of the latest configuration. If it is joint, the new
-** voters. */
+/* Returns the voters of the latest configuration. For a joint configuration
+** these are only the new voters. */
 const struct raft_id_set *replica_voters (const struct replica *replica);
 /* Decodes a configuration entry, and makes it the latest configuration. */
 int replica_configure (struct replica *replica, struct raft_slice entry,
                        raft_index index, struct raft_detail *detail);
-/* Reverts to the earlier configuration after the log was truncated from 'first'
-** on. */
+/* Called when the log was truncated from 'first' on. Reverts to the previous
+** configuration if that removed the latest one. */
 void replica_configuration_cut (struct replica *replica, raft_index first);
 /* Makes the configuration of a snapshot the only one. */
 void replica_configuration_replace (struct replica *replica,
@@ -80,8 +80,8 @@ void replica_configuration_replace (struct replica *replica,
 void replica_configuration_prepend (struct replica *replica,
                                     const struct wire_configuration *value,
                                     raft_index index);
-/* Returns whether a committed configuration has removed a member. Ids are never
-** used again. */
+/* Returns whether a committed configuration has removed a member. The result is
+** always false while the latest configuration is uncommitted. */
 bool replica_is_removed (const struct replica *replica, raft_id id);
 bool replica_is_member (const struct replica *replica, raft_id id);
 bool replica_has_other_voters (const struct replica *replica);
@@ -161,8 +161,8 @@ bool replica_process_features (struct replica *replica);
 ** log. */
 void replica_features_appended (struct replica *replica,
                                 const struct wire_entry *entry);
-/* Applies an AGREED entry. Returns false if this build lacks one of the
-** features, and the member has stopped. */
+/* Applies an AGREED entry. If this build cannot read the entry or lacks one of
+** its features, stops the member and returns false. */
 bool replica_apply_features (struct replica *replica,
                              const struct wire_entry *entry);
 

@@ -50,8 +50,8 @@ struct replica_peer {
 
 struct replica_peers {
   uint32_t count;
-  /* Where in 'list' a member was last found, by the low bits of its id. A hint
-  ** may be wrong, so it is checked at each use. */
+  /* A lookup cache that maps the low bits of a member's id to its last known
+  ** position in 'list'. A hint may be wrong, so it is checked at each use. */
   uint8_t hints[16];
   /* Set when a peer is added or its link changes. While it is false,
   ** replica_process_peers has nothing to do. */

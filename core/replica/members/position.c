@@ -183,7 +183,7 @@ void replica_positions_tell (struct replica *replica,
   }
 }
 
-/* Ignores messages that the sender sent before its last restart. On
+/* Rejects a message that was sent before its sender's last restart. On
 ** reconnecting, the sender verified that its log contains the last write that
 ** we knew of. A delayed message may depend on a later write, which that check
 ** did not cover and which may be lost. */

@@ -38,8 +38,8 @@ static void map_progress (const struct replica *replica,
   }
   map_boolean (map, "stalled", member->stalled);
   map_boolean (map, "disk_full", member->disk_full);
-  /* These ages are reported even for a follower that has never answered, so
-  ** that monitoring can alert on it. */
+  /* For a follower that has never answered, these ages count from when the
+  ** leader began to track it, so that monitoring can alert on it too. */
   map_number (map, "heard_ms_ago",
               (replica->now - member->heard) / RAFT_MILLISECOND);
   map_number (map, "heard_age_us", replica->now - member->heard);

@@ -37,10 +37,10 @@ static int transfer_is_voter (const struct replica *replica, raft_id member,
                     "which is %s", (unsigned long long)member, what);
 }
 
-/* Leadership is not transferred to a voter that has been silent for an election
-** timeout. A new leader measures the silence from the time of its election, so
-** that it does not refuse a healthy voter whose first answer is still on its
-** way. */
+/* Leadership is not transferred to a voter that has been silent for as long as
+** an election may take. A new leader measures the silence from the time of its
+** election, so that it does not refuse a healthy voter whose first answer is
+** still on its way. */
 static int transfer_is_alive (const struct replica *replica, raft_id member,
                               struct raft_detail *why) {
   struct raft_status raft;

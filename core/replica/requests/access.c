@@ -3,8 +3,8 @@
 ** access.c - refuses calls that a client's role does not allow, and traces
 ** everything that is denied.
 **
-** Anybody can cause a denial, so their traces have a rate limit. The status
-** counts all of them. */
+** Anybody can cause denials, so tracing them is rate-limited. The status counts
+** every denial, traced or not. */
 
 #include <string.h>
 

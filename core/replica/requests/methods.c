@@ -213,7 +213,8 @@ static void serve_close_session (struct replica *replica,
 
 /* ---- reads ------------------------------------------------------------ */
 
-/* Returns NULL if the request was refused. */
+/* Queues a read in the list for 'state'. If that is not possible, answers the
+** client with an error and returns NULL. */
 static struct replica_read *add_read (struct replica *replica,
                                       struct service_request *request,
                                       enum read_state state,
@@ -347,7 +348,8 @@ static void serve_status (struct replica *replica,
 }
 
 /* A backup begins like a read, so that it includes every command that was
-** acknowledged before the request. */
+** acknowledged before the request. A "stale" backup skips that step and uses
+** the state that this member has. */
 static void serve_backup (struct replica *replica,
                           struct service_request *request) {
   static const uint8_t stale[] = { 0x91, 0xa5, 's', 't', 'a', 'l', 'e' };

@@ -23,7 +23,9 @@ RAFT_HIDDEN_BEGIN
 
 void replica_outcomes_add (struct replica_outcomes *outcomes, int status,
                            raft_time took);
-/* Adds the counts, the histogram and its sum to the status, with these keys. */
+/* Adds three values to the status: the number of requests per outcome, the
+** histogram of their durations, and the sum of those durations. 'counts',
+** 'buckets' and 'total' are the keys to use. */
 void replica_outcomes_map (const struct replica_outcomes *outcomes,
                            struct status_map *map, const char *counts,
                            const char *buckets, const char *total);

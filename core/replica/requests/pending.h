@@ -23,7 +23,8 @@ struct replica_connection {
   raft_time keep_alive_us; /* interval of keep-alives (keep_alive.c); 0: none */
   raft_time sent_at; /* when the last answer or keep-alive was sent */
   uint32_t requests; /* number of unanswered requests */
-  /* The client has sent a greeting, so its errors include details. */
+  /* The client has sent a greeting, so error responses to it may include
+  ** details such as the leader's address. */
   bool greeted;
   bool text_errors;  /* errors are plain strings */
   bool busy_errors;  /* the client retries after the error 'busy' */
@@ -97,8 +98,8 @@ void replica_connection_remove (struct replica_calls *calls,
 int replica_calls_propose (struct replica_calls *calls,
                            const struct replica_caller *caller,
                            const struct wire_entry *entry);
-/* Copies the stored fields of a proposal to *entry. They are valid until the
-** next proposal. */
+/* Copies the stored fields of a proposal to *entry. The pointers in *entry are
+** valid until a proposal is added or the queue is flushed. */
 void replica_calls_describe (const struct replica_calls *calls,
                              const struct replica_proposal *proposal,
                              struct wire_entry *entry);

@@ -60,9 +60,8 @@ struct replica_reads {
   size_t capacity;
   size_t used;                /* slots used so far, slot 0 included */
   struct read_list lists[READ_STATES];
-  /* Queries that are pending in the machine. */
-  /* An array of READS_ASKED_MAX requests, allocated for the first read. Request
-  ** i serves the read in slot asked[i]. */
+  /* An array of READS_ASKED_MAX requests to the state machine, allocated for
+  ** the first read. Request i serves the read in slot asked[i]. */
   struct machine_request *requests;
   struct machine_entry questions[READS_ASKED_MAX];
   struct machine_result results[READS_ASKED_MAX];
@@ -80,8 +79,8 @@ void replica_reads_init (struct replica_reads *reads,
 void replica_reads_free (struct replica_reads *reads);
 
 /* Adds a read with state 'state', and takes over the reference to 'question'.
-** Returns 0 if memory runs out, in which case the caller keeps the
-** reference. */
+** Returns the read's slot, or 0 if memory runs out, in which case the caller
+** keeps the reference. */
 uint32_t replica_reads_add (struct replica_reads *reads, enum read_state state,
                             const struct replica_caller *caller,
                             struct raft_slice question);
@@ -90,7 +89,7 @@ struct replica_read *replica_reads_at (const struct replica_reads *reads,
 /* Moves a read to the end of another list. */
 void replica_reads_move (struct replica_reads *reads, uint32_t slot,
                          enum read_state state);
-/* Frees a read. */
+/* Frees a read's slot and its query, without answering the client. */
 void replica_reads_end (struct replica_reads *reads, uint32_t slot);
 
 /* Convert a slot to the read's id for the engine, and back. The id of a

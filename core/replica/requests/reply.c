@@ -2,9 +2,10 @@
 **
 ** reply.c - answers to clients and operators.
 **
-** An answered request no longer counts towards its connection's limits. Without
-** memory for the answer the connection is closed: the client then repeats the
-** request, or reports 'unknown', and need not wait for its timeout. */
+** An answered request no longer counts towards its connection's limits. If
+** there is no memory for the answer, the connection is closed. The client then
+** repeats the request, or reports 'unknown', and need not wait for its
+** timeout. */
 
 #include <string.h>
 

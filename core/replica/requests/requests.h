@@ -52,11 +52,12 @@ void replica_requests_map (const struct replica *replica,
                            struct status_map *map);
 
 /* ---- propose.c: proposals --------------------------------------------- */
-/* Proposes an entry that no client waits for. Errors: RAFT_ENOMEM. */
+/* Queues a proposal that no client waits for. If the engine later refuses it,
+** the caller is not notified. Errors: RAFT_ENOMEM. */
 int replica_propose (struct replica *replica, uint8_t kind,
                      const uint8_t *payload, size_t size);
-/* Like replica_propose, but at once, ahead of the proposals that wait. Errors:
-** those of raft_step. */
+/* Like replica_propose, but passes the entry to the engine at once, ahead of
+** any queued proposals. Errors: those of raft_step. */
 int replica_propose_now (struct replica *replica, uint8_t kind,
                          const uint8_t *payload, size_t size);
 /* Passes this loop iteration's proposals to the engine, unless the leader is
@@ -80,8 +81,8 @@ void replica_inherit_commands (struct replica *replica);
 /* Answers 'unknown' to the requests for the truncated entries from 'first'
 ** on. */
 void replica_fail_truncated (struct replica *replica, raft_index first);
-/* Answers 'unknown' to all requests that wait for an entry, after a snapshot
-** has replaced the log. */
+/* Answers 'unknown' to all requests that wait for an entry. Called when a
+** snapshot has replaced the log, and when the member stops. */
 void replica_fail_calls (struct replica *replica);
 
 /* ---- query.c: reads --------------------------------------------------- */

@@ -48,7 +48,8 @@ int replica_commands_reserve (struct replica_commands *commands, size_t more);
 ** entry is already recorded for it. The caller must have reserved memory. */
 void replica_commands_add (struct replica_commands *commands, uint64_t session,
                            uint64_t sequence, raft_index index);
-/* Returns the command, or NULL. Valid until one is added or removed. */
+/* Returns the command, or NULL. The pointer is valid until the table is changed
+** or more memory is reserved for it. */
 struct replica_command *replica_commands_find (
   const struct replica_commands *commands, uint64_t session,
   uint64_t sequence);

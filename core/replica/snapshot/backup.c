@@ -171,8 +171,9 @@ void replica_backups_fail (struct replica *replica, int status,
 
 /* ---- step by step ------------------------------------------------------ */
 
-/* The snapshot in progress may be too old for this backup, in which case
-** another snapshot is taken afterwards. */
+/* Opens the newest snapshot if it is recent enough for this backup, and
+** otherwise requests a new one. If a snapshot that was already in progress
+** turns out to be too old, a later call requests another. */
 static bool process_waiting (struct replica *replica,
                              struct replica_backup *backup) {
   struct replica_snapshots *snapshots = replica->snapshots;

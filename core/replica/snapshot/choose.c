@@ -31,8 +31,8 @@
 static void next_snapshot (struct replica *replica);
 static void restore_chosen (struct replica *replica);
 
-/* Only the first error is kept, because it concerns the newest snapshot and is
-** therefore the most useful. */
+/* Traces why a snapshot cannot be used. The first such reason, which concerns
+** the newest snapshot, is kept for the error message in case opening fails. */
 static void refuse (struct replica *replica, raft_index index, int status,
                     const struct raft_detail *why) {
   struct replica_opening *opening = &replica->snapshots->opening;
@@ -112,8 +112,8 @@ static void await (struct replica *replica) {
 }
 
 /* Implements --replace-state. This member's snapshots stay until the leader's
-** snapshot is installed. The leader's snapshot must not be older, or the next
-** start would choose a local one. */
+** snapshot is installed. The leader's snapshot must not be older than the
+** newest local one, or the next start would choose the local one again. */
 static bool await_replacement (struct replica *replica) {
   raft_index newest = replica->snapshots->opening.newest;
   if (!can_await (replica)) {

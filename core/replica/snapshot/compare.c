@@ -123,8 +123,8 @@ static bool is_vote (const struct wire_state_hash *own,
            : is_proof (own, one) && certain_hash (one) == certain_hash (wanted);
 }
 
-/* Returns whether a majority has the state of 'wanted' at the index of
-** 'own'. */
+/* Returns whether a majority of the voters has reported the state hash 'wanted'
+** for own->index. 'own' is this member's hash at that index. */
 static bool has_majority (struct replica *replica,
                           const struct wire_state_hash *own,
                           const struct wire_state_hash *wanted) {

@@ -207,8 +207,8 @@ static bool is_same (const struct replica_receive *receive, raft_id from,
          && receive->what.salt == what->salt;
 }
 
-/* Buffers a block and returns true if it is the next expected block and there
-** is space for it. */
+/* Copies a block into the next slot of 'held', if it is the next expected block
+** and there is space for it. Returns whether it was copied. */
 static bool hold_block (struct replica *replica,
                         const struct wire_snapshot *block) {
   struct replica_receive *receive = &replica->snapshots->receive;

@@ -135,9 +135,9 @@ static void close_file (struct replica_send *send) {
   }
 }
 
-/* Takes a new snapshot if the newest one cannot be read. This happens even if
-** nothing was applied since, because this member also needs a readable snapshot
-** for its own next start. */
+/* Requests a new snapshot if the newest one cannot be read. This happens even
+** if nothing was applied since, because this member also needs a readable
+** snapshot for its own next start. */
 static void take_another (struct replica *replica,
                           const struct replica_send *send, int status) {
   const struct wal_snapshot_reader *reader = &send->reader;
@@ -215,7 +215,8 @@ static bool process_silence (struct replica *replica,
   return false;
 }
 
-/* Sends the block that was read, unless the follower has it by now. */
+/* Sends the block that was read from disk, unless the follower has meanwhile
+** asked for a different block. */
 static void pass_on (struct replica *replica, struct replica_send *send) {
   struct wire_view data = { send->data, send->size };
   send->data = NULL;

@@ -73,7 +73,8 @@ static void prepare (struct replica *replica, bool closes_first) {
     proposed->value.code.size
   };
   convert->request.closes_first = closes_first;
-  /* The leader checks for all members, because their states must be equal. */
+  /* Only the leader checks that the new code can restore its own snapshots.
+  ** That is enough, because all members must have the same converted state. */
   convert->request.checks_restart
     = replica->upgrade->decide.stage == DECIDE_POLLING
       && !replica->upgrade->decide.has_passed_preflight;
@@ -201,7 +202,8 @@ static bool process_yes (struct replica *replica) {
     convert->is_closed = true;
     submit (replica, MACHINE_SWITCH, CONVERT_SWITCHED);
   } else if (!convert->is_closed) {
-    /* Try once more, this time closing the old state first to save memory. */
+    /* The trial conversion failed or never ran. The upgrade is final now, so
+    ** the old state can be closed before converting, which saves memory. */
     prepare (replica, true);
   } else {
     stop_unconverted (replica);

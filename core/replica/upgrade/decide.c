@@ -106,9 +106,9 @@ static bool process_appended (struct replica *replica) {
 /* ---- VERSION ----------------------------------------------------------- */
 
 /* Checks whether an upgrade can start now. Unapplied entries of earlier terms
-** may still change the version. Also, a member cannot convert its state while
-** it writes a snapshot, and all members write snapshots at about the same
-** time. */
+** may still change the version. The leader also waits for the end of its own
+** snapshot. The other members are probably writing theirs too, and cannot
+** convert their states meanwhile. */
 static int check_moment (const struct replica *replica,
                          struct raft_detail *why) {
   raft_term term = 0;
@@ -130,7 +130,9 @@ static int check_moment (const struct replica *replica,
            : RAFT_OK;
 }
 
-/* Appends the VERSION entry, or first starts the preflight if it is due. */
+/* Appends the VERSION entry, or first starts the background trial of the new
+** code (preflight.c). A request that changes nothing, or expects to replace a
+** different version, is answered at once instead. */
 static void propose (struct replica *replica) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
   const struct upgrade_request *request = &decide->request;

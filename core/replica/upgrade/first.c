@@ -268,7 +268,9 @@ void replica_first_on_report (struct replica *replica, raft_id from,
 /* ---- pending work ------------------------------------------------------ */
 
 /* Returns when the leader stops delaying commands in order to log version 1
-** first. Clients expect to wait for a few election timeouts at most. */
+** first. If the leader waits for all members and the election timeout was set
+** explicitly, the delay is at most three such timeouts, because clients do not
+** expect to wait longer. */
 static raft_time hold_end (const struct replica *replica) {
   raft_time hold = 3 * replica->options.election_us;
   if (is_majority_enough (replica)) {
@@ -284,8 +286,8 @@ bool replica_first_version_holds (const struct replica *replica) {
 }
 
 /* On the leader: proposes version 1 if possible. If no command was applied yet,
-** it waits until the whole log is applied, because the unapplied entries may
-** contain a command. */
+** it waits until the whole log is applied, because version 1 may use the newest
+** sandbox rules only if no command precedes it. */
 static bool lead (struct replica *replica) {
   const struct upgrade_code *code = &replica->upgrade->code;
   struct wire_machine_version version = { 0 };

@@ -14,7 +14,9 @@ struct upgrade_request;
 
 RAFT_HIDDEN_BEGIN
 
-/* 'answer' is an encoded result, or for an error a zero-terminated text. */
+/* Answers an upgrade request, directly or through the member that forwarded it.
+** 'answer' is the encoded result, or a zero-terminated message if 'status' is
+** an error. */
 void replica_upgrade_reply (struct replica *replica,
                             const struct upgrade_caller *caller, int status,
                             struct wire_view answer);
@@ -22,7 +24,8 @@ void replica_upgrade_reply (struct replica *replica,
 void replica_upgrade_refuse (struct replica *replica,
                              const struct upgrade_caller *caller, int status,
                              const char *why);
-/* Errors: RAFT_EBUSY, RAFT_ENOT_LEADER, RAFT_EUNSUPPORTED. */
+/* Forwards an operator's upgrade request to the leader. Errors: RAFT_EBUSY,
+** RAFT_ENOT_LEADER, RAFT_EUNSUPPORTED. */
 int replica_forward_start (struct replica *replica,
                            const struct upgrade_request *request,
                            struct wire_view params, struct raft_detail *why);
@@ -30,8 +33,8 @@ void replica_forward_on_request (struct replica *replica, raft_id from,
                                  const struct wire_upgrade_report *report);
 void replica_forward_on_answer (struct replica *replica,
                                 const struct wire_upgrade_report *report);
-/* Answers the operator now. The answer is RAFT_EUNKNOWN if the leader has not
-** replied yet. */
+/* Ends the forwarded request, if one is pending, and answers its operator. The
+** answer is RAFT_EUNKNOWN if the leader has not replied yet. */
 void replica_forward_end (struct replica *replica);
 void replica_process_forward (struct replica *replica);
 

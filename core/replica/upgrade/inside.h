@@ -135,8 +135,9 @@ struct upgrade_decide {
   ** disk. */
   bool is_disk_full;
   bool is_preflight_due;
-  /* The preflight has succeeded, so the leader's conversion need not check
-  ** that the new code restores its own snapshots. */
+  /* The background trial of the new code (preflight.c) has succeeded, so the
+  ** leader's conversion need not check that the new code restores its own
+  ** snapshots. */
   bool has_passed_preflight;
   struct upgrade_reports ready;
   /* Why the upgrade is rejected; empty if it is accepted. */
@@ -203,7 +204,7 @@ bool replica_versions_reject (struct replica *replica);
 /* Appends a VERSION entry. Errors: those of replica_propose_now. */
 int replica_version_propose (struct replica *replica,
                              struct wire_machine_version version);
-/* Returns the size of the largest code that fits an entry. */
+/* Returns how many bytes of source code fit into one VERSION entry. */
 size_t replica_version_code_max (const struct replica *replica);
 /* Returns the session limits that are in force now. */
 struct wire_session_limits replica_version_limits (

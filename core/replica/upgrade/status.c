@@ -56,7 +56,8 @@ void replica_upgrade_answer (struct replica *replica,
   begin_version (replica, &map, in_force (replica));
   map_boolean (&map, "changed", is_changed);
   if (map_end (&map, out) != RAFT_OK) {
-    /* Any other error would tell the operator that nothing has changed. */
+    /* The upgrade has succeeded, so answer 'unknown'. Any other error would
+    ** tell the operator that nothing has changed. */
     replica_upgrade_refuse (replica, caller, RAFT_EUNKNOWN,
                             "the leader has no memory for its answer");
     return;

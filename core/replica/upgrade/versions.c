@@ -110,7 +110,7 @@ void replica_versions_adopt (struct replica *replica,
 /* ---- entries ----------------------------------------------------------- */
 
 /* Encodes and stores the versions. 'replaced' is added to the earlier versions
-** unless it is NULL. */
+** unless it is NULL. If memory runs out, stops the member and returns false. */
 static bool store (struct replica *replica, const struct wire_versions *value,
                    const struct wire_earlier_version *replaced) {
   struct raft_buffer bytes;

@@ -10,7 +10,8 @@
 #include "replica/inside.h"
 #include "replica/upgrade/inside.h"
 
-/* A member that runs its own file in storage format 1 never gets a version. */
+/* Returns false for a member that is limited to storage format 1 and runs its
+** local source file, because its log never gets a version of the code. */
 static inline bool replica_first_may_work (const struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;
   return (replica->version.features & WIRE_FEATURE_FORMAT_2) != 0
