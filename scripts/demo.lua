@@ -90,7 +90,8 @@ end
 function Load:on_answer(path, value, ok, old, code)
   self.under_way = self.under_way - 1
   if ok then
-    if old ~= self.acknowledged[path] and old ~= self.possible[path] then
+    if old ~= self.acknowledged[path]
+       and (old == nil or old ~= self.possible[path]) then
       self.wrong = self.wrong + 1
     end
     self.count = self.count + 1
