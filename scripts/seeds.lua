@@ -105,7 +105,7 @@ local function text_of(first, last, sums)
   return table.concat(words, " ")
 end
 
--- Runs the chunks of this process that were not run before.
+-- Runs the chunks of this process that have not passed before.
 ---@return boolean ok whether no seed failed
 local function work(given)
   local sim = require "raft.sim"
@@ -115,7 +115,7 @@ local function work(given)
   for first = given.from, given.to, CHUNK do
     local number = (first - given.from) // CHUNK
     local last = math.min(first + CHUNK - 1, given.to)
-    if not done[first .. ".." .. last]
+    if not (done[first .. ".." .. last] or ""):find(" failed=0 ", 1, true)
        and number % given.of == given.job - 1 then
       local sums = run_chunk(given, sim, first, last)
       failed = failed + sums.failed
