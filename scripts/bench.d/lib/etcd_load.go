@@ -50,9 +50,9 @@ func main() {
   client := leader(ctx, strings.Split(os.Args[1], ","))
   outstanding, duration := number(3), time.Duration(number(4))*time.Second
   requests := make([]clientv3.Op, number(5))
+  value := strings.Repeat("x", number(6)-len("key-00000000"))
   for i := range requests {
     key := fmt.Sprintf("key-%08d", i)
-    value := strings.Repeat("x", number(6)-len(key))
     requests[i] = clientv3.OpPut(key, value)
     if os.Args[2] == "query" {
       requests[i] = clientv3.OpGet(key)

@@ -46,14 +46,17 @@ function load.cluster(given)
   return cluster
 end
 
--- The requests are built in advance, as in the load generators of the other
--- systems.
-local requests = { propose = {}, query = {} }
+-- Like the load generators of the other systems, this one sends the same value
+-- with changing keys. The client encodes a request at once, so one table serves
+-- all requests.
+local keys = {}
 for number = 1, load.KEYS do
-  local key = ("key-%08d"):format(number)
-  requests.propose[number] = { "set", key, ("x"):rep(load.BYTES - #key) }
-  requests.query[number] = { "get", key }
+  keys[number] = ("key-%08d"):format(number)
 end
+local requests = {
+  propose = { "set", keys[1], ("x"):rep(load.BYTES - #keys[1]) },
+  query = { "get", keys[1] },
+}
 
 --- Sends requests for some seconds. Each answer starts the next request.
 ---@param client raft.Client
@@ -62,10 +65,10 @@ end
 ---@param seconds number
 ---@return bench.Figures
 function load.run(client, method, outstanding, seconds)
-  local list, send = requests[method], client[method]
+  local request, send = requests[method], client[method]
   local latencies, count, sent = {}, 0, 0
   local started, processor = now_us(), os.clock()
-  local ends, keys = started + seconds * 1e6, #list
+  local ends, key_count = started + seconds * 1e6, #keys
   for _ = 1, outstanding do
     local sent_at = started
     local function on_answer(ok, message)
@@ -76,12 +79,14 @@ function load.run(client, method, outstanding, seconds)
       count = count + 1
       latencies[count], sent_at = at - sent_at, at
       if at < ends then
-        sent = sent % keys + 1
-        send(client, list[sent], on_answer)
+        sent = sent % key_count + 1
+        request[2] = keys[sent]
+        send(client, request, on_answer)
       end
     end
-    sent = sent % keys + 1
-    send(client, list[sent], on_answer)
+    sent = sent % key_count + 1
+    request[2] = keys[sent]
+    send(client, request, on_answer)
   end
   client:run()
   return { count = count, rate = count / (now_us() - started) * 1e6,
