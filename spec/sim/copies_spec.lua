@@ -45,6 +45,12 @@ describe("sim: a snapshot that pauses the machine", function ()
     assert.equal(4, result.marks.snapshot_transfer)
   end)
 
+  it("causes no transfer that would take longer than the pause", function ()
+    local _, result = run { copy_us = 30 * MS, delay_min_us = 15 * MS,
+      delay_max_us = 20 * MS }
+    assert.equal(0, result.marks.snapshot_transfer)
+  end)
+
   it("ends before a priority brings leadership back", function ()
     local longest, result = run { priorities = 1 }
     assert.is_true(longest < PAUSE / 10, longest)

@@ -103,6 +103,18 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     end)
   end
 
+  it("tries the skipped snapshot as soon as its disk is full", function ()
+    open()
+    write(INTERVAL)
+    made:set_capacity(first, 1)
+    for _ = 1, 3 * INTERVAL do -- these fill the log, but are not applied
+      desk.client(made, first):propose(COMMAND)
+    end
+    desk.cut_off(made, first, true)
+    made:run(100 * MS)
+    assert.matches("snapshot_failed", made:traces())
+  end)
+
   it("does not transfer to members of priority 0", function ()
     local second, third = open()
     assert.is_nil(desk.client(made, first):order("set_members",
@@ -166,6 +178,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
       write((role == "leader" and 4.5 or 3.5) * INTERVAL)
       made:run(SECOND)
       assert.equal("stopped", (made:state(odd)))
+      assert.equal(role == "leader" and 1 or 0, transfers())
     end)
   end
 end)
