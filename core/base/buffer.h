@@ -58,7 +58,8 @@ static inline int raft_buffer_append (struct raft_buffer *buffer,
   }
   return RAFT_OK;
 }
-/* Removes the first 'size' bytes and moves the remaining ones to the front. */
+/* Removes the first 'size' bytes, which must exist, and moves the remaining
+** ones to the front. */
 void raft_buffer_consume (struct raft_buffer *buffer, size_t size);
 
 RAFT_HIDDEN_END

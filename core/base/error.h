@@ -91,7 +91,7 @@ struct raft_detail {
 /* Formats a message into 'detail', unless that is NULL, and returns 'code'. A
 ** function can therefore report an error in one line:
 **   return raft_fail (detail, RAFT_ECORRUPT, "%s: ...", name);
-** core/raft does not use it, since the engine produces no text. */
+** core/raft does not call raft_fail, since the engine produces no text. */
 int raft_fail (struct raft_detail *detail, int code, const char *format, ...)
   __attribute__ ((cold, format (printf, 3, 4)));
 

@@ -91,7 +91,8 @@ static int reserve_place (struct raft_pool *pool) {
   return RAFT_OK;
 }
 
-/* Returns memory for 'size' bytes, or NULL. */
+/* Returns the address of 'size' free bytes in the newest block, or NULL if out
+** of memory. The caller adds 'size' to pool->used. */
 static uint8_t *reserve_bytes (struct raft_pool *pool, size_t size) {
   struct raft_pool_block *block = pool->blocks;
   if (block == NULL || block->size - pool->used < size) {

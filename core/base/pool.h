@@ -38,7 +38,7 @@ void raft_pool_free (struct raft_pool *pool); /* the pool remains usable */
 
 /* Sets *number to the number of a string, which is copied if it is new.
 ** 'data' may be NULL if 'size' is 0.
-** Errors: RAFT_ENOMEM; RAFT_ETOO_LARGE: 4 GiB or more. */
+** Errors: RAFT_ENOMEM; RAFT_ETOO_LARGE if 'size' is UINT32_MAX or more. */
 int raft_pool_add (struct raft_pool *pool, const void *data, size_t size,
                    uint32_t *number);
 

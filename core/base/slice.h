@@ -36,7 +36,7 @@ static inline void raft_block_retain (struct raft_block *block) {
   block->owners++;
 }
 
-/* NULL is allowed. */
+/* Drops a reference, and frees the block if it was the last. Accepts NULL. */
 static inline void raft_block_release (struct raft_block *block) {
   if (block == NULL) {
     return;
@@ -80,7 +80,7 @@ static inline struct raft_slice raft_slice_retain (struct raft_slice slice) {
   return slice;
 }
 
-/* Leaves the slice empty. */
+/* Drops the slice's reference to its block, and leaves the slice empty. */
 static inline void raft_slice_release (struct raft_slice *slice) {
   raft_block_release (slice->block);
   slice->block = NULL;

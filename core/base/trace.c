@@ -90,7 +90,7 @@ struct trace_field {
 };
 
 /* Parses the first "name:type" pair of the string 'at' into *field. Returns the
-** position of the next field, or NULL if there was none. */
+** rest of the string, or NULL if 'at' contains no pair. */
 static const char *field_take (const char *at, struct trace_field *field) {
   const char *colon = at == NULL ? NULL : strchr (at, ':');
   if (colon == NULL) {
@@ -102,7 +102,8 @@ static const char *field_take (const char *at, struct trace_field *field) {
   return colon[2] == ' ' ? colon + 3 : colon + 2;
 }
 
-/* Returns the value as text, or NULL if the field is a number. */
+/* Returns the name of an error code, role, reason or message kind. Returns NULL
+** for fields of all other types. */
 static const char *field_word (const struct trace_field *field) {
   switch (field->type) {
     case 'e': return raft_error_name ((int)(int64_t)field->value);

@@ -73,10 +73,10 @@ enum raft_trace_level {
   X(SNAPSHOT_TRANSFER, "replica.snapshot_transfer", INFO, "to:m pause:t")
 
 /* Events of the simulator itself. They are left out of the trace hash, the
-** fingerprint by which two runs are compared. Their effects on members still
-** show in that hash. All records about one simulated message carry the same
-** message number. Their 'member' field is the sender or the receiver. In the
-** fields 'from' and 'to', 0 stands for all clients. */
+** fingerprint by which two runs are compared. The effects of these events on
+** members do show in that hash. All records about one simulated message carry
+** the same message number. The field 'member' of such a record is the sender or
+** the receiver. In the fields 'from' and 'to', 0 stands for all clients. */
 #define RAFT_SIM_TRACES(X)                                                  \
   X(SIM_SENT, "sim.sent", WIRE, "message:n to:m")                             \
   X(SIM_LOST, "sim.lost", WIRE, "message:n from:m to:m why:w")                \

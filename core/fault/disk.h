@@ -36,7 +36,8 @@ struct port_fs *fault_disk_port (struct fault_disk *fault);
 
 /* Makes each sync take 'by' microseconds longer; 0: no delay. */
 void fault_disk_slow (struct fault_disk *fault, raft_time by);
-/* Lets files grow by only 'left' more bytes; FAULT_DISK_ENDLESS: no limit. */
+/* Lets all files together grow by only 'left' more bytes. Removing a file frees
+** no space. FAULT_DISK_ENDLESS lifts the limit. */
 void fault_disk_fill (struct fault_disk *fault, uint64_t left);
 /* Makes the Nth write or sync from now on fail. If 'nth' is 0, none fails. */
 void fault_disk_fail (struct fault_disk *fault, uint64_t nth);

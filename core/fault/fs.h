@@ -46,15 +46,17 @@ void fault_fs_on_sync_failed (struct fault_fs *fault,
 
 #define FAULT_FS_ALL UINT64_MAX
 
-/* Call this function before the process kills itself. It writes unsynced file
-** contents to the wrapped disk, because some sectors may survive a real power
-** loss. 'bits' is the seed that selects the surviving data, or FAULT_FS_ALL to
-** write everything. Unsynced renames are never performed. At the end last->done
-** is called. The caller need not set the other fields of 'last'. */
+/* Call this function before the process kills itself. It writes the unsynced
+** contents of open files to the wrapped disk, because some sectors may survive
+** a real power loss. 'bits' is the seed that selects the surviving data, or
+** FAULT_FS_ALL to write everything. Unsynced renames are never performed. At
+** the end last->done is called. The caller need not set the other fields of
+** 'last'. */
 void fault_fs_write_held (struct fault_fs *fault, uint64_t bits,
                           struct fs_request *last);
 
-/* Returns the number of unsynced bytes that are held in memory. */
+/* Returns the number of bytes that wait in memory for a sync. Writes whose sync
+** has failed do not count. */
 uint64_t fault_fs_held (const struct fault_fs *fault);
 
 RAFT_HIDDEN_END

@@ -45,7 +45,7 @@ struct held {
   struct held_handle *handles; /* open files */
   size_t handle_count;
   size_t handle_capacity;
-  uint64_t bytes;              /* total size of all held writes */
+  uint64_t bytes;              /* total size of writes that await a sync */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -62,7 +62,7 @@ struct held_file *held_add (struct held *held, const char *name);
 /* ---- handles ----------------------------------------------------------- */
 void held_open (struct held *held, int64_t number, struct held_file *file);
 struct held_file *held_of (const struct held *held, int64_t number);
-/* Returns an open handle of a file in *number, or false when it is not
+/* Sets *number to an open handle of the file. Returns false if the file is not
 ** open. */
 bool held_handle (const struct held *held, const struct held_file *file,
                   int64_t *number);
@@ -79,7 +79,7 @@ void held_free_writes (struct held_write *first);
 ** would see the failed write in place of newer data at the same offset. */
 struct held_write *held_take (struct held_file *file);
 /* Marks all held writes of the file so that they never reach the disk. Returns
-** their total size in bytes. */
+** the total size in bytes of the writes that were not marked before. */
 uint64_t held_settle (struct held_file *file);
 /* Returns the size of a file including its held writes. 'size' is its size on
 ** the underlying disk. 'file' may be NULL. */

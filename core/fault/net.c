@@ -87,8 +87,8 @@ static bool happens (struct fault_net *fault, uint64_t permille) {
   return permille > 0 && draw (fault, PERMILLE) < permille;
 }
 
-/* Returns a delay of at most tail_us. As in the simulator, doubling a delay
-** halves its probability. */
+/* Returns a delay of at most tail_us. As in the simulator, a delay above 2t is
+** about half as likely as a delay above t. */
 static raft_time draw_tail (struct fault_net *fault) {
   return fault->tail_us / (1 + draw (fault, 1000));
 }
@@ -105,7 +105,7 @@ static void pass_on (struct fault_net *fault, const struct fault_late *late) {
 }
 
 /* Queues a message until the time 'at', or sends it at once if that time has
-** come. Takes ownership of the message. */
+** come. Takes ownership of the message, and drops it if the queue is full. */
 static void put (struct fault_net *fault, const struct fault_late *given,
                  raft_time at) {
   struct fault_late **place = &fault->late;

@@ -4,9 +4,9 @@
 ** damages messages.
 **
 ** Links are blocked or slowed down per peer. The other faults apply to all
-** messages. Messages without a fault are forwarded at once. This layer does not
-** see connections, so code that opens a connection must call fault_net_reaches
-** first.
+** peers, except that replies to clients are never damaged. Messages without a
+** fault are forwarded at once. This layer does not see connections, so code
+** that opens a connection must call fault_net_reaches first.
 **
 ** Faults are injected at the sender. To block one direction of a link, set the
 ** block at both ends: the sender then drops its messages, and the receiver

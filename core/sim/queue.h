@@ -11,7 +11,7 @@
 ** event goes into a binary heap instead if its time is beyond the end of the
 ** wheel, or if too many events precede it in its slot.
 **
-** Handled events are reused, so a long run allocates nothing. */
+** Handled events are reused, so most events need no allocation. */
 
 #ifndef RAFT_SIM_QUEUE_H
 #define RAFT_SIM_QUEUE_H
@@ -33,9 +33,9 @@ enum sim_event_kind {
   SIM_EVENT_REQUEST,         /* a client's request arrives at a member */
   SIM_EVENT_HANG_UP, /* a member notices that a client has disconnected */
   SIM_EVENT_CLIENT_TIME,     /* a client's timer fires */
-  SIM_EVENT_CONNECTED,       /* a client learns whether its dial succeeded */
+  SIM_EVENT_CONNECTED,       /* a client learns that its dial succeeded */
   SIM_EVENT_REPLY,           /* an answer arrives at a client */
-  SIM_EVENT_DISCONNECTED,    /* a client notices that its connection ended */
+  SIM_EVENT_DISCONNECTED,    /* a client's dial fails or connection ends */
   SIM_EVENT_WORKLOAD,        /* a client starts its next random operation */
   SIM_EVENT_NEMESIS,         /* a fault begins or ends */
   SIM_EVENT_KINDS

@@ -71,8 +71,8 @@ static void end_faults (struct simulation *sim, void *argument) {
 }
 
 /* Restarts members that have stopped since the fault phase ended, and checks
-** for convergence. Wiped members stay down: the others refuse them, and calls
-** that reach them would fail. */
+** for convergence. Wiped members are not restarted, because the other members
+** refuse them and calls that reach them would fail. */
 static void restart_and_check (struct simulation *sim, void *argument) {
   for (unsigned id = 1; id <= sim->member_count; id++) {
     struct sim_member *member = sim->members[id];
@@ -111,7 +111,9 @@ static bool run_for (struct simulation *sim, raft_time duration) {
   return true;
 }
 
-/* Runs until all healed members have equal logs and no request is pending. */
+/* Runs until all healed members have equal logs and no request is pending.
+** Taking longer than settle_us is a violation. Returns false when the run has a
+** violation. */
 static bool converge (struct simulation *sim) {
   raft_time end = sim->now + sim->options.settle_us;
   bool is_quiet = false;
@@ -161,8 +163,9 @@ static void end_dead_connections (struct simulation *sim, void *argument) {
   sim_connection_end_dead (sim->net);
 }
 
-/* Without faults the leader must answer every call, and keep its leadership
-** unless a snapshot would pause its machine. */
+/* Without faults the leader must answer every call, and keep its leadership.
+** The one exception is a leader that transfers leadership so that its snapshot
+** does not make clients wait. */
 static bool run_quiet_phase (struct simulation *sim) {
   struct activity before = { 0 };
   struct activity after = { 0 };

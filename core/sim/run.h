@@ -15,7 +15,8 @@ struct sim_client;
 
 RAFT_HIDDEN_BEGIN
 
-/* Starts all members and the clients of the random workload. */
+/* Starts the members (unless the option 'starts' is 0), the clients of the
+** random workload and the random faults. */
 void sim_run_start (struct simulation *sim);
 /* Adds a client. Whether it has a session is chosen at random, or read from the
 ** schedule. Returns NULL when there are too many clients. */

@@ -86,8 +86,8 @@ int wire_configuration_encode (struct raft_buffer *out,
 
 /* ---- decoding ----------------------------------------------------------- */
 
-/* Reads a string without control characters into 'text', which has 'capacity'
-** bytes including the final zero. */
+/* Reads a UTF-8 string without control characters into 'text', which has
+** 'capacity' bytes including the final zero. */
 static bool read_text (struct wire_cursor *cursor, char *text,
                        size_t capacity) {
   struct wire_view view;
@@ -236,7 +236,7 @@ static int read_members (struct configuration_reader *reader) {
   return check_sets (reader->value, reader->detail);
 }
 
-/* Reads the highest id ever used. It may only be present if it is above the
+/* Reads the highest id ever used. This id is encoded only if it is above the
 ** ids of all members, so that equal configurations have equal encodings. */
 static int read_used (struct configuration_reader *reader) {
   struct wire_configuration *value = reader->value;
@@ -250,8 +250,8 @@ static int read_used (struct configuration_reader *reader) {
   return RAFT_OK;
 }
 
-/* Reads the next key and returns true if it equals 'key'. Otherwise the cursor
-** does not move. */
+/* If the next key of the map equals 'key', consumes it, decrements *pairs and
+** returns true. Otherwise the cursor does not move. */
 static bool read_optional (struct configuration_reader *reader,
                            const char *key, uint32_t *pairs) {
   struct wire_cursor before = reader->cursor;

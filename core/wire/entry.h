@@ -40,8 +40,9 @@
 **                 payload
 **
 ** Numbers of a fixed size are little-endian. All other numbers are unsigned
-** MessagePack integers in their shortest form. An optional field is never 0 or
-** empty, so an entry has one encoding in each format. */
+** MessagePack integers in their shortest form. An optional field is omitted if
+** its session, name, group or key is 0 or empty, so an entry has one encoding
+** in each format. */
 
 #ifndef RAFT_WIRE_ENTRY_H
 #define RAFT_WIRE_ENTRY_H

@@ -50,7 +50,8 @@ struct wire_greeting {
   char vm[16];           /* such as "Lua 5.4"; empty for a client */
   bool bulk;             /* the connection is for snapshots (NET_BULK) */
   /* Set by a client that can only display errors that are strings (rpc.h).
-  ** Encoded as errors = "text". */
+  ** Decoded from errors = "text"; wire_greeting_encode never writes this
+  ** key. */
   bool text_errors;
   /* Set by a client that retries after the error 'busy', which members return
   ** during a leadership transfer. Other clients get 'overloaded' instead.
@@ -70,7 +71,7 @@ int wire_greeting_encode (struct raft_buffer *out,
 
 /* Decodes the params of a "hello" notification. Unknown keys are skipped. A
 ** member must send its id, its cluster and its incarnation (the id of its data
-** directory). A client sends at most the cluster.
+** directory). Of these three, a client may send only the cluster.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail. */
 int wire_greeting_decode (struct wire_view params,
                           struct wire_greeting *greeting,

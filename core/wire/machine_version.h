@@ -101,7 +101,8 @@ int wire_code_decode (struct wire_view bytes, struct wire_code *code);
 bool wire_switch_is_yes (struct wire_view payload);
 
 /* Appends the versions. If 'replaced' is not NULL, it is added to the end of
-** the list of earlier versions. Errors: RAFT_ENOMEM. */
+** the list of earlier versions, and a full list loses its oldest element.
+** Errors: RAFT_ENOMEM. */
 int wire_versions_encode (struct raft_buffer *out,
                           const struct wire_versions *versions,
                           const struct wire_earlier_version *replaced);

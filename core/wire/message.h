@@ -10,7 +10,7 @@
 ** (wal/record.h); they are sent only to members with WIRE_FEATURE_POSITION.
 ** Fields by kind:
 **
-**   PRE_VOTE, VOTE         last_index, last_term, transfer (optional)
+**   PRE_VOTE, VOTE         last_index, last_term, transfer (optional in VOTE)
 **   …_RESULT of these      granted
 **   APPEND                 previous_index, previous_term, commit, round,
 **                          lease_us, entries, idle (omitted when false)
@@ -212,7 +212,7 @@ int wire_position_encode (struct raft_buffer *out, uint64_t group,
                           raft_id from, raft_id to, raft_term term);
 
 /* Adds 'start' and 'batch', which identify the sender's last synced log batch,
-** to the message at the start of the buffer.
+** to the message in 'out'. The buffer must hold exactly that one message.
 ** Errors: RAFT_ENOMEM. The message is unchanged then. */
 int wire_message_add_position (struct raft_buffer *out, uint64_t start,
                                uint64_t batch);
@@ -229,11 +229,11 @@ static inline uint64_t wire_position_checksum (uint64_t checksum,
 }
 
 /* Decodes and validates the params of a "raft" notification. The checksum must
-** match, ids and terms must not be 0, and numbers must be below 2^53. Each
-** entry must have the right index, group and payload checksum. The terms of the
-** entries must neither decrease nor exceed the term of the message. The result
-** is valid as long as the received bytes are, and until 'scratch' is used
-** again.
+** match, ids and terms must not be 0, and ids, terms and times must be below
+** 2^53. Each entry must have the right index, group and payload checksum. The
+** terms of the entries must neither decrease nor exceed the term of the
+** message. The result is valid as long as the received bytes are, and until
+** 'scratch' is used again.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail, RAFT_ECORRUPT (wrong
 ** checksum), RAFT_EUNSUPPORTED (unknown kind of message, or of an entry that
 ** must not be skipped), RAFT_ENOMEM. *message is undefined then. */

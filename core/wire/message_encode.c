@@ -54,13 +54,15 @@ static void put_boolean (struct message_frame *frame, bool value) {
   frame->at = wire_put_boolean (frame->at, value);
 }
 
-/* Updates the size of the buffer, so that value.h can append to it. */
+/* Extends the buffer's size over the bytes written so far, so that a
+** wire_value_ function can append after them. */
 static struct raft_buffer *frame_flush (struct message_frame *frame) {
   frame->out->size = (size_t)(frame->at - frame->out->data);
   return frame->out;
 }
 
-/* Continues after a function of value.h has returned 'status'. */
+/* Moves frame->at past the bytes that a wire_value_ function has appended.
+** 'status' is the result of that function. */
 static void frame_resume (struct message_frame *frame, int status) {
   raft_assert (status == RAFT_OK); /* memory was reserved before */
   frame->at = frame->out->data + frame->out->size;

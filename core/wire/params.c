@@ -225,9 +225,9 @@ static int query_read_bound (struct wire_cursor *cursor,
   return RAFT_OK;
 }
 
-/* Reads { max_age_us = n, index = n }; both are optional. An unknown key is
-** refused, because ignoring a bound could return a state that is staler than
-** the client allows. */
+/* Reads the map { max_age_us = n, index = n }, in which both keys are optional.
+** An unknown key is refused, because ignoring a bound could return a state that
+** is staler than the client allows. */
 static int query_read_bounds (struct wire_cursor *cursor,
                               struct wire_query *read,
                               struct raft_detail *detail) {

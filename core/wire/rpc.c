@@ -241,9 +241,9 @@ int wire_rpc_decode (const uint8_t *data, size_t size, struct wire_rpc *rpc) {
 
 /* ---- rejected requests -------------------------------------------------- */
 
-/* Looks for a value of an extension type, and sets *type. 'data' must be a
-** complete MessagePack object. Format: MessagePack specification, "ext format
-** family". */
+/* Returns whether 'data' contains a value of an extension type, and sets *type
+** to the type of the first such value. 'data' must be a complete MessagePack
+** object. Format: MessagePack specification, "ext format family". */
 static bool find_extension (const uint8_t *data, size_t size, int *type) {
   size_t at = 0;
   while (at < size) {

@@ -101,7 +101,8 @@ int wire_rpc_request_head (struct raft_buffer *out, uint32_t id,
 int wire_rpc_result_head (struct raft_buffer *out, uint32_t id);
 int wire_rpc_result (struct raft_buffer *out, uint32_t id,
                      struct wire_view result);
-/* 'text' may be NULL to use raft_error_text. 'detail' is one map or empty. */
+/* Appends an error response. 'text' may be NULL to use raft_error_text.
+** 'detail' is one map or empty. */
 int wire_rpc_error (struct raft_buffer *out, uint32_t id, int error,
                     const char *text, struct wire_view detail);
 /* Encodes the error as a string, such as "not_leader: this member is not the

@@ -55,8 +55,8 @@ int wire_value_binary_head (struct raft_buffer *out, uint32_t size);
 int wire_value_array (struct raft_buffer *out, uint32_t count);
 int wire_value_map (struct raft_buffer *out, uint32_t count);
 
-/* Compares two string keys of a map. Returns a number below, equal to or above
-** 0. */
+/* Compares two string keys of a map. As with memcmp, the result is negative if
+** 'a' sorts first, 0 if the keys are equal, and positive otherwise. */
 int wire_key_compare (const void *a, size_t a_size, const void *b,
                       size_t b_size);
 
@@ -93,13 +93,14 @@ int wire_cursor_next (struct wire_cursor *cursor, struct wire_value *value);
 int wire_cursor_skip (struct wire_cursor *cursor);
 
 /* Each function reads one value of the expected type.
-** Errors: RAFT_EMALFORMED: the next value has another type. */
+** Errors: RAFT_EMALFORMED: the next value is incomplete or of another type. */
 int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count);
 int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *value);
 /* Returns the encoded bytes of the next complete value. */
 int wire_cursor_value (struct wire_cursor *cursor, struct wire_view *value);
 
-/* The part of wire_cursor_unsigned for numbers of more than one byte. */
+/* The slow path of wire_cursor_unsigned, for errors and for numbers of more
+** than one byte. */
 int wire_cursor_wide_unsigned (struct wire_cursor *cursor, uint64_t max,
                                uint64_t *value);
 /* Reads a number from 0 to 'max'. Errors: RAFT_EMALFORMED. */
@@ -114,7 +115,8 @@ static inline int wire_cursor_unsigned (struct wire_cursor *cursor,
   return RAFT_OK;
 }
 
-/* The part of wire_cursor_array for headers of more than one byte. */
+/* The slow path of wire_cursor_array, for errors and for headers of more than
+** one byte. */
 int wire_cursor_wide_array (struct wire_cursor *cursor, uint32_t *count);
 /* Reads the header of an array. Errors: RAFT_EMALFORMED. */
 static inline int wire_cursor_array (struct wire_cursor *cursor,

@@ -4,9 +4,9 @@
 **
 ** The checks store the history of the run: the leaders and votes of each term,
 ** the contents of all logs, and what was committed, applied and acknowledged.
-** They only read, and never change a member. Each check examines only what the
-** event changed. The checks are based on Fig. 3 of the Paper and the test
-** suites of other implementations.
+** The checks never change a member. Each check examines only what the event
+** changed. The checks are based on Fig. 3 of the Paper and the test suites of
+** other implementations.
 **
 **   election_safety      a term has at most one leader
 **   elected              a leader has the votes of a majority in its term
@@ -62,9 +62,9 @@
 **   liveness             after the faults the cluster converges and answers
 ** versions.h lists the checks of machine versions.
 **
-** If the option 'checks' is 2, the checks 'own_term' and 'changes' are skipped
-** for leaders. Breaking these rules is then detected only by the damage that
-** results. */
+** If the option 'checks' is 2, the checks 'own_term' and 'changes' do not
+** examine what a leader commits or appends. Breaking these rules is then
+** detected only by the damage that results. */
 
 #ifndef RAFT_SIM_CHECK_CHECK_H
 #define RAFT_SIM_CHECK_CHECK_H
@@ -133,7 +133,7 @@ struct check_configuration {
 };
 
 struct check_member {
-  bool has_agreed;          /* has enabled the agreed features */
+  bool has_agreed;          /* counted in sim_counters.agreements */
   bool is_open;              /* the process has opened its log */
   struct check_entry *log;   /* indexed by log index */
   size_t log_capacity;
@@ -261,7 +261,8 @@ void sim_check_process_gone (struct simulation *sim, raft_id id,
 
 void sim_check_trace (struct simulation *sim, struct sim_member *member,
                       const struct raft_trace *trace);
-/* Checks a message before it is sent, and returns its kind. */
+/* Checks a message before it is sent. Returns the kind under which random
+** decisions about the message, such as its delay, are recorded. */
 enum sim_subject_kind sim_check_sent (struct simulation *sim,
                                       struct sim_member *member, raft_id to,
                                       const struct wire_envelope *envelope);
@@ -279,8 +280,8 @@ void sim_check_done (struct simulation *sim, struct sim_client *client,
 bool sim_check_has_applied (const struct simulation *sim, raft_index index);
 
 /* Returns whether member 'id' has stored the incarnation (data directory id) of
-** member 'other'. That is the case once 'id' has answered a message from
-** 'other' or counted a response from it. */
+** member 'other'. That is the case once 'id' has granted 'other' a vote,
+** acknowledged its entries, or counted its acknowledgement. */
 bool sim_check_has_met (const struct simulation *sim, raft_id id,
                         raft_id other);
 

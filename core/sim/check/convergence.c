@@ -151,7 +151,7 @@ static bool is_sole_leader (const struct simulation *sim,
 }
 
 /* Returns false if a fully caught-up voter has a higher priority than the
-** leader. */
+** leader. Priorities are ignored in runs that leave some members faulty. */
 static bool is_preferred (struct simulation *sim,
                           const struct sim_member *leader,
                           const struct raft_status *leading) {

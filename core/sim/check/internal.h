@@ -14,7 +14,8 @@ RAFT_HIDDEN_BEGIN
 void *sim_check_grow (void *array, size_t *capacity, size_t needed,
                       size_t element_size);
 
-/* Sets heartbeat_us and election_us to the values that the members use. */
+/* Fills *engine with the defaults, and with the run's heartbeat_us and
+** election_us if these options are set. */
 void sim_check_times (const struct simulation *sim,
                       struct raft_options *engine);
 

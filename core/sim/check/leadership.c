@@ -7,8 +7,9 @@
 ** show, and the leader must have every committed entry.
 **
 ** Transfer (Diss. 3.10): during a leadership transfer the leader accepts no
-** proposals. It must give the transfer up after an election timeout of its own
-** clock. Time in which it was paused does not count. */
+** proposals. It must give the transfer up once its vote timeout
+** (raft_timing_status.vote_us) has passed on its own clock. Time in which it
+** was paused does not count. */
 
 #include "sim/check/internal.h"
 #include "sim/member/clock_drift.h"

@@ -23,8 +23,9 @@ static uint64_t chain_of (uint64_t chain, const struct machine_entry *entry,
   return raft_mix (chain);
 }
 
-/* Stores a command that is applied for the first time, and checks that a
-** client has sent it. */
+/* Stores a command that is applied for the first time, and checks that a client
+** has sent it, that it was not refused, and that no earlier entry has applied
+** the same request. */
 static void add_applied (struct simulation *sim,
                          const struct machine_entry *entry,
                          struct check_applied *applied) {

@@ -24,10 +24,10 @@ struct sim_map {
 RAFT_HIDDEN_BEGIN
 
 void sim_map_free (struct sim_map *map);
-/* The value of a key, added with value 0 if it is missing. The pointer is
-** valid until the next call. */
+/* Returns a pointer to the value of 'key'. A missing key is added with value 0.
+** The pointer is valid until the next call of sim_map_at. */
 uint64_t *sim_map_at (struct sim_map *map, uint64_t key);
-/* The value of a key; NULL when it was never added. */
+/* Returns a pointer to the value of 'key', or NULL if the key is missing. */
 uint64_t *sim_map_find (const struct sim_map *map, uint64_t key);
 
 RAFT_HIDDEN_END

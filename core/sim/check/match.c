@@ -5,7 +5,7 @@
 **
 ** When a leader searches for the last entry that it shares with a follower,
 ** each rejection must skip a whole term, not a single entry (Paper 5.3, end).
-** Otherwise it may never bring a follower up to date after a long
+** Otherwise the leader may never bring a follower up to date after a long
 ** disconnection.
 **
 **   leader     1 1 1 2 2 5 5 5     probes at 8 (term 5). The follower's last
@@ -18,8 +18,8 @@
 
 #include "sim/check/internal.h"
 
-/* The follower must have the leader's entries up to its match index, as long
-** as it is not in a later term. */
+/* The follower must have the leader's entries up to its match index, unless the
+** follower has moved on to a later term. */
 static void check_match_is_true (struct simulation *sim,
                                  const struct sim_member *member,
                                  const struct raft_status *status,

@@ -78,8 +78,8 @@ static bool is_equal (const struct raft_configuration *one,
          && raft_id_set_equals (&one->learners, &other->learners);
 }
 
-/* The newest configuration that is committed at 'index'; NULL: none is
-** known. */
+/* Returns the newest committed configuration at or before log index 'index', or
+** NULL if the checker has seen none. */
 static const struct check_configuration *committed_at (
   const struct sim_checks *checks, raft_index index) {
   for (size_t i = checks->configuration_count; i > 0; i--) {

@@ -47,7 +47,8 @@ void sim_questions_add (struct sample_questions *questions,
                         const struct machine_entry *query);
 void sim_questions_free (struct sample_questions *questions);
 
-/* If 'questions' is NULL, only the state is recorded. */
+/* Records the machine's current state. Unless 'questions' is NULL, the sample
+** also holds a sandboxed machine's answers to these queries. */
 struct state_sample *sim_sample_new (struct machine *machine,
                                      const struct sample_questions *questions);
 void sim_sample_free (struct state_sample *sample);

@@ -32,9 +32,8 @@
 typedef unsigned long long number;
 
 struct state_member {
-  /* The number of the member's process (sim_member.process) if the machine has
-  ** a complete state that can be sampled. During a restore or an upgrade the
-  ** two numbers differ. */
+  /* Equals sim_member.process while the machine has a complete state that can
+  ** be sampled. It is 0 during a restore or an upgrade. */
   uint64_t process;
   uint64_t version;     /* version of the code that runs */
   uint64_t prepared;    /* version of the prepared upgrade */

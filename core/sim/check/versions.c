@@ -95,7 +95,8 @@ static const struct proposal *proposal_with (struct simulation *sim,
   return NULL;
 }
 
-/* To be called when a leader has appended its verdict on a proposal. */
+/* To be called when a leader has appended the SWITCH entry that accepts or
+** rejects the proposed version 'one'. */
 static void check_verdict (struct simulation *sim, const struct proposal *one) {
   const struct check_versions *versions = versions_of (sim);
   if (sim->options.forwards != 0 && proposal_with (sim, one->tag) != one) {

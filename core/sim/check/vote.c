@@ -224,7 +224,8 @@ static void check_acknowledged (struct simulation *sim,
 
 /* Reading a disk back costs as much as a hundred events. It is done for every
 ** vote, for the first acknowledgements after a restart or a truncation, which
-** are most likely to be wrong, and for a sample of the others. */
+** are most likely to be wrong, and for a random sample of the later
+** acknowledgements. */
 static bool is_worth_inspecting (struct simulation *sim,
                                  struct check_member *own,
                                  const struct check_claim *claim) {

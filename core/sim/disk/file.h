@@ -28,7 +28,7 @@ struct sim_file {
   size_t change_capacity;
   size_t request_start;      /* number of changes before the current request */
   bool is_resized;           /* the new size is unsynced */
-  bool is_same;              /* 'seen' equals 'stored' */
+  bool is_same;              /* 'seen' is known to equal 'stored' */
   uint64_t allocated;        /* bytes that count against the disk's capacity */
   /* the copy of this file; used only while the disk is being copied */
   struct sim_file *previous_equal;

@@ -174,7 +174,7 @@ void sim_names_crash (struct sim_names *names, struct sim_keep_policy *policy) {
 void sim_names_each (const struct sim_names *names,
                      void (*visit) (struct sim_file *file, void *argument),
                      void *argument) {
-  /* Visits each file once, although several lists may contain it. */
+  /* A file is skipped if an earlier list contains it. */
   for (size_t i = 0; i < names->seen.count; i++) {
     visit (names->seen.items[i].file, argument);
   }

@@ -62,7 +62,7 @@ static void list_files (const struct raft_buffer *names,
   }
 }
 
-/* The offset of the last batch in a segment; 0: none. */
+/* Returns the offset of the last batch in a segment, or 0 if there is none. */
 static uint64_t last_batch (const struct raft_buffer *bytes) {
   uint64_t last = 0;
   for (size_t at = WAL_SECTOR; at + WAL_SECTOR <= bytes->size;
@@ -105,7 +105,7 @@ static uint64_t place_in (const struct raft_buffer *bytes, uint64_t place) {
 
 /* Removes or truncates a segment, or flips one of its bits. A bit is never
 ** flipped in the last batch, because recovery could not tell that from a write
-** that a crash interrupted. */
+** that a crash interrupted. Returns whether the segment was damaged. */
 static bool damage_segment (struct sim_disk *disk, const struct files *files,
                             size_t which, const struct raft_buffer *bytes,
                             const struct sim_action *action) {

@@ -24,7 +24,7 @@ RAFT_HIDDEN_BEGIN
 bool sim_loss_may_damage (const struct simulation *sim, raft_id member);
 /* Whether the member's directory may be replaced by an empty one. Every other
 ** member must have stored the incarnation (unique id) of the old directory;
-** otherwise it could not detect the replacement. */
+** otherwise that member could not detect the replacement. */
 bool sim_loss_may_wipe (const struct simulation *sim, raft_id member);
 /* Counts a member that was wiped or damaged. */
 void sim_loss_count (struct simulation *sim);

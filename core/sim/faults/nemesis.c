@@ -78,8 +78,8 @@ static void add_part (struct sim_cut *cut, enum sim_action_kind kind,
   }
 }
 
-/* Divides the members at random. The members of 'shared' stay connected to
-** both sides. */
+/* Splits the members at random into two sides that cannot reach each other. The
+** members of 'shared' stay connected to both sides. */
 static void fill_split (struct sim_nemesis *nemesis, struct sim_cut *cut,
                         uint32_t shared) {
   uint32_t all = all_members (nemesis) & ~shared;

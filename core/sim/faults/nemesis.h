@@ -64,8 +64,9 @@ void sim_nemesis_handle (struct sim_nemesis *nemesis,
 void sim_nemesis_change (struct sim_nemesis *nemesis);
 void sim_nemesis_transfer (struct sim_nemesis *nemesis);
 
-/* Ends all faults: links are healed, all members run, and disks and clocks are
-** correct. */
+/* Ends all faults: heals the links, resumes or restarts the members, and stops
+** disk faults and clock drift. Damaged files stay damaged, and wall clocks keep
+** their offsets. */
 void sim_nemesis_end (struct sim_nemesis *nemesis);
 
 RAFT_HIDDEN_END

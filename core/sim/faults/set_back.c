@@ -17,7 +17,9 @@
 #include "sim/schedule/action.h"
 
 #define NOTED_AFTER (2 * RAFT_SECOND)
-/* The longest round trip that members with adaptive timeouts wait for. */
+/* With adaptive timeouts, a rollback is injected only if slow links add at most
+** this much to a round trip. The restarted member might not wait longer for the
+** greetings that reveal the rollback. */
 #define ROUND_TRIP_MAX (400 * RAFT_MILLISECOND)
 
 /* ---- what members must know --------------------------------------------- */

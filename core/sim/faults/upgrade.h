@@ -25,7 +25,8 @@ bool sim_has_editions (const struct simulation *sim);
 ** local file at this start. */
 enum sim_edition sim_upgrade_file (struct sim_member *member);
 
-/* Asks the leader for a random upgrade. */
+/* Requests a random upgrade from the leader, or with the option 'forwards' from
+** a random member. Does nothing while there is no leader. */
 void sim_upgrade_draw (struct simulation *sim);
 /* Makes the member's state conversions run out of memory. If 'is_on' is false,
 ** ends that fault and restarts the member if it is down. */

@@ -126,8 +126,9 @@ void sim_admin_snapshot (struct sim_member *member) {
   request_admin (member, "snapshot", &params);
 }
 
-/* Adds the fields 'forward' and 'limits'. The limit makes the VERSION entry
-** identify its request, for the check answer_of_upgrade. */
+/* Adds the fields 'forward' and 'limits'. The limit session_bytes encodes the
+** request id, so that the check answer_of_upgrade can tell which request a
+** VERSION entry came from. */
 static int put_forward (struct raft_buffer *params, uint32_t id) {
   int status = wire_value_string (params, "forward", 7);
   status |= wire_value_boolean (params, true);

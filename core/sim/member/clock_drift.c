@@ -8,7 +8,8 @@
 #include "base/panic.h"
 
 /* Waits longer than this are converted without drift, because the
-** multiplication would overflow. Their events may therefore fire early. */
+** multiplication would overflow. Their events may therefore fire early or
+** late. */
 #define FAR ((raft_time)1 << 42)
 
 void sim_drift_init (struct sim_drift *drift, raft_time now) {

@@ -168,7 +168,8 @@ static void perform_prepare (struct editions *self,
   }
 }
 
-/* Members with even ids act like computers that cannot fork. */
+/* Simulates the trial run of an upgrade, which a real member performs in a
+** forked process. Members with even ids act as if they could not fork. */
 static void perform_preflight (struct editions *self,
                                struct machine_request *request) {
   if (request->version.number != 0) {

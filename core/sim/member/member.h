@@ -97,13 +97,14 @@ struct sim_member {
 
 RAFT_HIDDEN_BEGIN
 
-/* Makes the computer, its disk and the member's directory. Returns RAFT_OK or
-** RAFT_ENOMEM. */
+/* Makes the computer, its disk and the member's directory. Returns RAFT_OK,
+** RAFT_ENOMEM, or the error from initialising the directory. */
 int sim_member_new (struct simulation *sim, raft_id id);
 void sim_member_free (struct sim_member *member);
 
 /* Starts the process, which begins by reading its log. Does nothing if the
-** process is already running. */
+** process is already running, or if it has stopped because its disk was damaged
+** or rolled back. */
 void sim_member_start (struct sim_member *member);
 /* Simulates a power loss. Each unsynced change may or may not survive. */
 void sim_member_crash (struct sim_member *member);
@@ -124,8 +125,9 @@ void sim_member_wipe (struct sim_member *member);
 bool sim_member_set_back (struct sim_member *member, uint64_t number);
 
 /* Damages a file as the action says: flips a bit, truncates or removes it.
-** Returns false if the damage affected none of the files that the member needs.
-** The process must be down. */
+** Does nothing if the member is already damaged or sim_disk_is_synced is false.
+** Returns whether a file that the member needs is damaged now. The process must
+** be down. */
 bool sim_member_rot (struct sim_member *member,
                      const struct sim_action *action);
 /* Whether the member must run and take part after all faults have ended. */

@@ -217,8 +217,8 @@ void sim_connection_on_process_end (struct sim_net *net, raft_id member) {
   }
 }
 
-/* Resets all client connections of a member. Each end is notified separately,
-** and messages in flight are lost. */
+/* Resets all client connections of a member. Each end learns of the reset after
+** its own network delay, and ignores messages that arrive later. */
 void sim_connection_reset (struct sim_net *net, raft_id member) {
   const uint64_t fields[4] = { RAFT_ID_NONE, member };
   sim_trace_fields (net->sim, RAFT_TRACE_SIM_RESET, RAFT_ID_NONE, fields);

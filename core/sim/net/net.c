@@ -141,7 +141,7 @@ static void flip_bits (struct sim_event *event, uint64_t value) {
   event->reason = 1;
 }
 
-/* Records a message that was not sent. */
+/* Adds a trace record for a message that is dropped at its sender. */
 static void trace_unsent (struct sim_net *net, raft_id from, raft_id to,
                           enum raft_reason why) {
   const uint64_t fields[4] = { net->sending, from, to, (uint64_t)why };
@@ -199,8 +199,8 @@ static void send_now (struct sim_net *net, struct sim_member *from,
   if (flip > 0) {
     flip_bits (event, flip);
   }
-  /* A latency probe never delays the messages behind it. Any runs that were
-  ** recorded before probes existed therefore replay with the same timing. */
+  /* A latency probe never delays the messages behind it. A recorded schedule
+  ** that has no probes therefore replays with the same timing. */
   time = sim_net_arrival (net, subject, net->slow[from->id][to],
                           is_probe ? &unchanged : arrived);
   sim_queue_push (&sim->queue, event, time);

@@ -98,9 +98,10 @@ static inline bool sim_net_is_blocked (const struct sim_net *net, raft_id from,
 void sim_net_slow (struct sim_net *net, raft_id from, raft_id to,
                    raft_time by);
 
-/* Ends a link as a TCP reset does, and notifies the sending member 'from'. If
-** either id is 0, ends all client connections of the member with the other id
-** instead. */
+/* Ends a link as a TCP reset does, and notifies the sending member 'from'. Does
+** nothing if the link is not up, or if a partition keeps the reset from
+** reaching 'from'. If either id is 0, ends all client connections of the member
+** with the other id instead. */
 void sim_net_reset (struct sim_net *net, raft_id from, raft_id to);
 
 /* Ends the links and connections of a process, and notifies the other ends. */
@@ -139,11 +140,14 @@ void sim_connection_refuse (struct sim_net *net,
 void sim_connection_handle (struct sim_net *net, struct sim_member *member,
                             struct sim_event *event);
 
-/* Returns the arrival time of a message. This is no earlier than *arrived,
-** unless the message is reordered. 'slow' is an additional delay. */
+/* Returns the arrival time of a message. *arrived is the arrival time of the
+** previous message on the link. Unless the message is reordered, the result is
+** no earlier than *arrived and is stored there. 'slow' is an additional
+** delay. */
 raft_time sim_net_arrival (struct sim_net *net, struct sim_subject subject,
                            raft_time slow, raft_time *arrived);
-/* Returns how much later a copy of the message arrives; 0: no copy. */
+/* Decides whether a message is duplicated. Returns how long after the original
+** the copy arrives, or 0 if there is no copy. */
 raft_time sim_net_copy (struct sim_net *net, struct sim_subject subject);
 
 RAFT_HIDDEN_END

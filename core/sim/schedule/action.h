@@ -31,8 +31,8 @@ void sim_act_record (struct simulation *sim,
 
 /* ---- replay ------------------------------------------------------------ */
 
-/* The next action of the replayed schedule if it is due before the next event;
-** else NULL. */
+/* Returns the next action of the replayed schedule if that action is due before
+** the next event, and otherwise NULL. */
 const struct sim_action *sim_replay_due (const struct simulation *sim);
 /* Performs the next action of the replayed schedule. To be called outside
 ** sim_guarded. */

@@ -154,7 +154,8 @@ struct sim_subject sim_next_subject (struct simulation *sim,
                                      uint32_t scope);
 /* Whether decisions are read from a schedule instead of made at random. */
 bool sim_decisions_are_replayed (const struct simulation *sim);
-/* Returns a number in [0, bound). */
+/* Returns a random number in [0, bound) and records it. A replay returns the
+** schedule's value instead, which may exceed the bound. */
 uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t bound);
 /* Returns the delay of a message beyond the minimum, in microseconds. It is
@@ -163,12 +164,13 @@ uint64_t sim_decide (struct simulation *sim, enum sim_decision_kind kind,
 raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
                      raft_time bound);
 /* Returns a number in [1, bound] with a probability of permille / 1000, and
-** otherwise 0. After the fault phase it always returns 0. */
+** otherwise 0. After the fault phase the probability is 0. A replay returns the
+** schedule's value instead. */
 uint64_t sim_chance (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t permille,
                      uint64_t bound);
-/* Returns true with the given probability; always false after the fault phase.
-** */
+/* Returns true with the given probability, which counts as 0 after the fault
+** phase. A replay returns the schedule's value instead. */
 bool sim_happens (struct simulation *sim, enum sim_decision_kind kind,
                   struct sim_subject subject, uint64_t per_million);
 /* Returns 64 random bits for a member or client. They are not recorded in the

@@ -107,7 +107,8 @@ static void add_key (char path[PATH_BYTES], const struct walk *walk) {
 }
 
 /* Finds the first key at which two tables differ, and sets *own and *other to
-** the values at that key. Returns false if there is no such key. */
+** the values at that key. Appends the key to 'path'. Returns false if there is
+** no such key. */
 static bool descend (struct wire_view *own, struct wire_view *other,
                      char path[PATH_BYTES]) {
   struct walk a, b;

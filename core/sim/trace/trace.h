@@ -46,11 +46,12 @@ struct raft_trace *sim_trace_next (struct simulation *sim);
 const struct raft_trace *sim_trace_at (const struct simulation *sim,
                                        size_t number);
 
-/* Adds a trace record about a member. Pass 0 if the event concerns no
-** particular member. */
+/* Adds a trace record about a member. Pass 0 for 'member' if the event concerns
+** no particular member. */
 void sim_trace_event (struct simulation *sim, enum raft_trace_kind kind,
                       raft_id member);
-/* The part of sim_trace_fields for a run that keeps its traces. */
+/* Stores a record in the ring buffer, which must exist. sim_trace_fields checks
+** that and calls this function. */
 void sim_trace_keep (struct simulation *sim, enum raft_trace_kind kind,
                      raft_id member, const uint64_t fields[4]);
 /* Like sim_trace_event, with fields, whose meaning is in the table of
