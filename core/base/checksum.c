@@ -18,6 +18,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+__attribute__ ((flatten))
 uint64_t raft_checksum (const void *data, size_t size, uint64_t salt) {
   return XXH3_64bits_withSeed (data, size, salt);
 }

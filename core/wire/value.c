@@ -15,6 +15,8 @@
 #include <msgpack.h>
 #include <string.h>
 
+#include "base/bytes.h"
+
 #define NOT_ASCII UINT64_C (0x8080808080808080) /* the high bit of each byte */
 #define VALUE_HEAD_MAX 5 /* maximum size of a string's header */
 
@@ -106,7 +108,11 @@ int wire_value_map (struct raft_buffer *out, uint32_t count) {
 int wire_key_compare (const void *a, size_t a_size, const void *b,
                       size_t b_size) {
   size_t size = a_size < b_size ? a_size : b_size;
-  int order = size > 0 ? memcmp (a, b, size) : 0;
+  /* Most keys differ in their first byte, which saves the call of memcmp. */
+  int order = size > 0 ? *(const uint8_t *)a - *(const uint8_t *)b : 0;
+  if (order == 0 && size > 1) {
+    order = memcmp (a, b, size);
+  }
   if (order != 0) {
     return order;
   }
@@ -144,11 +150,21 @@ static uint64_t load_word (const uint8_t *at) {
   return word;
 }
 
+/* Returns the bitwise OR of 1 to 7 bytes, without a loop whose end the
+** processor would mispredict. Some bytes are read twice. */
+static uint32_t merge_few (const uint8_t *bytes, size_t size) {
+  return size >= 4 ? raft_load_u32 (bytes) | raft_load_u32 (bytes + size - 4)
+                   : (uint32_t)(bytes[0] | bytes[size / 2] | bytes[size - 1]);
+}
+
 /* Returns the number of leading bytes that are known to be ASCII. Bytes are
 ** checked eight at a time, so the count may be too low, and the caller checks
 ** the rest. */
 static size_t ascii_prefix (const uint8_t *bytes, size_t size) {
   size_t at = 0;
+  if (size < 8) {
+    return size > 0 && (merge_few (bytes, size) & NOT_ASCII) == 0 ? size : 0;
+  }
   while (size - at >= 32
          && ((load_word (bytes + at) | load_word (bytes + at + 8)
               | load_word (bytes + at + 16) | load_word (bytes + at + 24))
@@ -160,7 +176,7 @@ static size_t ascii_prefix (const uint8_t *bytes, size_t size) {
       return at;
     }
   }
-  return at > 0 && (load_word (bytes + size - 8) & NOT_ASCII) == 0 ? size : at;
+  return (load_word (bytes + size - 8) & NOT_ASCII) == 0 ? size : at;
 }
 
 bool wire_is_utf8 (const void *data, size_t size) {

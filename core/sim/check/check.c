@@ -436,6 +436,8 @@ static bool has_changed (const struct check_member *own,
           | (own->awaits != status->awaits_snapshot)) != 0;
 }
 
+/* Inlining would slow down the events that do not reach the engine. */
+__attribute__ ((noinline))
 static void check_engine (struct simulation *sim, struct sim_member *member,
                           const struct raft *raft) {
   struct check_member *own = &sim->checks->members[member->id];
@@ -449,7 +451,9 @@ static void check_engine (struct simulation *sim, struct sim_member *member,
   if (has_changed (own, status)) {
     check_changes (sim, member, status);
   } else {
-    sim_check_claims (sim, member, status);
+    if (own->claim_count > 0) {
+      sim_check_claims (sim, member, status);
+    }
     if (status->role == RAFT_LEADER) {
       check_leading (sim, member, status);
     }

@@ -107,10 +107,20 @@ raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
   return value;
 }
 
+/* The rare part of sim_chance: chooses and records a number in [1, bound]. */
+__attribute__ ((noinline))
+static uint64_t choose_value (struct simulation *sim,
+                              enum sim_decision_kind kind,
+                              struct sim_subject subject, uint64_t bits,
+                              uint64_t bound) {
+  uint64_t value = 1 + below (raft_mix (bits), bound);
+  sim_record_decision (sim, kind, subject, value);
+  return value;
+}
+
 uint64_t sim_chance (struct simulation *sim, enum sim_decision_kind kind,
                      struct sim_subject subject, uint64_t permille,
                      uint64_t bound) {
-  uint64_t value;
   uint64_t bits;
   if (sim_decisions_are_replayed (sim)) {
     return replayed (sim, kind, subject);
@@ -122,9 +132,7 @@ uint64_t sim_chance (struct simulation *sim, enum sim_decision_kind kind,
   if (below (bits, 1000) >= permille) {
     return 0;
   }
-  value = 1 + below (raft_mix (bits), bound);
-  sim_record_decision (sim, kind, subject, value);
-  return value;
+  return choose_value (sim, kind, subject, bits, bound);
 }
 
 bool sim_happens (struct simulation *sim, enum sim_decision_kind kind,
@@ -143,6 +151,7 @@ bool sim_happens (struct simulation *sim, enum sim_decision_kind kind,
   return is_true;
 }
 
+__attribute__ ((flatten))
 uint64_t sim_bits (struct simulation *sim, enum sim_subject_kind kind,
                    uint32_t scope) {
   return sim_decisions_bits (&sim->decisions, SIM_DECISION_BITS,
