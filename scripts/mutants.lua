@@ -135,6 +135,8 @@ local HINTS = {
   accept_gap = "disks",
   wiped_accepted = "everything", first_append_unchecked = "swarm",
   believe_page_cache = "contested_five", vote_error_ignored = "disks",
+  snapshot_drops_joint = "everything", stale_ack = "contested",
+  format_2_too_early = "swarm", skip_message_checksum = "swarm",
 }
 
 -- Maps a bug to a seed that has found it before; the search with the bug's
@@ -145,6 +147,9 @@ local FIRST_SEEDS = {
   believe_page_cache = 236, learner_refuses = 619, lease_forgotten = 202,
   lease_ignores_drift = 82, position_without_start = 68, read_old_round = 438,
   refused_in_doubt = 101, stable_by_index = 54, transfer_refused = 434,
+  snapshot_drops_joint = 11, stale_ack = 12, stale_vote = 35,
+  lease_before_noop = 33, position_not_awaited = 14,
+  position_of_earlier_start = 16,
 }
 
 -- Runs one simulation with the bug; returns the failed check, or nil.
