@@ -8,10 +8,12 @@ local source = {}
 
 --- Splits a text into lines, without their line ends.
 function source.lines(text)
-  local lines = {}
-  for line in (text:gsub("\n$", "") .. "\n"):gmatch("(.-)\n") do
-    lines[#lines + 1] = line
-  end
+  local lines, at = {}, 1
+  repeat
+    local stop = text:find("\n", at, true) or #text + 1
+    lines[#lines + 1] = text:sub(at, stop - 1)
+    at = stop + 1
+  until at > #text
   return lines
 end
 

@@ -168,15 +168,20 @@ local PHRASES = { "place" .. "holder", "not " .. "implemented",
 local FOLDERS = { "/ho" .. "me/", "/wo" .. "rk/", "/Us" .. "ers/",
   "/ro" .. "ot/" }
 
+-- The plain search comes first, because it is much faster than the pattern.
+local function has_word(line, word)
+  return line:find(word, 1, true) and line:find("%f[%w]" .. word .. "%f[^%w]")
+end
+
 local function banned_in(line)
   for _, word in ipairs(CAPITALS) do
-    if line:find("%f[%w]" .. word .. "%f[^%w]") then
+    if has_word(line, word) then
       return word
     end
   end
   local lower = line:lower()
   for _, phrase in ipairs(PHRASES) do
-    if lower:find("%f[%w]" .. phrase .. "%f[^%w]") then
+    if has_word(lower, phrase) then
       return phrase
     end
   end
