@@ -606,6 +606,11 @@ foreach (version IN LISTS RAFT_LUA)
   endif ()
   raft_module (${version} probe ${probe_sources}
     $<TARGET_OBJECTS:bindings_${version}>)
+  # The long specs of C code run on Lua 5.4. For the other versions, optimising
+  # spec/probe would take more time than it saves.
+  if (NOT version STREQUAL "5.4")
+    target_compile_options (probe_${version} PRIVATE -O0)
+  endif ()
   # raft.probe replaces finalizers of raft.core with its own copies. Lua 5.1 and
   # LuaJIT would unload it before they finalize objects that are older than it.
   if (NOT APPLE)

@@ -114,7 +114,6 @@ end
 
 function Fake:sleep(duration)
   local us = assert(quantity.duration(duration))
-  self.turn = self.turn + 1
   coroutine.yield(self.time + us)
 end
 
@@ -122,8 +121,10 @@ local Process = {}
 Process.__index = Process
 
 function Process:wait()
+  local cluster = self.cluster
   while coroutine.status(self.thread) ~= "dead" do
-    self.cluster:sleep "1ms"
+    -- The process cannot end before it wakes up.
+    coroutine.yield(math.max(self.wake, cluster.time))
   end
 end
 
@@ -217,7 +218,7 @@ end
 function fake_cluster.new(given)
   return setmetatable({
     nodes = given.nodes or 5, spare_count = given.spares or 0,
-    leading = given.leader, time = 0, turn = 0,
+    leading = given.leader, time = 0,
     ends = quantity.duration(given.lasts or "10s"), log = {},
     processes = {}, chance = helper.random(given.seed or 1),
     refuses = given.refuses or {},

@@ -1,14 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- shortcuts.lua - makes the most frequent assertions cheap when they hold.
+-- shortcuts.lua - skips work that busted and luassert do for passing specs.
 --
--- luassert parses the name of an assertion and walks the stack at every call,
--- which is most of the time of a property test. An assertion that does not hold
--- is still passed to luassert, which reports it. scripts/spec loads this file.
+-- Failures are reported as without this file. scripts/spec loads it.
 
+local busted = require "busted"
 local luassert = require "luassert"
 local util = require "luassert.util"
 
+-- ---- assertions -----------------------------------------------------------
+
+-- luassert parses the name of an assertion and walks the stack at every call,
+-- which is most of the time of a property test. An assertion that does not hold
+-- is still passed to luassert, which reports it.
 local function shortcut(name, argument_count, holds)
   luassert[name] = function (...)
     if select("#", ...) >= argument_count and holds(...) then
@@ -25,3 +29,31 @@ shortcut("is_false", 1, function (value) return value == false end)
 shortcut("is_nil", 1, function (value) return value == nil end)
 shortcut("truthy", 1, function (value) return value end)
 shortcut("falsy", 1, function (value) return not value end)
+
+-- ---- declarations ---------------------------------------------------------
+
+-- busted records a traceback for every call of describe, it and the like, and
+-- prints only its file and line. A traceback is slow, because Lua 5.3 and 5.4
+-- search all loaded modules for the name of each function.
+local function declare_without_traceback(core)
+  local get_trace, is_declaration = core.getTrace, {}
+  for _, declare in pairs(core.executors) do
+    is_declaration[declare] = true
+  end
+  function core.getTrace(element, level, message)
+    local info = is_declaration[debug.getinfo(2, "f").func]
+      and debug.getinfo(level, "Sl")
+    if info and info.short_src:find "_spec%.lua$" then
+      info.traceback, info.message = "", message
+      return info
+    end
+    -- The parentheses prevent a tail call, so this function counts as a level.
+    return (get_trace(element, (level or 3) + 1, message))
+  end
+end
+
+-- busted does not export the object that has getTrace.
+local name, core = debug.getupvalue(getmetatable(busted).__index, 1)
+if name == "busted" then
+  declare_without_traceback(core)
+end

@@ -22,7 +22,9 @@ local SEEN = {
 local function failure(way, bug)
   local run = (way == "flip" or way == "truncate") and probe.crash_damage
     or probe.crash_run
-  return with_bug(bug, run, { way = way }).failure
+  -- The short run of wal_damage_spec.lua also flips only every seventh bit.
+  local stride = way == "flip" and 7 or nil
+  return with_bug(bug, run, { way = way, stride = stride }).failure
 end
 
 -- An ordinary build has no bugs to switch on, so it skips these specs.

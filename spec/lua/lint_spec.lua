@@ -25,7 +25,7 @@ end
 
 -- Each row has a machine's name and the expected finding: its kind, its text
 -- and optionally the index at which lint reports it. With 'plain', the machine
--- runs without the sandbox.
+-- runs without the sandbox. 'commands' replaces the default number of commands.
 local BAD = {
   { "order", "diverges", "another member answers differently", plain = true },
   { "memory", "diverges", "answer alike, but their states differ", 1,
@@ -45,7 +45,8 @@ local BAD = {
   { "yields", "yields", "apply yields: it must answer at once", 1 },
   { "endless", "halts", "endless.lua:1[45]: more than 10000000 instructions: a"
     .. " loop without end" },
-  { "slow", "slow", "a command takes %d%.%d million instructions" },
+  { "slow", "slow", "a command takes %d%.%d million instructions",
+    commands = 6 },
   { "unencodable", "unencodable", "a function cannot be encoded", 1 },
   { "nan", "nan", "nan.lua:13: [%w ]*index is NaN", 1 },
   { "fractions", "state", "^after this command the state cannot be put into"
@@ -59,7 +60,8 @@ local BAD = {
 describe("lint: a machine that is bad", function()
   for _, case in ipairs(BAD) do
     it("is found: " .. case[1], function()
-      local report = run(case[1], { sandbox = not case.plain })
+      local report = run(case[1],
+        { sandbox = not case.plain, commands = case.commands })
       assert.is_false(report.ok)
       assert.equal(case[2], report.finding.kind)
       assert.matches(case[3], report.finding.text)
