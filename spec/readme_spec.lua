@@ -57,7 +57,7 @@ local function run_commands(text)
       kept[#kept + 1] = line
     end
   end
-  local script = "unset LD_PRELOAD SPEC_TREE SPEC_BUILD LUA_PATH LUA_CPATH\n"
+  local script = "unset SPEC_TREE SPEC_BUILD LUA_PATH LUA_CPATH\n"
     .. "set -e\n" .. table.concat(kept, "\n")
   local pipe = assert(io.popen("exec 2>&1; sh -c '"
     .. script:gsub("'", "'\\''") .. "'; echo status=$?"))

@@ -40,7 +40,7 @@ describe("numbers as text", function ()
   it("have a point where the program's locale has a comma", function ()
     local dir = os.tmpname()
     os.remove(dir)
-    local made = os.execute(("mkdir %s && env -u LD_PRELOAD localedef"
+    local made = os.execute(("mkdir %s && localedef"
       .. " -i de_DE -f ISO-8859-1 %s/de_DE 2> /dev/null"):format(dir, dir))
     if made ~= true and made ~= 0 then
       os.execute("rm -rf " .. dir)

@@ -44,7 +44,7 @@ describe("the HTML report in a browser #once", function()
     local file = assert(io.open(dir .. "/page.html", "wb"))
     file:write(page)
     file:close()
-    local status, dom = Cluster.sh(("timeout 100 env -u LD_PRELOAD "
+    local status, dom = Cluster.sh(("timeout 100 "
       .. "chromium-headless-shell --no-sandbox --disable-dev-shm-usage "
       .. "--disable-background-networking --no-first-run "
       .. "--user-data-dir=%s/profile --window-size=1300,900 "

@@ -41,14 +41,13 @@ describe("a data directory", function ()
 
   -- Runs a script in a mount namespace. @return what it printed
   local function with_mounts(script)
-    local _, out = Cluster.sh(("luaraft='%s' folder=%s plain='env -u "
-      .. "LD_PRELOAD' unshare -m sh -c '%s'"):format(Cluster.COMMAND, folder,
-        script))
+    local _, out = Cluster.sh(("luaraft='%s' folder=%s unshare -m sh -c '%s'")
+      :format(Cluster.COMMAND, folder, script))
     return out
   end
 
   local function can(command)
-    return Cluster.sh("env -u LD_PRELOAD unshare -m " .. command) == 0
+    return Cluster.sh("unshare -m " .. command) == 0
   end
 
   it("may move, but no write goes into removed files", function ()
@@ -77,7 +76,7 @@ describe("a data directory", function ()
       return pending "mounting needs root"
     end
     local out = with_mounts([[
-      $plain mount --bind -o ro $folder $folder
+      mount --bind -o ro $folder $folder
       $luaraft serve raft.kv --dir $folder/1
       $luaraft init --id 1 --dir $folder/2 --members 1=]] .. address)
     assert.matches("serve: [^\n]*the file system is read%-only", out)
@@ -93,7 +92,7 @@ describe("a data directory", function ()
     local out = with_mounts([[
       for host in a b; do
         mkdir $folder/$host
-        $plain bindfs --multithreaded --enable-lock-forwarding $folder/1 \
+        bindfs --multithreaded --enable-lock-forwarding $folder/1 \
           $folder/$host
       done
       $luaraft serve raft.kv --dir $folder/a 2> $folder/log & first=$!
@@ -102,7 +101,7 @@ describe("a data directory", function ()
       $luaraft serve raft.kv --dir $folder/b
       $luaraft serve raft.kv --dir $folder/1
       kill $first; wait
-      $plain umount $folder/a $folder/b]])
+      umount $folder/a $folder/b]])
     assert.equal(2, select(2, out:gsub("%(locked%)", "")), out)
     start()
   end)

@@ -15,10 +15,11 @@ describe("a directory is synced #once", function ()
     cluster = Cluster.new { count = 1, tls = true,
       member = { machine = "raft.kv" } }
     local library = cluster.dir .. "/file_calls.so"
-    assert.same({ 0, "" }, { Cluster.sh("env -u LD_PRELOAD cc -shared -fPIC"
+    assert.same({ 0, "" }, { Cluster.sh("cc -shared -fPIC"
       .. " spec/fixture/file_calls.c -o " .. library) })
     record = cluster.dir .. "/calls"
-    cluster.environment = ('LD_PRELOAD="$LD_PRELOAD %s" SPEC_CALLS=%s ')
+    cluster.environment = ("LD_PRELOAD=%s SPEC_CALLS=%s"
+      .. " ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 ")
       :format(library, record)
   end)
 

@@ -64,7 +64,7 @@ describe("a member in the loop of #once", function ()
   end)
 
   it("a C program logs, proposes and exits", function ()
-    local code, out = Cluster.sh(("env -u LD_PRELOAD cc -Wall -Wextra -Werror"
+    local code, out = Cluster.sh(("cc -Wall -Wextra -Werror"
       .. " docs/examples/loop_poll.c $(pkg-config --cflags --libs %s)"
       .. " -o %s/loop_poll"):format(LUA, dir))
     assert.equal(0, code, out)

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests a node in an application's event loop. Its descriptor must be readable
--- exactly while step() has work. These specs start no shell, so they can run
--- under ThreadSanitizer.
+-- exactly while step() has work. These specs also run under
+-- ThreadSanitizer.
 
 local host_of = require("spec.real.cluster").host
 local probe = require "raft.probe"

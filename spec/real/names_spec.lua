@@ -47,9 +47,7 @@ while threads() > 1:
 print("went on")
 ]]
 
--- LD_PRELOAD may name a sanitizer runtime. The script unsets it for the system
--- tools and restores it for Lua.
-local ALONE = [[cd %s && env -u LD_PRELOAD runtime="$LD_PRELOAD" DIR=$PWD \
+local ALONE = [[cd %s && env DIR=$PWD \
   unshare -m -n sh -e -c '
     mount --bind names /etc/resolv.conf
     ip link set lo up
@@ -59,7 +57,7 @@ local ALONE = [[cd %s && env -u LD_PRELOAD runtime="$LD_PRELOAD" DIR=$PWD \
     ip addr add 10.0.0.1/24 dev here
     ip neigh add 10.0.0.2 lladdr 02:00:00:00:00:02 dev here
     cd "$OLDPWD"
-    LD_PRELOAD="$runtime" exec %s' 2>&1]]
+    exec %s' 2>&1]]
 
 -- In this script, the host name of member 1 resolves to three addresses, of
 -- which only the last works. Member 2, a client and `join` must all connect.
@@ -67,7 +65,7 @@ local THREE = [[
   luaraft="%s scripts/luaraft" dir=%s members=1=three:7441,2=127.0.0.1:7442
   printf '::1 three\n127.9.9.9 three\n127.0.0.1 three\n' > $dir/hosts
   mount --bind $dir/hosts /etc/hosts
-  env -u LD_PRELOAD ip link set lo up
+  ip link set lo up
   for id in 1 2; do
     $luaraft init --id $id --dir $dir/$id --members $members > /dev/null
   done
@@ -81,18 +79,17 @@ local THREE = [[
 -- In this script, the member's own host name resolves to two addresses. The
 -- script sets gai.conf so that the address that is not local comes first.
 local OWN = [[
-  ip="env -u LD_PRELOAD ip"
   luaraft="%s scripts/luaraft" dir=%s
   printf '10.0.0.2 two\n127.0.0.1 two\n' > $dir/hosts
   echo 'precedence ::ffff:10.0.0.2/128 100' > $dir/gai.conf
   mount --bind $dir/hosts /etc/hosts
   mount --bind $dir/gai.conf /etc/gai.conf
-  $ip link set lo up
-  $ip link add here type veth peer name there
-  $ip link set there up
-  $ip link set here up
-  $ip addr add 10.0.0.1/24 dev here
-  getent ahostsv4 two | env -u LD_PRELOAD sed -n 's/ .*STREAM.*//p'
+  ip link set lo up
+  ip link add here type veth peer name there
+  ip link set there up
+  ip link set here up
+  ip addr add 10.0.0.1/24 dev here
+  getent ahostsv4 two | sed -n 's/ .*STREAM.*//p'
   $luaraft init --id 1 --dir $dir/1 --members 1=two:7441 > /dev/null
   $luaraft serve raft.kv --dir $dir/1 2> $dir/log & one=$!
   $luaraft propose --to 127.0.0.1:7441 --timeout 20s '["add","x",2]'
@@ -122,7 +119,7 @@ describe("a name that is being looked up", function ()
 
   local function it_alone(name, body)
     it(name, function ()
-      if Cluster.sh "env -u LD_PRELOAD unshare -m -n ip link" ~= 0 then
+      if Cluster.sh "unshare -m -n ip link" ~= 0 then
         pending "there is no way here to make a network"
         return
       end

@@ -8,9 +8,6 @@ local raft = require "raft"
 
 local MSGPACK = "build/npm" -- where npm puts the package of client.mjs
 
--- Third-party programs must not load the sanitizer runtime.
-local UNLOADED = "unset LD_PRELOAD\n"
-
 local function has(program)
   return (Cluster.sh("command -v " .. program)) == 0
 end
@@ -98,8 +95,8 @@ describe("a third-party client #once", function ()
         end
         local path = "docs/examples/" .. example.file
         if example.before then
-          local code, out = Cluster.sh(("%smkdir -p %s; %s"):format(UNLOADED,
-            MSGPACK, example.before))
+          local code, out = Cluster.sh(("mkdir -p %s; %s"):format(MSGPACK,
+            example.before))
           if code ~= 0 then
             pending("npm has no @msgpack/msgpack here: " .. out:sub(1, 200))
             return
@@ -110,8 +107,8 @@ describe("a third-party client #once", function ()
         local command = (example.by_name and "MEMBERS=" .. running
           or example.first or "") .. " "
           .. example.command:format(path, running)
-        local code, out = Cluster.sh(("%sout=$(%s); code=$?; echo \"$out\";"
-          .. " (exit $code)"):format(UNLOADED, command))
+        local code, out = Cluster.sh(("out=$(%s); code=$?; echo \"$out\";"
+          .. " (exit $code)"):format(command))
         assert.same({ 0, ("%d"):format(before + 5) },
           { code, (out:gsub("%s+$", "")) })
         assert.same({ true, before + 5 },

@@ -17,7 +17,7 @@ local function descriptors_after_failure()
   end
   return count
 end
-os.execute("env -u LD_PRELOAD prlimit --pid $PPID --stack=1152921504606846976:")
+os.execute("prlimit --pid $PPID --stack=1152921504606846976:")
 local before = descriptors_after_failure()
 print(descriptors_after_failure() - before)
 ]]

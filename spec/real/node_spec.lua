@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs three nodes and a client in one process, which exercises all threads of
--- core/uv. No shell is started, so this also runs under ThreadSanitizer.
+-- core/uv. This also runs under ThreadSanitizer.
 
 local host_of = require("spec.real.cluster").host
 local raft = require "raft"

@@ -354,7 +354,7 @@ describe("tidy: objects", function ()
 
   it("tells constant tables from variables in a rock's objects", function ()
     local path = os.tmpname()
-    local pipe = assert(io.popen(([[unset LD_PRELOAD
+    local pipe = assert(io.popen(([[
       echo 'char *const names[] = { "a" }, *changing[] = { "b" };
         int rand (void); int f (void) { return rand (); }' |
       gcc -fPIC -x c -c -o %s - && nm -f sysv %s]]):format(path, path)))

@@ -180,7 +180,7 @@ describe("HTTP", function ()
 
   it("never takes a late answer for that of the next request", function ()
     web.pause(cluster, 2)
-    local curl = assert(io.popen(("env -u LD_PRELOAD curl -qs --noproxy '*'"
+    local curl = assert(io.popen(("curl -qs --noproxy '*'"
       .. [[ --json '["add","late",1]' '%s/propose?timeout={10ms,1min}']])
       :format(leader)))
     cluster:wait("both commands", function ()
@@ -194,7 +194,7 @@ describe("HTTP", function ()
   it("answers a waiting command when the member stops", function ()
     cluster:kill(2, "TERM")
     assert.equal(0, cluster:exit_code(2), cluster:logs())
-    local curl = assert(io.popen(("env -u LD_PRELOAD curl -qsi --noproxy '*'"
+    local curl = assert(io.popen(("curl -qsi --noproxy '*'"
       .. " --json 1 '%s'"):format(propose)))
     cluster:wait("the command", function ()
       return (cluster:status(1) or {}).pending_proposals == 1

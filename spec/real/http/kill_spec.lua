@@ -22,7 +22,7 @@ local function kill_leaders(rounds)
     return select(2, assert(client:query { "get", "n" })) or 0
   end
   web.wait_for_keys(cluster, cluster.addresses[1])
-  writers = assert(io.popen(("env -u LD_PRELOAD /usr/bin/python3"
+  writers = assert(io.popen(("/usr/bin/python3"
     .. " spec/real/http/retry.py %s/stop %s 2>&1"):format(cluster.dir,
     table.concat(cluster.addresses, " "))))
   for _ = 1, rounds do

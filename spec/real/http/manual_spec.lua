@@ -55,9 +55,9 @@ local function run(commands)
     end))
   end
   web.write(dir .. "/luaraft", ("#!/bin/sh\nexport LUA_PATH='%s' LUA_CPATH='%s'"
-    .. " LD_PRELOAD='%s'\nexec %s '%s/scripts/luaraft' \"$@\"\n"):format(
+    .. "\nexec %s '%s/scripts/luaraft' \"$@\"\n"):format(
     absolute(package.path), absolute(package.cpath),
-    os.getenv "LD_PRELOAD" or "", Cluster.COMMAND:match "%S+", root))
+    Cluster.COMMAND:match "%S+", root))
   web.write(dir .. "/page", PRELUDE .. commands)
   local ok, text = web.run { "-C", dir, "timeout", "120", "bash", "page" }
   assert.is_true(ok, text)

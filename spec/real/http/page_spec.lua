@@ -72,7 +72,7 @@ describe("the data of the live page #once #full", function ()
     local cluster = web.cluster(2, function (id, made)
       return { listen = made.host .. ":720" .. id }
     end)
-    local relay = assert(core.process_start { "env", "-u", "LD_PRELOAD",
+    local relay = assert(core.process_start {
       "/usr/bin/python3", "spec/real/tls/distance.py", cluster.host, "0.4",
       log = cluster.dir .. "/relay.log" })
     finally(function ()

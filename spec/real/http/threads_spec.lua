@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Runs a member's HTTP server in this process, so that ThreadSanitizer can
--- check its threads. No shell is used, because it cannot start under that
--- sanitizer.
+-- check its threads.
 
 local Cluster = require "spec.real.cluster"
 local probe = require "raft.probe"

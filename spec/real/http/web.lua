@@ -8,9 +8,9 @@ local shell = require "raft.support.shell"
 
 local web = {}
 
---- Runs a program without a sanitizer's library. @return success, output
+--- Runs a program with env(1). @return success, output
 function web.run(words, more)
-  return shell.finish("env -u LD_PRELOAD %s %s 2>&1", words, more or {})
+  return shell.finish("env %s %s 2>&1", words, more or {})
 end
 
 --- Requests a URL with curl. Further arguments are options of curl.

@@ -87,7 +87,7 @@ describe("a cluster", function ()
   end)
 
   it("works with round trips of 400 ms #full", function ()
-    local relay = assert(raft.core.process_start { "env", "-u", "LD_PRELOAD",
+    local relay = assert(raft.core.process_start {
       "/usr/bin/python3", "spec/real/tls/distance.py", site.host, "0.4",
       log = site.dir .. "/relay.log" })
     finally(function () relay:close() end)

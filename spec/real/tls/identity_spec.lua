@@ -146,7 +146,7 @@ describe("a member with TLS", function ()
     local crt = site:openssl("imitator",
       { "subjectAltName=URI:urn:luaraft:spec:read:x" })
     local at = site.host .. ":7198"
-    local server = assert(raft.core.process_start { "env", "-u", "LD_PRELOAD",
+    local server = assert(raft.core.process_start {
       "openssl", "s_server", "-accept", at, "-cert", crt, "-key",
       (crt:gsub("crt$", "key")), log = site.dir .. "/imitator.log" })
     finally(function () server:close() end)

@@ -2,8 +2,7 @@
 --
 -- site.lua - a folder of certificates, and members in this process that use it.
 --
--- The caller must close each Site. A shell cannot start under ThreadSanitizer,
--- so specs tagged #tsan must avoid sh, openssl, outsider and occupy.
+-- The caller must close each Site.
 
 local Cluster = require "spec.real.cluster"
 local json = require "raft.support.json"
@@ -226,7 +225,7 @@ end
 
 --- Runs an external program in the folder of certificates.
 function Site:sh(command)
-  return Cluster.sh(("unset LD_PRELOAD; root=$PWD; cd %s && %s"):format(
+  return Cluster.sh(("root=$PWD; cd %s && %s"):format(
     self.tls, command))
 end
 
@@ -244,7 +243,7 @@ end
 function Site:occupy(attempts)
   local done = self.dir .. "/occupied"
   Site.write(done, "")
-  local pipe = assert(io.popen(("unset LD_PRELOAD; root=.; " .. OUTSIDER
+  local pipe = assert(io.popen(("root=.; " .. OUTSIDER
     .. " --hold > %s"):format(self.host, json.encode(attempts), done), "w"))
   self:wait("all connections", function () return Site.read(done) ~= "" end)
   return pipe

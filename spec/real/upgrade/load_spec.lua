@@ -224,8 +224,8 @@ describe("a cluster of the first release #full #once", function ()
 
   lazy_setup(function ()
     old = Cluster.folder()
-    local code, out = Cluster.sh(("unset LD_PRELOAD\n"
-      .. "git archive %s | tar -x -C %s && cd %s && cmake -S . -B build/gcc"
+    local code, out = Cluster.sh((
+      "git archive %s | tar -x -C %s && cd %s && cmake -S . -B build/gcc"
       .. " -G Ninja -DRAFT_LUA=%s -DRAFT_JOINED=ON -DCMAKE_BUILD_TYPE=Debug"
       .. " && ninja -C build/gcc lua-%s/raft/core.so"):format(FIRST_RELEASE,
       old, old, LUA, LUA))
