@@ -170,6 +170,13 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     assert.equal(1, transfers())
   end)
 
+  it("skips none while it knows that states differ", function ()
+    local odd = open()
+    made:set_image_hash(odd, 11) -- a difference that stops no member
+    write(5 * INTERVAL)
+    assert.equal(1, select(2, made:traces():gsub("snapshot_skipped", "")))
+  end)
+
   for _, role in ipairs { "leader", "follower" } do
     it("does not hide a " .. role .. " whose state differs", function ()
       local follower = open()
