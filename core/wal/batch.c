@@ -34,6 +34,7 @@ void wal_batch_clear (struct wal_batch *batch) {
   raft_slice_release (&batch->configuration);
   batch->next = NULL;
   batch->last_ticket = 0;
+  batch->removes_entries = false;
   batch->record_count = 0;
   batch->joined_count = 0;
   batch->body_bytes = 0;
@@ -102,6 +103,7 @@ void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
     raft_assert (a == pending[-1].record.a + 1);
     batch->joined_count++;
   }
+  batch->removes_entries |= kind == WAL_TRUNCATE || kind == WAL_RESET;
   batch->record_count++;
   batch->body_bytes += body.size;
   if (kind == WAL_ENTRY || kind == WAL_ENTRIES) {

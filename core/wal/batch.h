@@ -34,6 +34,7 @@ struct wal_batch {
   ** (wal_position). False if the batch is empty and repeats the term and vote,
   ** or only stores what peers have reported. */
   bool is_position;
+  bool removes_entries; /* the batch has a TRUNCATE or RESET record */
   struct wal_pending_record *records;
   size_t record_count;
   /* Number of entries that need no record header of their own, because they

@@ -102,6 +102,7 @@ struct wal {
   struct wal_batch *queue;  /* oldest first */
   struct wal_batch *queue_last;
   struct wal_batch *writing;
+  raft_index last_before;   /* last index before the batch 'writing' */
   /* The batch 'writing' did not fit on the disk, and is written again at
   ** 'retry_at'. */
   bool is_delayed;

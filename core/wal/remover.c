@@ -70,9 +70,17 @@ static bool reader_lets_go (struct wal *wal) {
   return true;
 }
 
+/* Returns whether the batch being written may remove entries that the snapshot
+** does not cover. 'contents' already lacks these entries, but recovery expects
+** their segments until the batch is durable. */
+static bool awaits_truncation (const struct wal *wal) {
+  return wal->writing != NULL && wal->writing->removes_entries
+         && wal->last_before > wal->compact_to;
+}
+
 static bool is_covered (const struct wal *wal) {
   return wal->compact_to > 0 && wal->oldest < wal->current.number
-         && wal->current.offset > WAL_SECTOR
+         && wal->current.offset > WAL_SECTOR && !awaits_truncation (wal)
          && wal_contents_last_in (&wal->contents, wal->oldest)
               <= wal->compact_to;
 }

@@ -296,6 +296,7 @@ static void start_write (struct wal *wal, struct wal_batch *batch) {
   raft_assert (batch->sealed_size
                <= wal->current.size - wal->current.offset);
   release_reserved (wal, batch);
+  wal->last_before = wal->contents.last_index;
   wal_batch_apply (batch, &place, &wal->contents);
   wal->writing = batch;
   wal->sync_started = wal_now (wal);

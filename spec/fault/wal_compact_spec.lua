@@ -160,6 +160,35 @@ describe("wal: compact", function()
       assert.equal("corrupt", (desk.refused(disk, { covered = 18 })))
     end)
 
+  for name, reset in pairs { truncation = false, reset = true } do
+    it("keeps uncovered entries until their " .. name .. " is durable",
+      function()
+        for covered = 10, 13 do -- some of these are within a segment
+          for _, code in ipairs { "io", "disk_full" } do
+            local log, disk = filled(20)
+            log:compact(covered)
+            disk:drain()
+            disk:fail("write", 0, code)
+            log:persist { ticket = 21, term = 4, first = covered + 1,
+              reset = reset, entries = {} }
+            disk:drain()
+            assert.equal(20, log:events().durable)
+            local image = disk:copy()
+            image:kill()
+            local other = desk.opened(image, { covered = covered })
+            assert.is_true(other:told().base <= covered)
+            desk.close(other, image)
+            if code == "disk_full" then -- the write is repeated
+              log:pass(1000000)
+              disk:drain()
+              assert.same({ 21, 2 }, { log:events().durable, #segments(disk) })
+            end
+            log:free()
+          end
+        end
+      end)
+  end
+
   it("does not need a truncated configuration, wherever segments end",
     function()
       for at = 8, 14 do
