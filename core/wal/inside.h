@@ -68,6 +68,7 @@ struct wal_reader {
   uint64_t salt;            /* salt of that batch's segment */
   /* An older segment that stays open; number 0: none. */
   struct wal_segment opened;
+  bool has_head;             /* the header of 'opened' has been read */
   bool is_busy;
   char name[WAL_NAME_BYTES]; /* name of the segment being opened */
   struct raft_buffer bytes;  /* uses raft_memory_plain: filled by the runtime */

@@ -343,12 +343,18 @@ static void on_head (struct fs_request *request) {
                                       name, &head, &reader->first->detail);
     if (status == RAFT_OK) {
       reader->opened.salt = head.salt;
+      reader->has_head = true;
       serve (wal);
     } else {
       finish (wal, status);
     }
   }
   wal_maybe_close (wal);
+}
+
+static void read_head (struct wal *wal) {
+  read_bytes (wal, wal->reader.opened.file, 0, WAL_SECTOR);
+  submit (wal, FS_READ, on_head);
 }
 
 static void on_opened (struct fs_request *request) {
@@ -358,9 +364,8 @@ static void on_opened (struct fs_request *request) {
     reader->opened.number = reader->reading.segment;
     reader->opened.file = request->file;
     reader->opened.size = request->size;
-    reader->opened.salt = 0;
-    read_bytes (wal, reader->opened.file, 0, WAL_SECTOR);
-    submit (wal, FS_READ, on_head);
+    reader->has_head = false;
+    read_head (wal);
   }
   wal_maybe_close (wal);
 }
@@ -394,6 +399,9 @@ static void read_batch (struct wal *wal, const struct wal_place *place) {
     reader->request.file = reader->opened.file;
     reader->opened.number = 0;
     submit (wal, FS_CLOSE, on_older_closed);
+    return;
+  } else if (!reader->has_head) {
+    read_head (wal); /* the previous attempt failed */
     return;
   }
   reader->salt = segment->salt;

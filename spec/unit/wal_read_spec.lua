@@ -62,6 +62,17 @@ describe("wal: read", function ()
     assert.equal("ok", (log:read(index + 1, 1)))
   end)
 
+  it("succeeds when it is repeated after a disk error", function ()
+    for nth = 0, 2 do -- opening the segment, its header, the batch
+      local log, disk = filled()
+      disk:fail("any", nth)
+      assert.equal("io", (log:read(2, 1)))
+      local status, read = log:read(2, 1)
+      assert.same({ "ok", { desk.entry(2, 2, 300) } }, { status, read })
+      desk.close(log, disk)
+    end
+  end)
+
   it("says so when entries are not in the log", function ()
     local log = filled()
     assert.equal("invalid", (log:read(31, 1)))
