@@ -40,6 +40,9 @@
 /* When the disk is full, one eighth of the current segment is reserved for
 ** terms and votes. */
 #define WAL_RESERVE_PART 8
+/* When the disk is full and no more than this is left of the current segment,
+** an idle log writes no marks, because each would take the space of a vote. */
+#define WAL_VOTES_ONLY_BYTES (64 * WAL_SECTOR)
 
 enum wal_state {
   WAL_OPENING,

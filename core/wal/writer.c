@@ -343,7 +343,8 @@ static void finish_write (struct wal *wal) {
   if (batch->is_position && wal->options.start != 0) {
     wal->newest_batch = wal->next_number - 1;
   }
-  wal->is_marked = batch == wal->mark;
+  /* write_vote also uses wal->mark, but a new vote needs a mark after it. */
+  wal->is_marked = batch == wal->mark && !batch->is_position;
   wal->quiet_since = wal_now (wal);
   count_batch (wal, batch);
   if (batch != wal->mark) {
@@ -552,12 +553,21 @@ void wal_writer_continue (struct wal *wal) {
 
 /* ---- time -------------------------------------------------------------- */
 
+/* Returns whether an idle log may spend space on a mark. On a full disk, queued
+** entries can wait indefinitely, so they do not hold back the mark. */
+static bool may_mark (const struct wal *wal) {
+  if (wal->is_full) {
+    return !wal->is_marked && mark_fits (wal)
+           && space_for (wal, wal->mark) > WAL_VOTES_ONLY_BYTES;
+  }
+  return wal->queue == NULL && mark_fits (wal);
+}
+
 /* Returns the time at which a mark (an empty batch) is due, unless another
 ** batch is written first. A mark proves that the last batch was synced, and can
 ** carry what peers have reported about their logs (wal_note). */
 static raft_time mark_deadline (const struct wal *wal) {
-  if (wal->state != WAL_OPEN || wal->writing != NULL || wal->queue != NULL
-      || wal->is_full || !mark_fits (wal)) {
+  if (wal->state != WAL_OPEN || wal->writing != NULL || !may_mark (wal)) {
     return RAFT_TIME_MAX;
   }
   if (!wal->is_marked) {

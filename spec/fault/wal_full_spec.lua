@@ -3,6 +3,7 @@
 -- wal_full_spec - tests the log on a disk without room for another segment.
 
 local desk = require "spec.wal_desk"
+local probe = require "raft.probe"
 
 local ROOM = { segment_bytes = 16384, batch_bytes = 2048 }
 
@@ -193,4 +194,60 @@ describe("wal: a full disk", function ()
       log = desk.opened(disk, ROOM)
       assert.equal(4, log:told().last)
     end)
+end)
+
+describe("wal: a vote on a full disk", function ()
+  local LARGE = { segment_bytes = 131072 }
+
+  -- Stores a vote in term 7. If 'overtakes' is set, an entry that does not fit
+  -- is queued first.
+  local function voted(options, overtakes)
+    local disk = desk.made(options)
+    disk:capacity(disk:used())
+    local log = desk.opened(disk, options)
+    if overtakes then
+      desk.write(log, disk, 1, 2, { 2, 2, options.segment_bytes })
+    end
+    log:persist { ticket = 2, term = 7, vote = 3 }
+    disk:drain()
+    assert.equal(2, log:events()[overtakes and "voted" or "durable"])
+    return log, disk
+  end
+
+  -- Damages the batch that stored the vote, and returns the result of opening.
+  local function open_damaged(disk, options)
+    local name = desk.segment(1)
+    for _, batch in ipairs(probe.wal_scan(disk:contents(name)).batches) do
+      if batch.term == 7 then
+        disk:flip(name, batch.offset + 24, 1)
+        return (desk.refused(disk, options))
+      end
+    end
+  end
+
+  it("is followed by a mark when the log closes", function ()
+    local log, disk = voted(ROOM, true)
+    desk.close(log, disk)
+    assert.equal("corrupt", open_damaged(disk, ROOM))
+  end)
+
+  it("is followed by one mark when the log is idle", function ()
+    for _, overtakes in ipairs { true, false } do
+      local log, disk = voted(LARGE, overtakes)
+      local syncs = log:status().syncs
+      log:pass(200000)
+      log:pass(2000000)
+      assert.equal(syncs + 1, log:status().syncs)
+      log:free()
+      disk:kill()
+      assert.equal("corrupt", open_damaged(disk, LARGE))
+    end
+  end)
+
+  it("leaves the last sectors to further votes", function ()
+    local log = voted(ROOM, true)
+    local syncs = log:status().syncs
+    log:pass(200000)
+    assert.equal(syncs, log:status().syncs)
+  end)
 end)
