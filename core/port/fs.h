@@ -22,7 +22,7 @@ enum fs_operation {
   ** process holds the lock; 'size' is its process id, or 0 if unknown.
   ** RAFT_ENOT_FOUND: the directory does not exist. */
   FS_LOCK,
-  /* Create the directory and its parents. Succeeds if it already exists. */
+  /* Create the directory and its parents durably. Succeeds if it exists. */
   FS_MAKE,
   /* Append the names of all files in the directory to 'bytes', sorted by
   ** memcmp, each followed by a zero byte. */

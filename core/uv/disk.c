@@ -72,28 +72,57 @@ static int make_error (int number) {
   return number == ENOTDIR ? RAFT_EEXISTS : real_disk_error (number);
 }
 
-static int make_one (const char *path) {
-  return mkdir (path, 0777) == 0 || errno == EEXIST ? RAFT_OK
-                                                    : make_error (errno);
+/* Makes the name of the directory 'path' durable. It is no error if the parent
+** cannot be synced at all, because it is unreadable (EACCES) or its file system
+** has no such operation (EINVAL, EROFS). */
+static int sync_name (const char *path) {
+  const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
+  int own = open (path, flags);
+  int parent = own < 0 ? -1 : openat (own, "..", flags);
+  int number = parent >= 0 && fsync (parent) == 0 ? 0 : errno;
+  if (parent >= 0) {
+    (void)close (parent);
+  }
+  if (own >= 0) {
+    (void)close (own);
+  }
+  return number == EACCES || number == EINVAL || number == EROFS
+           ? RAFT_OK
+           : real_disk_error (number);
 }
 
-/* Creates the directory and its missing parents. */
+static int make_parent (const char *path) {
+  int status;
+  if (mkdir (path, 0777) != 0) {
+    return errno == EEXIST ? RAFT_OK : make_error (errno);
+  }
+  status = sync_name (path);
+  if (status != RAFT_OK) {
+    (void)rmdir (path); /* so that the next attempt syncs again */
+  }
+  return status;
+}
+
+/* Creates the directory and its missing parents. The name of the directory is
+** synced even if it exists, since the user may have created it just now. */
 static int do_make (struct real_disk *disk) {
   char *path = disk->path;
   for (size_t i = 1; path[i] != '\0'; i++) {
     if (path[i] == '/') {
       int status;
       path[i] = '\0';
-      status = make_one (path);
+      status = make_parent (path);
       path[i] = '/';
       if (status != RAFT_OK) {
         return status;
       }
     }
   }
-  return make_one (path) == RAFT_OK && open_directory (disk) == RAFT_OK
-           ? RAFT_OK
-           : make_error (errno);
+  if ((mkdir (path, 0777) != 0 && errno != EEXIST)
+      || open_directory (disk) != RAFT_OK) {
+    return make_error (errno);
+  }
+  return sync_name (path);
 }
 
 /* Returns the process that holds the lock of the directory, or 0 if unknown.
