@@ -21,7 +21,7 @@ static enum reader_field field_of (const struct wire_view *name) {
   } fields[] = { { "process", FIELD_PROCESS }, { "type", FIELD_TYPE },
                  { "f", FIELD_F },             { "value", FIELD_VALUE },
                  { "time", FIELD_TIME },       { "key", FIELD_KEY },
-                 { "reason", FIELD_REASON },   { "error", FIELD_REASON },
+                 { "reason", FIELD_REASON },   { "error", FIELD_ERROR },
                  { "age", FIELD_AGE },         { "message", FIELD_MESSAGE },
                  { "logger_name", FIELD_LOGGER } };
   size_t i;
@@ -311,11 +311,13 @@ static bool says_not_equal (const struct wire_value *reason) {
 static int read_failure (struct meaning *meaning,
                          struct history_event *event) {
   static const uint8_t no = 0xc2; /* false in MessagePack */
-  int status = number_of (meaning, FIELD_REASON,
+  bool has_reason = meaning->values[FIELD_REASON].type != WIRE_NIL;
+  int status = number_of (meaning, has_reason ? FIELD_REASON : FIELD_ERROR,
                           &meaning->reader->history->values, &event->reason);
   if (status == RAFT_OK && event->type == HISTORY_FAIL
       && is_text (&meaning->values[FIELD_F], "cas")
-      && says_not_equal (&meaning->values[FIELD_REASON])) {
+      && (says_not_equal (&meaning->values[FIELD_REASON])
+          || says_not_equal (&meaning->values[FIELD_ERROR]))) {
     event->type = HISTORY_OK;
     status = raft_pool_add (&meaning->reader->history->values, &no, 1,
                             &event->value);

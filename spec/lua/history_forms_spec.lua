@@ -239,6 +239,22 @@ describe("values", function ()
     end
   end)
 
+  it("of a cas that failed may have an error and a reason", function ()
+    local function failed(fields)
+      return edn_of { { "write", "1" },
+        { "cas", "[1 2]", "[1 2], " .. fields, "fail" } }
+    end
+    assert.equal("not", (verdict_of(failed ":error :mismatch, :reason :x")))
+    assert.equal("not", (verdict_of(failed ":error :x, :reason :mismatch")))
+    for fields, reason in pairs { [":error :a, :reason :b"] = "b",
+      [":reason :b, :error :a"] = "b", [":error :a, :reason nil"] = "a" } do
+      local verdict, h = verdict_of(failed(fields))
+      assert.same({ "linearizable", reason }, { verdict, h:events()[4].reason })
+    end
+    assert.matches("each field once",
+      (select(2, read(failed ":error :a, :error :b"))))
+  end)
+
   it("may be chosen when a write takes effect", function ()
     assert.equal("linearizable", (verdict_of(edn_of {
       { "add", "nil", "17" }, { "read", "nil", "[17]" } })))
