@@ -221,3 +221,21 @@ describe("scenario: a schedule", function()
     assert.equal(1, again.crashes)
   end)
 end)
+
+describe("a recorded run with stale reads", function()
+  it("is replayed with the same maximum age", function()
+    local scenario = raft.scenario { machine = "raft.kv", duration = "1s",
+      workload = raft.workload.register { read = "stale", max_age = "1s" } }
+    local result = scenario:run { seed = 1, record = true }
+    assert.is_true(result.ok)
+    local again = scenario:of_schedule(result.schedule):run()
+    assert(again.ok, again.violation and again.violation.text)
+    for _, row in ipairs(result.schedule.schedule) do
+      if row.op then
+        row.op.age = nil
+      end
+    end
+    -- Some reads of this run did return old values.
+    assert.is_false(scenario:of_schedule(result.schedule):run().ok)
+  end)
+end)

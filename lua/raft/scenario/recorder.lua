@@ -15,6 +15,7 @@
 -- output to record in the history. It is "nothing" for nil, "value" for the
 -- operation's input, and absent for the machine's result. If the workload has a
 -- method observe(self, f, result), that method computes the output instead.
+-- A stale read also has 'age', in microseconds (see history:allow_age).
 --
 -- The Nth call of a client corresponds to its Nth "invoke" row in the schedule,
 -- even if the call was refused. A failed call whose effect is uncertain has the
@@ -134,7 +135,7 @@ function Ties:mark(rows)
       local operation = tie.operation
       local source, process = sources[operation.f], operation.process
       row.op = { f = operation.f, key = operation.key,
-                 value = operation.input,
+                 value = operation.input, age = operation.age,
                  process = type(process) == "string" and process or nil,
                  saw = source ~= "result" and source or nil }
     end
@@ -250,6 +251,9 @@ function recorder.of(rows, operations, workload)
       end
       operation.recorded = record:invoke(process, op.f, op.key, op.value,
         moment.time)
+      if op.age then
+        record:allow_age(operation.recorded, op.age)
+      end
     else
       finish(record, moment, workload)
     end
