@@ -3,6 +3,7 @@
 -- source.lua - writes a schedule as Lua source. The same schedule always gives
 -- the same text.
 
+local core = require "raft.core"
 local number = require "raft.support.number"
 
 local source = {}
@@ -27,13 +28,14 @@ for word in ([[and break do else elseif end false for function goto if in
   is_word[word] = true
 end
 
+local text_of
+
 local function text_of_key(key)
   if type(key) == "string" and key:match("^[%a_][%w_]*$")
      and not is_word[key] then
     return key
   end
-  return ("[%s]"):format(type(key) == "string" and ("%q"):format(key)
-    or number.text(key))
+  return "[" .. text_of(key) .. "]"
 end
 
 -- Quotes a string so that every Lua version reads it the same way. Control
@@ -44,24 +46,49 @@ local function text_of_string(value)
   end) .. '"'
 end
 
+local number_type = rawget(math, "type") or function () return "float" end
+
+-- Below 2^53, equal integers and floats have the same encoding in a command.
+-- From there on the encodings differ, so the text must keep the type.
+local function text_of_number(value)
+  if value ~= value then
+    return "0 / 0"
+  elseif math.abs(value) == math.huge then
+    return value > 0 and "1 / 0" or "-1 / 0"
+  elseif number_type(value) == "integer" then
+    -- Lua reads the smallest integer as a float if it is written in decimal.
+    return (value == -2 ^ 63 and "0x%x" or "%d"):format(value)
+  elseif value % 1 == 0 then
+    return ("%.0f"):format(value) .. (math.abs(value) < 2 ^ 53 and "" or ".0")
+  end
+  return number.text(value)
+end
+
+-- Orders keys: booleans, then numbers, then strings.
+local function is_before(a, b)
+  if type(a) ~= type(b) then
+    return type(a) < type(b)
+  elseif type(a) == "boolean" then
+    return b and not a
+  end
+  return a < b
+end
+
+-- Returns the keys that ipairs does not visit.
 local function sorted_keys(value)
-  local keys = {}
+  local keys, length = {}, 0
+  for i in ipairs(value) do
+    length = i
+  end
   for key in pairs(value) do
-    if type(key) ~= "number" or key < 1 or key > #value
+    if type(key) ~= "number" or key < 1 or key > length
        or key % 1 ~= 0 then
       keys[#keys + 1] = key
     end
   end
-  table.sort(keys, function (a, b)
-    if type(a) ~= type(b) then
-      return type(a) == "number"
-    end
-    return a < b
-  end)
+  table.sort(keys, is_before)
   return keys
 end
-
-local text_of
 
 -- The order in which a schedule row is written: the fields named in HEAD, the
 -- list items, the fields named in TAIL, and then all other fields.
@@ -83,20 +110,18 @@ local function ordered_keys(value)
     local x, y = rank[a] or 99, rank[b] or 99
     if x ~= y then
       return x < y
-    elseif type(a) ~= type(b) then
-      return type(a) == "number"
     end
-    return a < b
+    return is_before(a, b)
   end)
   return keys
 end
 
-local function text_of_table(value)
+local function text_of_table(value, is_row)
   local parts = {}
   local function add_field(key)
     if value[key] ~= nil then
       local field = value[key]
-      if key == "at" and type(field) == "number" then
+      if is_row and key == "at" and type(field) == "number" then
         field = source.time_text(field)
       end
       parts[#parts + 1] = text_of_key(key) .. " = " .. text_of(field)
@@ -113,14 +138,19 @@ local function text_of_table(value)
   return #parts == 0 and "{}" or "{ " .. table.concat(parts, ", ") .. " }"
 end
 
+local MAP = getmetatable(core.map {})
+
 function text_of(value)
-  if type(value) == "table" then
+  if value == core.null then
+    return "raft.null"
+  elseif getmetatable(value) == MAP and next(value) == nil then
+    return "raft.map {}"
+  elseif type(value) == "table" then
     return text_of_table(value)
   elseif type(value) == "string" then
     return text_of_string(value)
   elseif type(value) == "number" then
-    return value % 1 == 0 and ("%.0f"):format(value)
-      or number.text(value)
+    return text_of_number(value)
   end
   return tostring(value)
 end
@@ -147,7 +177,7 @@ local function body_of(given, lines)
   lines[#lines + 1] = "  },"
   lines[#lines + 1] = "  schedule = {"
   for _, row in ipairs(given.schedule) do
-    lines[#lines + 1] = "    " .. text_of(row) .. ","
+    lines[#lines + 1] = "    " .. text_of_table(row, true) .. ","
   end
   lines[#lines + 1] = "  },"
   lines[#lines + 1] = "}"
@@ -174,7 +204,10 @@ end
 ---@param head string put before the source, for example comments
 ---@return string
 function source.table_text(given, head)
-  return body_of(given, { head .. "return {" })
+  local body = body_of(given, { "return {" })
+  local needs_raft = body:find("raft%.null") or body:find("raft%.map {}")
+  return head .. (needs_raft and 'local raft = require "raft"\n\n' or "")
+    .. body
 end
 
 return source
