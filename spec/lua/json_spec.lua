@@ -55,6 +55,10 @@ describe("json", function()
       (select(2, json.decode '{"$bytes":"00","a":1}')))
   end)
 
+  it("encodes a binary key as a string, as the HTTP server does", function()
+    assert.equal('{"$bytes:ff":1}', json.encode { ["\255"] = 1 })
+  end)
+
   it("escapes what must be, and keeps UTF-8", function()
     assert.equal('"a\\n\\t\\"\\\\\\u0001ä€"', json.encode 'a\n\t"\\\1ä€')
     assert.equal('a\n\t"\\\1ä€', (select(2, json.decode(

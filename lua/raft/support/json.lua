@@ -7,9 +7,9 @@
 -- dkjson would accept.
 --
 -- decode(encode(value)) returns an equal value, except that number keys of maps
--- become strings. Values that JSON lacks are written as special objects: a
--- string that is not UTF-8 as {"$bytes":"00ff"}, and the numbers nan, inf and
--- -inf as {"$number":"nan"}.
+-- become strings, and keys that are not UTF-8 become "$bytes:00ff". Values that
+-- JSON lacks are written as special objects: a string that is not UTF-8 as
+-- {"$bytes":"00ff"}, and the numbers nan, inf and -inf as {"$number":"nan"}.
 
 local core = require("raft.core")
 local number = require("raft.support.number")
@@ -33,11 +33,17 @@ local function is_text(value)
   return not (head >= 0xc4 and head <= 0xc6)
 end
 
+---@param bytes string
+---@return string
+local function hex_of(bytes)
+  return (bytes:gsub(".", function(char)
+    return ("%02x"):format(char:byte())
+  end))
+end
+
 local function string_json(value)
   if not is_text(value) then
-    return '{"$bytes":"' .. value:gsub(".", function(char)
-      return ("%02x"):format(char:byte())
-    end) .. '"}'
+    return '{"$bytes":"' .. hex_of(value) .. '"}'
   end
   return '"' .. value:gsub('[%c"\\\127]', function(char)
     return ESCAPES[char] or ("\\u%04x"):format(char:byte())
@@ -83,8 +89,9 @@ local function table_json(value, depth)
     return "[" .. table.concat(parts, ",") .. "]"
   end
   for i, key in ipairs(keys) do
-    parts[i] = string_json(tostring(key)) .. ":"
-      .. encode(value[key], depth + 1)
+    local name = tostring(key)
+    parts[i] = string_json(is_text(name) and name or "$bytes:" .. hex_of(name))
+      .. ":" .. encode(value[key], depth + 1)
   end
   return "{" .. table.concat(parts, ",") .. "}"
 end
