@@ -111,8 +111,8 @@ end
 ---@return table flat
 function sim_options.mix(...)
   local mixed = {}
-  for _, given in ipairs { ... } do
-    for name, value in pairs(flatten(given)) do
+  for i = 1, select("#", ...) do
+    for name, value in pairs(flatten((select(i, ...)))) do
       mixed[name] = value
     end
   end
