@@ -38,6 +38,17 @@ describe("luaraft chaos #once", function ()
     nothing_is_left()
   end)
 
+  it("starts a workload only after the first election", function ()
+    local code, said = runs:run(runs:scenario("early", [[
+return raft.scenario { nodes = 1, duration = "1ms",
+  workload = { client = function(_, cluster)
+    error("the leader is " .. tostring(cluster:leader()))
+  end } }
+]]))
+    assert.equal(1, code, said)
+    assert.matches("the leader is 1", said)
+  end)
+
   it("demotes a voter and promotes it again", function ()
     local path = runs:scenario("votes", [[
 return raft.scenario { nodes = 3, run = function(cluster)

@@ -41,6 +41,10 @@ local upgrade = require "raft.chaos.upgrade"
 ---@field tries_wrong_index boolean?
 local RealCluster = {}
 
+-- How long a workload waits for the first leader before its duration begins.
+-- On a busy computer, starting the processes could use up a short duration.
+RealCluster.startup_timeout = "10s"
+
 for _, part in ipairs { real_clock, faults, membership, quiet_phase } do
   for name, method in pairs(part) do
     RealCluster[name] = method

@@ -111,6 +111,10 @@ local function run_workload(cluster, read)
   if workload.setup then
     workload:setup(cluster)
   end
+  if cluster.handle.startup_timeout then
+    cluster:wait_until(function() return cluster:leader() ~= nil end,
+      cluster.handle.startup_timeout)
+  end
   for process = 1, read.concurrency do
     clients[process] = cluster:spawn(workload.client, workload, cluster,
       process)
