@@ -51,6 +51,7 @@ function World:did()
 end
 
 -- Asserts that the client made exactly one network operation, of kind 'what'.
+-- Returns the operation's endpoint, and its address or request.
 function World:did_one(what)
   local list = self:did()
   assert.equal(1, #list)

@@ -6,9 +6,9 @@
 --
 -- For each of these disk changes, the scenario runs again with the same seed
 -- and stops after that change. Then one member or all lose power, and their
--- disks keep none or all of the unsynced data. Log segments are small, so that
--- several are created. During the scenario, the members also switch from disk
--- format 1 to format 2.
+-- disks keep none, some or all of the unsynced data. Log segments are small, so
+-- that several are created. During the scenario, the members also switch from
+-- disk format 1 to format 2.
 
 local sim = require "raft.sim"
 
@@ -36,8 +36,8 @@ local function begin(bug)
   return world, client
 end
 
--- Adds the keys of the completed writes to the list 'done'. Each write uses a
--- different key.
+-- Adds the numbers of the completed writes to the list 'done', and returns the
+-- list. Write number i sets the key "k" .. i.
 local function take_done(client, done)
   for call in function () return client:take() end do
     assert(call.ok, call.code)
@@ -67,8 +67,8 @@ local function check_values(world, client)
   end
 end
 
--- A violation found by the simulator is reported first, because it is the cause
--- of any other failure.
+-- Ends the simulation, and raises an error if it failed. A violation found by
+-- the simulator replaces 'message', because it is the cause of the failure.
 local function finish(world, where, ok, message)
   local is_settled = ok and world:settle()
   local result = world:result()

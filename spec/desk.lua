@@ -58,7 +58,7 @@ for name, row in pairs(core.errors) do
 end
 
 -- Decodes an answer into { id, result } or { id, code, message, detail }. A
--- notification is decoded into { method }.
+-- notification gives { method }, and a closed connection { hang_up = true }.
 local function read_answer(raw)
   if raw.hang_up then
     return { hang_up = true, connection = raw.connection, from = raw.from }
@@ -90,8 +90,8 @@ function desk.answers(made)
   return answers
 end
 
---- Creates a client of member 'id'. The methods send and ask pass 'name' as the
--- client's name.
+--- Creates a client of member 'id'. The optional 'name' is the client name that
+-- the member sees on requests made with Client:send or Client:ask.
 function desk.client(made, id, connection, name)
   return setmetatable({ desk = made, id = id, connection = connection or 1,
     name = name, request = 0 }, Client)
@@ -113,8 +113,8 @@ function Client:greet(more)
     { greeting } })
 end
 
---- Sends without waiting; returns the request's number, or nil, message,
--- code when the connection is refused.
+--- Sends a request without waiting for the answer. Returns the request's
+-- number, or nil, message, code if the member refuses the connection.
 function Client:send(method, params)
   local request = self:next_request()
   local sent, message, code = self.desk:send(self.id, self.connection,
@@ -125,7 +125,7 @@ function Client:send(method, params)
   return request
 end
 
---- Like send, but sends an admin request.
+--- Sends an admin request without waiting, and returns the request's number.
 function Client:administer(method, params)
   local request = self:next_request()
   assert(self.desk:administer(self.id, self.connection,
@@ -133,7 +133,8 @@ function Client:administer(method, params)
   return request
 end
 
---- Like send, but tolerates a member that is down or out of memory.
+--- Sends a request without waiting. If the member is down or out of memory,
+-- closes the connection and reports no error.
 function Client:send_quietly(method, params)
   local sent = self:send(method, params)
   if not sent then
@@ -148,7 +149,8 @@ function Client:propose(command, session, sequence, first)
   return request
 end
 
--- Runs all pending work of the cluster, then returns the request's answer.
+-- Runs all pending work of the cluster, then returns the request's answer, or
+-- nil. Answers to other requests are discarded.
 local function await(client, request)
   client.desk:settle()
   local found

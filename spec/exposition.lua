@@ -73,8 +73,8 @@ local function check_histogram(family)
   end
 end
 
--- Checks that counters, and only counters, have names ending in _total, and
--- that counters are not negative.
+-- Checks that the family has samples, that its name ends in _total exactly if
+-- it is a counter, and that a histogram has a unit and valid buckets.
 local function check_family(family)
   local ends = family.name:find "_total$" ~= nil
   assert(ends == (family.type == "counter"), family.name .. " as a "

@@ -29,7 +29,8 @@ local function text_of(value)
   return table.concat(parts, " ")
 end
 
--- These methods only add a line to the log, such as "0.250 kill 1".
+-- These methods inject no fault. They log a line such as "0.250 kill 1",
+-- advance the clock by verb_us, and return false if 'refuses' lists them.
 for _, verb in ipairs { "cut", "mend", "reset", "kill", "crash", "restart",
                         "pause", "resume", "clock", "disk", "network",
                         "wipe", "rot", "transfer", "slow_link",
@@ -211,7 +212,7 @@ end
 --- Creates a mock cluster. The fields of 'given' include:
 --   seed, nodes, leader, lasts   for example 1, 5, 1, "10s"
 --   spares    how many of the nodes are spares
---   refuses   faults that only end the process, such as { rot = true }
+--   refuses   fault methods that return false, such as { rot = true }
 --   machine   the class of the state machine
 --   doubt     how many calls per thousand get no response
 --   verb_us   how long it takes to inject a fault

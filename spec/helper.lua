@@ -144,7 +144,8 @@ local function copy_with(list, at, value)
   return copy
 end
 
--- Runs the property on recorded choices. Returns its failure, or nil.
+-- Runs the property on recorded random numbers. Returns the property's error
+-- and the numbers that it used, or nil if the property holds.
 local function fails(property, record)
   local random = new_random(nil, record)
   local ok, problem = pcall(property, random)

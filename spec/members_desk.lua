@@ -48,7 +48,8 @@ function members_desk.voters(made, id)
   return (members_desk.configuration(made, id)).voters
 end
 
--- Waits for the answer to an admin request.
+-- Runs the cluster until an admin request is answered. Returns the answer, or
+-- nil after 'time' microseconds (default: 5 s).
 function members_desk.await(made, operator, request, time)
   for _ = 1, (time or 5e6) / 50000 do
     for _, answer in ipairs(desk.answers(made)) do

@@ -3,7 +3,7 @@
 -- run.lua - the specs under `luarocks test`, with the Lua that it selected.
 --
 -- The rock does not include raft.probe. If that module cannot be loaded, only
--- the specs that need nothing but the rock run. scripts/test runs all specs.
+-- spec/lua runs. scripts/test runs all specs.
 --
 --   eval "$(luarocks-5.4 path --tree TREE)" && luarocks-5.4 test
 

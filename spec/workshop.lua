@@ -20,8 +20,8 @@ function workshop.write(source, path)
   return path
 end
 
---- Opens a machine from source text. On success, returns the machine and its
--- path.
+--- Opens a machine from source text. Returns the machine and the path of its
+-- temporary file, which is already removed; or nil, message, code.
 function workshop.open(source, options)
   local path = workshop.write(source)
   local given = { machine = path }
@@ -37,7 +37,8 @@ function workshop.open(source, options)
   return machine, path
 end
 
---- Returns the source of a machine whose apply method runs 'body'.
+--- Returns the source of a machine whose apply method runs 'body'. The optional
+-- code 'top' goes at the start of the source.
 function workshop.around(body, top)
   return (top or "") .. [[
     local M = {}
@@ -51,7 +52,8 @@ function workshop.around(body, top)
 end
 
 --- Applies one command to a machine whose apply method runs 'body'.
--- @return "ok" | "apply_failed", value; or "halted", message, code
+-- @return "ok" | "apply_failed", value; or "halted" | "not opened", message,
+--   code
 function workshop.try(body, options, command)
   local machine, path, code = workshop.open(workshop.around(body), options)
   if not machine then
@@ -72,7 +74,8 @@ function workshop.try(body, options, command)
   return results[1].status, value
 end
 
---- The value of an expression inside apply; raises when it failed.
+--- Evaluates a Lua expression inside a machine's apply method and returns its
+-- value. Raises an error if the command fails.
 function workshop.value(expression, command)
   local status, value = workshop.try("return " .. expression, nil, command)
   if status ~= "ok" then

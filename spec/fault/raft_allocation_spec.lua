@@ -8,7 +8,8 @@ local probe = require("raft.probe")
 local round_table = require("spec.paper.round_table")
 local MS = round_table.MS
 
--- Runs an election, a batch, a log conflict, reads and a load from disk.
+-- Runs a cluster through an election, a batch of commands, a log conflict,
+-- linearizable reads, and a load of old entries from disk.
 local function live(watch)
   local t = round_table.new {
     members = 3, limits = { cached_bytes = 300 }, watch = watch,

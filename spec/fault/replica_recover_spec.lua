@@ -14,8 +14,9 @@ local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
 local UNFINISHED = "recovery-unfinished: a recovery into this directory was "
   .. "not finished: remove the directory and recover again"
 
--- Creates two members and stops both. With 'has_base', the survivor has a
--- snapshot and a compacted log; otherwise it has the complete log.
+-- Creates two members, applies commands, and crashes both members. With
+-- 'has_base', member 1 has a snapshot and a compacted log; otherwise it has the
+-- complete log. Returns the cluster and the applied commands.
 local function new(has_base, count)
   local made = desk.new { members = 2, limits = SMALL, hash_interval = 4 }
   local client = desk.client(made, desk.leader(made, 2), 77)

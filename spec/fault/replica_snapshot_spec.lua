@@ -64,8 +64,8 @@ end
 
 local CODES = { no_memory = true, io = true }
 
--- Calls plan(nth), which makes the nth operation fail, with increasing nth.
--- 'plan' returns true when its run has fewer than nth operations.
+-- Calls plan(nth), which makes the nth operation fail, with increasing nth
+-- until 'plan' returns true.
 local function each(what, stride, plan)
   local nth, runs = 1, 0
   repeat

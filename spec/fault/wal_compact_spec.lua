@@ -267,7 +267,8 @@ describe("wal: reset", function()
   end)
 end)
 
--- Runs 'story' and crashes it after the Nth disk request, for every N.
+-- Runs story.act and cuts the power after the Nth disk request, for every N.
+-- story.judge checks each reopened log. Returns the number of crashes.
 local function crash_everywhere(story)
   local steps, kept = 0, 0
   while true do

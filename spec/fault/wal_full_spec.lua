@@ -7,8 +7,8 @@ local probe = require "raft.probe"
 
 local ROOM = { segment_bytes = 16384, batch_bytes = 2048 }
 
--- Writes until the log reports a full disk, and returns the next index. The
--- disk has space for two and a half segments.
+-- Writes until the log reports a full disk, which has space for two and a half
+-- segments. Returns the log, the disk and the next index.
 local function filled()
   local log, disk = desk.fresh(ROOM)
   disk:capacity(2 * 16384 + 8192)

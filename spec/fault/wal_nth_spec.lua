@@ -6,8 +6,8 @@
 local desk = require "spec.wal_desk"
 local probe = require "raft.probe"
 
--- Retries a write until allocation succeeds. Failed attempts must have no
--- effect.
+-- Retries a write that fails for lack of memory, up to three times. Returns the
+-- number of failed attempts.
 local function persist(log, write)
   local tries = 0
   local status
@@ -28,7 +28,8 @@ local function compare(log, entries)
   assert.same(entries, read)
 end
 
--- Writes to the open log, and returns how many calls were refused.
+-- Writes entries 2 to 14 and reads the log back. Returns the number of writes
+-- that failed for lack of memory, and all entries.
 local function tell(log, disk)
   local entries = { desk.first_entry() }
   local refused = 0
@@ -96,7 +97,8 @@ describe("wal: the Nth allocation that fails", function ()
   end)
 end)
 
--- Opens and writes a log while a disk request may fail. Returns the log.
+-- Opens and writes a log while a disk request may fail. Returns the log and the
+-- status of log:open.
 local function tell_until_failure(disk)
   local log = desk.log(disk)
   local status = log:open()

@@ -146,8 +146,9 @@ describe("wal: a snapshot file", function()
     end)
 end)
 
--- Cuts the power after each disk request. The disk keeps different subsets of
--- the last few sectors.
+-- Writes a snapshot and cuts the power after the Nth disk request, for every N
+-- and with different subsets of the unsynced changes kept. After each crash,
+-- judge(disk, ended) runs; 'ended' is true if the writer had finished.
 local function crash_everywhere(head, judge)
   local steps, crashes = 0, 0
   while true do

@@ -6,7 +6,8 @@
 local command_line = require "spec.command_line"
 local history = require "raft.history"
 
--- Runs luaraft check on a text. Returns the exit code and the first line.
+-- Runs luaraft check on a history given as text. Returns the exit code and the
+-- first line of the output.
 local function check(text, ...)
   local path = os.tmpname()
   local file = assert(io.open(path, "w"))
@@ -102,8 +103,9 @@ describe("a register of Jepsen", function ()
       { "read", "nil", "0" }, { "write", "3" }, { "read", "nil", "3" } })
     expect(0, "FILE: linearizable (cas-register from 0,", edn_of {
       { "cas", "[0 3]" }, { "read", "nil", "3" } })
-    -- The checker may assume that a register starts at 0, but at no other
-    -- number. Once the 0 is overwritten, a read must not return it.
+    -- Without --initial, the checker may assume that a register starts at 0,
+    -- but at no other number. Once the 0 is overwritten, a read must not return
+    -- it.
     expect(1, "FILE: not linearizable (register from 0,", edn_of {
       { "read", "nil", "0" }, { "write", "3" }, { "read", "nil", "0" } })
     expect(1, "FILE: not linearizable (register,", edn_of {

@@ -28,7 +28,8 @@ describe("a compact map", function()
     return assert(machine:apply { { command = code } })[1].value
   end
 
-  -- Returns the bytes of a snapshot, and runs 'code' before it reads them.
+  -- Begins a snapshot, applies the command 'code', and then reads the snapshot.
+  -- Returns the snapshot's bytes and whether the machine forked.
   local function take(code)
     local _, is_forked = assert(machine:snapshot(true))
     local pieces = {}

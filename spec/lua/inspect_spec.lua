@@ -141,7 +141,8 @@ describe("raft.inspect", function ()
   end)
 
   -- Simulates inspecting a log while a member writes it. The first 'bad'
-  -- attempts see an inconsistent log.
+  -- attempts see an inconsistent log. Returns the number of attempts and the
+  -- number of problems that raft.inspect reports.
   local function readings(bad, holder)
     local real, count = raft.core.survey, 0
     raft.core.survey = function ()

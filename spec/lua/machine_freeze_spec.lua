@@ -38,7 +38,8 @@ local function encoded(value)
   return (select(2, assert(core.encode(value))))
 end
 
--- Takes a snapshot as a member does, and calls 'between' before each part.
+-- Takes a snapshot as a member does. Calls between(n) before it reads the nth
+-- part of the snapshot.
 local function take(machine, between)
   local _, is_forked = assert(machine:snapshot(true))
   local pieces, parts = {}, 0

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A member that cannot fork must compute the same reliable state hash as the
--- child process of another member.
+-- Only a reliable state hash can prove that states differ (see
+-- core/replica/snapshot/compare.c). A member that cannot fork must compute the
+-- same reliable hash as the child process of a member that can.
 
 local core = require "raft.core"
 local probe = require "raft.probe"
@@ -17,8 +18,8 @@ local SOURCE = [[
   function M:restore(s) self.state, restores = s, restores + 1 %s end
   return M]]
 
--- Leaves one descriptor free: enough to load Lua files, but not for the pipe to
--- a child. Returns the earlier limit.
+-- Lowers the limit on file descriptors until one is free: enough to load Lua
+-- files, but not for the pipe to a child process. Returns the earlier limit.
 local function prevent_fork()
   collectgarbage() -- a file that is closed later would free another descriptor
   local earlier, limit = probe.descriptor_limit(0), 0

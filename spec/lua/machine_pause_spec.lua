@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Tests what keeps the pauses of a snapshot short for plain Lua tables:
--- unsharing pages, postponing garbage collection, and borrowing strings.
+-- Tests how the pauses of a snapshot are kept short for plain Lua tables. The
+-- machine takes the copy-on-write page faults early and postpones garbage
+-- collection after a fork, and the snapshot refers to long strings instead of
+-- copying them.
 
 local core = require "raft.core"
 local version = require "raft.upgrade.version"
@@ -69,7 +71,8 @@ local function filled(count, size, letter)
   return "v" .. select(2, assert(core.encode(map)))
 end
 
--- Makes garbage until it was collected. Returns the highest memory use.
+-- Makes the machine allocate garbage until its collector has completed a cycle.
+-- Returns the highest memory use in bytes.
 local function cycle(machine)
   local most, bytes = 0, machine:status().bytes
   repeat
@@ -83,7 +86,8 @@ local function cycle(machine)
 end
 
 describe("the garbage collector of a forked machine", function()
-  -- Returns a machine just after a cycle, and its usual highest memory use.
+  -- Returns a machine that has just completed a garbage collection cycle, and
+  -- its highest memory use during that cycle.
   local function settled(options)
     local machine = open(options)
     apply(machine, "fill", 300, 4000, "a")
@@ -111,8 +115,9 @@ describe("the garbage collector of a forked machine", function()
 
   it("runs at its usual time after a refused upgrade", function()
     local machine = open()
-    -- Two requests are too few to unshare this heap, which would also release
-    -- the collector.
+    -- The collector also resumes once all pages shared with the child process
+    -- have been copied. This heap is too large for that to happen during the
+    -- two preflight calls, so only the cancellation can resume the collector.
     apply(machine, "fill", 1000, 4000, "a")
     cycle(machine)
     local usual = cycle(machine)

@@ -11,7 +11,8 @@ local json = require "raft.support.json"
 local methods = require "raft.client.methods".by_name
 local raft = require "raft"
 
--- Finds the upvalue 'name' of fn, searching the functions that fn uses as well.
+-- Returns the value of fn's upvalue 'name'. Upvalues that are functions are
+-- searched recursively.
 local function local_of(fn, name, seen)
   seen = seen or {}
   seen[fn] = true

@@ -138,7 +138,8 @@ describe("sandbox: an error that only resembles exhaustion", function()
   }
 
   for _, body in ipairs(OWN) do
-    -- Lua 5.4 itself treats this text as a real out-of-memory error.
+    -- Lua 5.4 treats error("not enough memory", 0) as a real out-of-memory
+    -- error.
     local taken = _VERSION == "Lua 5.4"
       and body:find("error('not enough memory', 0)", 1, true)
     it("is a result: " .. body, function()
@@ -209,8 +210,8 @@ describe("machine: memory", function()
     assert.is_true(opened > 5 and refused > 20)
   end)
 
-  -- This runs in a separate process, because on Lua 5.1 a failure would close
-  -- stdout.
+  -- This spec runs in a separate process, because the bug that it guards
+  -- against closes the process's stdout on Lua 5.1.
   it("leaves the files of the process alone at every limit", function()
     local script = workshop.write([[
       local probe = require("raft.probe")

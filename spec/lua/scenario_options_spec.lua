@@ -157,7 +157,8 @@ describe("raft.scenario: a mistake in the options", function()
   end)
 end)
 
--- Returns a scenario whose workload and nemesis are valid except for 'given'.
+-- Returns the source of a scenario with a workload and a nemesis. The fields of
+-- 'given' hold faulty Lua code, which is inserted into that source.
 local function in_parts(given)
   return ([[
 local raft = require "raft"

@@ -12,7 +12,8 @@ local NAMES = { "register", "cas_register", "counter", "append", "set",
                 "queue", "bank" }
 local SEEDS = helper.full and 500 or 5
 
--- Wraps a machine class so that 'wrong' applies every nth command.
+-- Wraps a machine class so that every nth command goes to the function 'wrong'
+-- instead of the class's apply method.
 local function broken(class, nth, wrong)
   return { new = function ()
     local machine, count = class.new(), 0

@@ -8,7 +8,7 @@ local MS = round_table.MS
 
 local LEASE = 400 * MS -- longer than most election timeouts
 
--- Member 1 leads and has a lease, renewed just now.
+-- Creates a cluster in which member 1 leads and has just renewed its lease.
 local function leased(options)
   options = options or {}
   options.members = options.members or 3
@@ -27,7 +27,8 @@ local function leased(options)
   return t
 end
 
--- Advances the clock, but delivers the time event only to member 1.
+-- Advances the clock and delivers the time event only to member 1. Drops all
+-- messages, so that the lease is not renewed.
 local function wait(t, us)
   t:wait(us)
   t:tick(1)

@@ -12,7 +12,7 @@
 --   t:elect(1)              -- member 1 times out and wins the election
 --   t:propose(1, 2)         -- two commands
 --   t:settle()              -- delivers all queued messages
---   assert.same({ 1, 1, 1, 1 }, t:terms(2))
+--   assert.same({ 1, 2, 2, 2 }, t:terms(2))
 --
 -- A log is written as a list of terms, as in the paper's figures. Entry 1 is
 -- always the configuration, of term 1.
@@ -239,8 +239,9 @@ function Table:send_snapshot(from, to)
   perform.snapshot(self, self.members[from], { to = to })
 end
 
---- Finishes installing the received snapshot on a member's disk. The log is
--- either emptied or kept.
+--- Finishes installing the received snapshot on a member's disk, and empties
+-- the log unless the engine chose to keep it. With 'failed', the disk stays
+-- unchanged and the engine is informed of the failure.
 function Table:install(id, failed)
   local member, disk = self.members[id], self.members[id].disk
   local message = member.arrived
@@ -258,7 +259,7 @@ function Table:install(id, failed)
   self:sent(message, failed)
 end
 
---- From now on a member's writes wait for sync().
+--- Keeps a member's disk writes pending until sync() or release() is called.
 function Table:hold(id) self.held[id] = true end
 
 function Table:release(id)

@@ -53,7 +53,7 @@ describe("§5.3 log replication", function()
       { 1, 1, 1, 4 },                            -- (b) misses many
       { 1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6 },       -- (c) has one more
       { 1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7 },    -- (d) has two of term 7
-      -- (e) missing and extra entries.
+      -- (e) misses some entries, and has two extra entries of term 4
       { 1, 1, 1, 4, 4, 4, 4 },
       { 1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3 },       -- (f) like (e), over two terms
     }

@@ -55,10 +55,9 @@ describe("§5.4.1 election restriction", function()
 end)
 
 describe("§5.4.2 entries of earlier terms", function()
-  -- Builds Figure 8 with five members. (a) S1 leads term 2 and replicates an
-  -- entry only to S2. (b) S5 leads term 3 and has a different entry at that
-  -- index. (c) S1 leads term 4, and the entry of term 2 reaches a majority. (d)
-  -- S5 can still be elected and overwrite that entry.
+  -- Builds the logs of Figure 8 (b): members 1 and 2 have an entry of term 2,
+  -- and member 5 has an entry of term 3 at the same index. Then member 1 is
+  -- elected in term 4 and replicates its log.
   local function figure_8_c()
     local t = round_table.new {
       members = 5,

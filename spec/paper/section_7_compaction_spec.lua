@@ -17,7 +17,8 @@ local function led_by_1(count, limits)
   return t
 end
 
--- Member 3 has missed the last six entries, which the others have compacted.
+-- Creates a cluster in which member 3 is isolated and has missed the last six
+-- entries. The other members have compacted those entries.
 local function with_laggard(limits)
   local t = led_by_1(2, limits)
   t:isolate(3)

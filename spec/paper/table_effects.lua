@@ -97,7 +97,7 @@ function table_effects.image_at(member, index)
   return image
 end
 
--- Removes the entries that a snapshot covers from the disk.
+-- Deletes from the disk the entries that a snapshot covers.
 function perform.compact(_, member, effect)
   local disk = member.disk
   disk.base, disk.base_term = effect.index,

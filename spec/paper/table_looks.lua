@@ -10,8 +10,8 @@ function Looks:status(id) return self.members[id].engine:status() end
 function Looks:role(id) return self.members[id].engine:status().role end
 function Looks:term(id) return self.members[id].engine:status().term end
 
---- Returns the commit index, on which the engine's status and effects must
--- agree.
+--- Returns a member's commit index. Asserts that the engine has also announced
+-- this index in a "commit" effect.
 function Looks:commit(id)
   local member = self.members[id]
   local commit = member.engine:status().commit

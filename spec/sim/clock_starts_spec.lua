@@ -7,7 +7,8 @@ local sim = require "raft.sim"
 
 local MS, S = 1000, 1000 * 1000
 
--- These clocks pass 2^31 ms, 2^32 ms and 2^52 us one second after the start.
+-- Initial clock values in microseconds. Each is one second below the time that
+-- its key names.
 local STARTS = { ["2^31 ms"] = 2 ^ 31 * MS - S, ["2^32 ms"] = 2 ^ 32 * MS - S,
                  ["2^52 us"] = 2 ^ 52 - S }
 

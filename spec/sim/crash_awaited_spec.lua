@@ -113,8 +113,9 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
     assert.is_true(runs > 30)
   end)
 
-  -- Random members crash and restart, including both that store the seven
-  -- commands. At times only the member without a snapshot can win an election.
+  -- Random members crash and restart, including the only two that store the
+  -- commands FIRST to LAST. At times only the member with the damaged snapshot
+  -- can win an election.
   it("repeatedly, on random members", function ()
     local led = 0
     for seed = 1, helper.full and 3000 or 200 do

@@ -190,8 +190,8 @@ describe("sim: a directory entry that was not synced", function ()
 end)
 
 describe("sim: damage at rest", function ()
-  -- During sixty writes, member 2 loses power, has a file damaged, and
-  -- restarts.
+  -- Returns a schedule with sixty writes, after which member 2 loses power, has
+  -- a file damaged, and restarts.
   local function damaged(how, file, place)
     local rows = { { at = "2500ms", "crash", 2 },
                    { at = "2600ms", "rot", 2, how, file = file,

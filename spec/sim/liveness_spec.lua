@@ -58,9 +58,9 @@ describe("sim: when a majority is healed, and the rest is", function ()
     end
   end)
 
-  -- With a long check-quorum timeout, a leader whose links go up and down never
-  -- steps down, and serves clients slowly. The simulator therefore disconnects
-  -- such a member permanently.
+  -- With a long check-quorum timeout, a leader whose links go up and down would
+  -- never step down, and would serve clients slowly. With such a timeout, the
+  -- simulator therefore keeps the flapping links down.
   it("flapping, it stays disconnected if the quorum check is long", function ()
     for seed = 1, helper.full and 1000 or 30 do
       local result = run("partitions", seed, "flapping", { lease_us = 1500000,

@@ -52,8 +52,8 @@ local ROWS = {
   { how = "gone", segment = LAST, where = "last", bug = "accept_gap" },
 }
 
--- Visits many offsets in a segment, because a bug may show only at some of
--- them.
+-- Calls 'visit' with several positions for the damage within a segment, because
+-- a bug may show only at some positions.
 local function each_place(visit)
   for place = 1001, 65000, 6001 do
     visit(place)

@@ -10,7 +10,7 @@ local sim = require "raft.sim"
 local MS = 1000
 local STORY = { members = 3, clients = 0, seed = 1, deadline_us = 5000 * MS }
 
--- Starts three members, and submits six writes from one client.
+-- Starts three members, and submits six writes and a read from one client.
 local function begin()
   local world = sim.new(STORY)
   world:start_all()
@@ -33,7 +33,8 @@ local function finish(world, n)
   return result
 end
 
--- Calls 'plan(world, n)' for n = 1, 2, … until 'happened(result)' is false.
+-- Runs the scenario for n = 1, 1 + stride, …; plan(world, n) injects the fault.
+-- Stops when happened(result) says that the run did not reach the fault.
 local function enumerate(what, stride, plan, happened)
   local n, count = 1, 0
   repeat

@@ -83,7 +83,8 @@ return raft.scenario { options = { loss = 200 }, run = function(cluster)
 end }
 ]]
 
--- A workload whose history cannot be reconstructed from its calls.
+-- A workload that records operations without sending any request, so that a
+-- replay of client requests cannot reproduce its history.
 local LIES = [[
 local raft = require "raft"
 local workload = {}

@@ -231,7 +231,8 @@ describe("luaraft sim: an interrupt", function()
     local own = command.folder:match("[^/]+$") .. ".lua" -- a unique name
     command:write(own, HOLDS)
     -- SIGINT is sent once the file "running" exists. The long scenario creates
-    -- that file itself. For other runs, this module does so after one seed.
+    -- that file itself. In the other runs, announce.lua creates it after the
+    -- first seed.
     command:write("announce.lua", [[
       local totals = require "raft.cli.sim.totals"
       local add = totals.add

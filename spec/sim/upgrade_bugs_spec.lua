@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- A new member with a different machine file replays commands that were logged
--- before machine version 1.
+-- before the cluster stored its machine's code in the log as version 1.
 
 local core = require "raft.core"
 local sim = require "raft.sim"

@@ -27,7 +27,8 @@ local function agreed(world, members)
 end
 
 describe("sim: mixed builds", function ()
-  -- The seed determines which members and spares start as the older build.
+  -- older(seed) returns a bit mask of the members and spares that start as the
+  -- older build. The result says in how many runs each counter was non-zero.
   local function run_seeds(older)
     local sums = { agreements = 0, judged = 0, follower_done = 0 }
     for seed = 1, SEEDS do

@@ -6,8 +6,8 @@
 local core = require "raft.core"
 local history = require "raft.history"
 
--- Checks a register history. Each row { action, bytes } is an operation, and
--- 'events' gives the order of their calls and returns.
+-- Creates a search over a register history. Each row { action, bytes } is an
+-- operation. In the list 'events', i is the call of row i and -i its return.
 local function search(rows, events, more)
   local given = {
     actions = {}, firsts = {}, seconds = {}, components = {},

@@ -76,7 +76,8 @@ local function answer(random, model, f, seen)
   return seen
 end
 
--- Makes the operation take effect, at some moment between its call and return.
+-- Applies the operation 'one' to the model's state, unless it was already
+-- applied. This moment is the operation's linearization point.
 local function happen(model, states, one)
   if one.done then
     return

@@ -124,7 +124,7 @@ describe("client: failure", function ()
         local other = world:did_one "connect"
         world.client:connected(other)
         local _, again = world:did_one "send"
-        -- A late refusal of the first attempt.
+        -- The client ignores a late refusal of the first attempt.
         world:refuse(endpoint, again.id, code)
         assert.same({}, world:completed())
         world:refuse(other, again.id, code)

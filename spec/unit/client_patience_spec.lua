@@ -83,8 +83,9 @@ describe("client: timeouts", function()
     local ADDRESSES = { [0] = "a:1", "b:1", "c:1" }
     local world, silent, to_silent
 
-    -- Lets the followers name 'leader' for up to 'ms'. Returns the first
-    -- request that a leader other than the silent member receives.
+    -- Runs for up to 'ms' milliseconds, while followers redirect the client to
+    -- 'leader'. Returns the method of the first request that 'leader' receives.
+    -- Traffic to the silent member is only recorded in 'to_silent'.
     local function redirect(leader, ms)
       for _ = 1, ms do
         world.client:advance(1000)

@@ -122,8 +122,8 @@ describe("client: retry", function ()
       assert.is_true(sent <= 5, sent)
     end)
 
-  -- Runs until the client asks the leader, b. 'names' gives the leader hint
-  -- that each other member returns.
+  -- Returns true if the client reaches the leader, "b:1", within 400 ms.
+  -- names[endpoint] is the leader hint that each other member returns.
   local function finds_leader(seed, names)
     local world = new { seed = seed }
     world.client:query(encode "q", "linear", 60e6)

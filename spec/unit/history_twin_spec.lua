@@ -30,7 +30,7 @@ local function pieces(random, form, depth)
   end)
 end
 
--- Generates a list, a set, or a map with distinct keys.
+-- Generates the text of a list, or of a map with distinct keys.
 local function container_of(random, form, depth)
   local list = pieces(random, form, depth)
   if random:boolean() then
@@ -54,7 +54,7 @@ function text_of(random, form, depth)
   return random:pick(SPACE[form]) .. body .. random:pick(SPACE[form])
 end
 
--- Deletes or duplicates one byte.
+-- Deletes one byte, duplicates one byte, or leaves the text unchanged.
 local function damaged(random, text)
   local at = random:integer(1, math.max(1, #text))
   return text:sub(1, at - (random:boolean() and 1 or 0))

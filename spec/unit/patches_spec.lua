@@ -54,7 +54,8 @@ end
 
 local folders = {}
 
--- A checkout with this source and these patches.
+-- Creates a temporary checkout with one C file and the patches in 'texts'.
+-- Returns its path.
 local function checkout(source, texts)
   local root = os.tmpname()
   os.execute(("rm %s && mkdir %s"):format(root, root))

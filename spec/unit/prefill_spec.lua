@@ -3,8 +3,8 @@ local probe = require "raft.probe"
 
 local KIB = 1024
 
--- Makes the writes. Returns the file's contents without trailing zeros, and its
--- size.
+-- Writes to a new file; '...' holds pairs of an offset and a string. Returns {
+-- the file's contents without trailing zeros, the file's size }.
 local function written(reserved, ...)
   local path = os.tmpname()
   probe.prefill(path, reserved, ...)

@@ -28,7 +28,8 @@ local function led_by(id, priorities, more)
   return t
 end
 
--- Runs for 'us' microseconds and returns how often leadership changed.
+-- Runs for 'us' microseconds. Returns by how much the leader's term grew, which
+-- the specs use as the number of leader changes.
 local function moves(t, us)
   local before = t:term(t:leader())
   t:run(us)

@@ -3,7 +3,8 @@
 local helper = require("spec.helper")
 local probe = require("raft.probe")
 
--- A simple reference implementation, which tries every value in 'reached'.
+-- Reference implementation: tries every value in 'reached', and returns the
+-- highest that a majority of the values equal or exceed.
 local function reached_by_counting(reached)
   local best
   for _, value in ipairs(reached) do

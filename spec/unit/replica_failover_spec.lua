@@ -6,7 +6,7 @@
 local desk = require "spec.desk"
 
 -- Isolates the leader and reports the given link failures to the followers.
--- Returns how long they take to elect a new leader.
+-- Returns how many milliseconds the followers take to elect a new leader.
 local function time_to_lead(...)
   local made = desk.new { members = 3 }
   local old = desk.leader(made, 3)
@@ -29,8 +29,8 @@ local function time_to_lead(...)
   error "nobody leads"
 end
 
--- In ms. A fast failover takes less than SOON. An election timeout takes more
--- than TIMEOUT, even if the last heartbeat came 60 ms before the failure.
+-- A fast failover takes less than SOON ms. An election timeout takes more than
+-- TIMEOUT ms, even if the last heartbeat came 60 ms before the failure.
 local SOON, TIMEOUT = 150, 190
 
 describe("replica: a link to the leader", function ()

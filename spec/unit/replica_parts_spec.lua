@@ -95,7 +95,8 @@ describe("session table: with very many results", function ()
     assert.equal(0, look(sessions).memory)
   end)
 
-  -- The sessions discarded these results while the snapshot was being written.
+  -- The sessions discard their cached results while a snapshot that refers to
+  -- those results is being written.
   it("results that only a snapshot uses are freed gradually", function ()
     local left, memory = probe.meta_sheds(1000, 1000)
     local before = 1000

@@ -299,7 +299,7 @@ describe("replica: members of the old cluster", function ()
     assert.equal("leader", made:status(leader).role)
     assert.equal(0, made:status(other).leader)
     assert.is_true(made:status(leader).last > found.last)
-    -- The refusal does not depend on which member greets first.
+    -- The survivor still applies commands after the refusal.
     assert.equal(11, desk.client(made, leader):apply("more").result)
     -- The member of the old cluster has no leader, so it applies nothing.
     assert.same({}, desk.applied(made, other))

@@ -10,14 +10,14 @@ local probe = require "raft.probe"
 
 local OTHER = "00000000000000ff" -- the id of another cluster
 
--- A number of 64 bits, as MessagePack.
+-- Encodes 16 hexadecimal digits as a MessagePack uint 64.
 local function wide(hex)
   return "\207" .. (hex:gsub("%x%x", function (pair)
     return string.char(tonumber(pair, 16))
   end))
 end
 
--- [2, "refused", [code, cluster, member, why]]
+-- Encodes the notification [2, "refused", [code, cluster, member, why]].
 local function refusal(code, cluster, member, why)
   return "\147\2\167refused\148"
     .. canonical.encode(core.errors[code].number) .. wide(cluster)

@@ -26,8 +26,8 @@ local function new(members)
   return made, leader, broken
 end
 
--- Flips one bit in each snapshot of a member, calls 'fail', and restarts the
--- member.
+-- Crashes a member, flips one bit in each of its snapshots, and restarts it.
+-- The optional function 'fail' can inject another fault before the restart.
 local function damage(made, id, offset, fail)
   made:crash(id)
   for _, name in ipairs(snapshots(made, id)) do

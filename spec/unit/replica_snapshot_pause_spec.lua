@@ -31,7 +31,8 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     end
   end
 
-  -- Starts a cluster. Returns the two members that follow the leader 'first'.
+  -- Starts a cluster, stores its leader in 'first', and returns two other ids,
+  -- which are the followers in a cluster of three.
   local function open(given)
     given = given or {}
     count = given.members or 3

@@ -72,9 +72,10 @@ describe("replica: a snapshot", function ()
   end)
 
   it("is normalised at once for a new difference, later rarely", function ()
-    -- One member has the hash 'earlier' for 'count' commands, and then 20. The
-    -- test machine normalises the hashes 10 to 19 to the same value. Returns
-    -- the number of further snapshots until that member stops.
+    -- One follower reports the state hash 'earlier' for 'count' commands and
+    -- then the hash 20, while the other members report 10. For the test
+    -- machine, the hashes 10 to 19 stand for equivalent states. Returns how
+    -- many more snapshots the leader takes until that follower stops.
     local function snapshots_until_stop(earlier, count)
       local made = desk.new({ members = 3, limits = SMALL }, 2)
       local leader = desk.leader(made, 3)
@@ -98,7 +99,7 @@ describe("replica: a snapshot", function ()
     end
     local count, made, odd = snapshots_until_stop(10, 20)
     assert.equal(2, count)
-    for _ = 1, 4 do -- it stops after each restart, without further commands
+    for _ = 1, 4 do -- the member stops after each restart, even when idle
       made:crash(odd)
       made:start(odd)
       made:run(5e6)

@@ -6,7 +6,8 @@
 local desk = require "spec.desk"
 local probe = require "raft.probe"
 
--- Feature bits 0 and 1 exist in this build. Bit 5 stands for a future feature.
+-- Feature bits. This build supports AGREE and READ; NEW stands for a future
+-- feature.
 local AGREE, READ, NEW = 1, 2, 32
 
 -- Starts three members. builds[id] is { protocol, oldest protocol, features }.

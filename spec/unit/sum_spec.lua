@@ -2,8 +2,8 @@
 --
 -- scripts/test must never report success when a stage has failed.
 
--- What scripts/sum prints for these stages, and its exit code.
--- stages: { ["specs-5.4"] = { status = 0, log = "…" } }
+-- Runs scripts/sum on stages such as { tidy = { status = 0, log = "…" } }.
+-- Returns the last line of its output, its exit code, and the whole output.
 local function sum(stages)
   local folder = os.tmpname()
   os.remove(folder)

@@ -21,8 +21,9 @@ local function sorted(twin)
   return keys, values
 end
 
--- Changes the tree and the reference table 'twin' while a copy of the tree is
--- being read, and then compares them.
+-- Makes 'steps' changes to the tree and to the reference table 'twin', while
+-- reading a frozen copy of the tree that must not change. Then compares the
+-- tree with 'twin', and returns the tree's height.
 local function round(tree, twin, steps, choose)
   local keys, values = sorted(twin)
   tree:freeze()

@@ -27,7 +27,8 @@ describe("wal: reading ahead", function ()
     assert.equal(1, disk:pending())
   end
 
-  -- Damages the batch of an entry, and returns its offset.
+  -- Flips a bit in the batch that holds entry 'index', and returns the offset
+  -- of that batch.
   local function damage(disk, index)
     local name = desk.segment(1)
     for _, batch in ipairs(probe.wal_scan(disk:contents(name)).batches) do

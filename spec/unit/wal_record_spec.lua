@@ -5,7 +5,8 @@ local desk = require "spec.wal_desk"
 
 local format = probe.wal_format
 
--- A segment that holds one batch per write.
+-- Makes three writes to a new log. Returns the bytes of its first segment, and
+-- the disk.
 local function sample()
   local log, disk = desk.fresh()
   desk.write(log, disk, 1, 2, { 2, 3, 100 })
@@ -34,7 +35,7 @@ describe("wal_record: a segment", function ()
     assert.equal("\136\119\102\85\68\51\34\17", bytes:sub(17, 24)) -- cluster
     assert.equal(1, u32(bytes, 24)) -- member
     assert.equal("\1\255\238\221\204\187\170\153", bytes:sub(33, 40))
-    assert.equal(1, u32(bytes, 40)) -- number
+    assert.equal(1, u32(bytes, 40)) -- segment number
     assert.equal(4096, u32(bytes, 48)) -- size
     assert.equal(("\0"):rep(440), bytes:sub(65, 504))
     assert.equal(4096, #bytes)

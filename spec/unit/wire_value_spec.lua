@@ -88,7 +88,7 @@ describe("wire_cursor: skip", function ()
       [0xc5] = 3, [0xc6] = 5, [0xca] = 5, [0xcb] = 9, [0xcc] = 2,
       [0xcd] = 3, [0xce] = 5, [0xcf] = 9, [0xd0] = 2, [0xd1] = 3,
       [0xd2] = 5, [0xd3] = 9, [0xd9] = 2, [0xda] = 3, [0xdb] = 5,
-      -- Ext types are not supported.
+      -- The ext types are left out, because the cursor refuses them.
       [0xdc] = 3, [0xdd] = 5, [0xde] = 3, [0xdf] = 5 }
     for head = 0, 255 do
       local size = sizes[head]

@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- endless.lua - loops forever on its third key.
+-- endless.lua - loops forever on the command "key 3".
 
 local Machine = {}
 Machine.__index = Machine
