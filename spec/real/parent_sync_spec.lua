@@ -9,7 +9,7 @@ describe("luaraft init #once", function ()
 
   lazy_setup(function ()
     dir = Cluster.folder()
-    local code, out = Cluster.sh(("env -u LD_PRELOAD cc -shared -fPIC"
+    local code, out = Cluster.sh(("cc -shared -fPIC"
       .. " spec/fixture/fsync_log.c -o %s/fsync.so"):format(dir))
     assert.equal(0, code, out)
   end)
@@ -19,7 +19,8 @@ describe("luaraft init #once", function ()
   end)
 
   local function init(path)
-    return Cluster.sh(('env LD_PRELOAD="$LD_PRELOAD %s/fsync.so" %s init --id 1'
+    return Cluster.sh(("env LD_PRELOAD=%s/fsync.so"
+      .. " ASAN_OPTIONS=$ASAN_OPTIONS:verify_asan_link_order=0 %s init --id 1"
       .. " --dir %s/%s --members 1=127.0.0.1:7101")
       :format(dir, Cluster.COMMAND, dir, path))
   end
