@@ -91,14 +91,29 @@ static uint64_t progress_leased (const struct raft_progress *progress) {
   return progress->leased;
 }
 
+/* Returns the duration that every follower with a lease has promised. After a
+** configuration with a longer lease is appended, their promises remain the
+** shorter ones until the next heartbeat round. */
+static raft_time lease_promised (const struct raft *raft) {
+  raft_time shortest = raft->membership.latest.lease_us;
+  for (uint32_t i = 0; i < raft->progress_count; i++) {
+    raft_time promised = raft->progress[i].lease_us;
+    if (promised != 0 && promised < shortest) {
+      shortest = promised;
+    }
+  }
+  return shortest;
+}
+
 /* Returns how long the leader may use the lease. Even with the maximum drift,
 ** this time ends before the lease ends on any voter's clock. */
 static raft_time lease_length (const struct raft *raft) {
   const struct raft_configuration *value = &raft->membership.latest;
   uint64_t drift = value->drift_ppm != 0 ? value->drift_ppm
                                          : RAFT_DRIFT_PPM;
-  return value->lease_us / (RAFT_PPM + drift) * (RAFT_PPM - drift)
-         + value->lease_us % (RAFT_PPM + drift) * (RAFT_PPM - drift)
+  raft_time lease_us = lease_promised (raft);
+  return lease_us / (RAFT_PPM + drift) * (RAFT_PPM - drift)
+         + lease_us % (RAFT_PPM + drift) * (RAFT_PPM - drift)
              / (RAFT_PPM + drift);
 }
 

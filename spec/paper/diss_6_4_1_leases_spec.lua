@@ -235,6 +235,31 @@ describe("Diss. §6.4.1 a voter within a lease", function()
   end)
 end)
 
+describe("Diss. §6.4.1 a leader that lengthens its lease", function()
+  local longer = { voters = { 1, 2, 3 }, lease_us = 10000 * MS }
+
+  it("does not apply the new duration to earlier promises", function()
+    local t = leased()
+    t:isolate(1)
+    t:wait(1000 * MS) -- member 1 is suspended, and gets no time event
+    t:elect(2)
+    t:propose(2, 1)
+    t:settle()
+    t:configure(1, longer)
+    assert.is_nil(read(t, 7))
+  end)
+
+  it("uses the new duration once the voters have promised it", function()
+    local t = leased()
+    t:configure(1, longer)
+    t:settle()
+    t:timeout(1)
+    t:settle()
+    t:wait(2 * LEASE)
+    assert.is_true(read(t, 7).leased)
+  end)
+end)
+
 describe("Diss. §6.4.1 a leader that hands over", function()
   it("serves no more lease reads, even if the transfer fails", function()
     local t = leased()
