@@ -52,6 +52,16 @@ describe("sim: a cluster", function ()
     end)
   end
 
+  it("settles with the checks turned off", function ()
+    local world = started { checks = 0 }
+    local index = set(world:client(), "x", 1)
+    assert.is_true(world:settle())
+    for id = 1, 3 do
+      assert.is_true(world:status(id).applied >= index)
+    end
+    world:close()
+  end)
+
   it("answers nothing, and loses nothing, without a majority", function ()
     local world = started { members = 3, seed = 4, deadline_us = 1 * S }
     local leader = world:await_leader()

@@ -180,7 +180,9 @@ bool sim_check_converged (struct simulation *sim) {
          /* not in a joint configuration */
          && leading.configuration->outgoing.count == 0
          && is_preferred (sim, leader, &leading)
-         && sim->checks->committed[leading.commit].by >= leading.term;
+         /* Only the checks record in which term an entry was committed. */
+         && (sim->options.checks == 0
+             || sim->checks->committed[leading.commit].by >= leading.term);
 }
 
 void sim_check_give_up (struct simulation *sim) {
