@@ -228,3 +228,14 @@ describe("sim: damage at rest", function ()
     end
   end)
 end)
+
+describe("sim: rot", function ()
+  it("damages the synced disk of a killed member", function ()
+    local world = sim.new { seed = 1 }
+    finally(function () world:close() end)
+    world:start_all()
+    assert.is_true(world:settle())
+    world:kill(2)
+    assert.is_true(world:rot(2, "flip", { file = 0, place = 77 }))
+  end)
+end)

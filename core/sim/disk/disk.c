@@ -484,8 +484,13 @@ uint32_t sim_disk_unsynced (const struct sim_disk *disk) {
   return count;
 }
 
+/* The contents must be compared, because a failed sync leaves them different
+** although no change is pending. */
 static void check_same (struct sim_file *file, void *argument) {
-  *(bool *)argument &= file->is_same;
+  *(bool *)argument &= file->is_same
+                       || (sim_file_unsynced (file) == 0
+                           && sim_image_hash (&file->seen, 0)
+                                == sim_image_hash (&file->stored, 0));
 }
 
 bool sim_disk_is_synced (const struct sim_disk *disk) {

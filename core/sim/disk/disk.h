@@ -106,9 +106,8 @@ void sim_disk_crash (struct sim_disk *disk, struct sim_keep_policy *policy);
 bool sim_disk_asks_names (const struct sim_disk *disk);
 /* The number of unsynced changes. A crash calls the policy once for each. */
 uint32_t sim_disk_unsynced (const struct sim_disk *disk);
-/* Returns true if the visible and the durable contents are known to be equal,
-** as after a crash. Once a file is written, the result stays false even after a
-** sync. */
+/* Returns whether no change is unsynced, and the visible names and contents
+** equal the durable ones. */
 bool sim_disk_is_synced (const struct sim_disk *disk);
 
 /* Selects the process that performs the following requests. The locks and files

@@ -240,7 +240,8 @@ end
 --- deletes it; default: decided by the seed
 ---@param where { file: integer, place: integer }? selects the segment file and
 --- the position of the damage in it
----@return boolean is_damaged false: there was no old segment
+---@return boolean is_damaged false: there was no old segment, or the disk has
+--- unsynced changes
 function World:rot(id, how, where)
   return self.handle:rot(id, how, where)
 end
