@@ -88,3 +88,12 @@ describe("sim: faults", function ()
     assert.equal("memory", result.violation.name)
   end)
 end)
+
+describe("sim: the fault drift", function ()
+  it("changes no clock if drift_ppm is 0", function ()
+    local options = { drift = 1, fault_us = 100000, duration_us = 1000000 }
+    assert.is_true(sim.run(options).drifts > 0)
+    local result = sim.run(sim.mix(options, { drift_ppm = 0 }))
+    assert.same({ true, 0 }, { result.ok, result.drifts })
+  end)
+end)

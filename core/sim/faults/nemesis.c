@@ -274,6 +274,9 @@ static void drift (struct sim_nemesis *nemesis, struct sim_member *member) {
   struct sim_action action = { .kind = SIM_ACTION_DRIFT,
                                .target = (uint32_t)member->id };
   uint64_t most = nemesis->sim->options.drift_ppm;
+  if (most == 0) {
+    return;
+  }
   action.value
     = 1 + draw (nemesis, most < SIM_DRIFT_MAX ? most : SIM_DRIFT_MAX);
   action.how = draw (nemesis, 2) == 0;
