@@ -66,7 +66,14 @@ static bool options_are_sound (struct simulation *sim) {
 static void make_members (struct simulation *sim, void *argument) {
   (void)argument;
   for (unsigned id = 1; id <= sim->member_count; id++) {
-    if (sim_member_new (sim, id) != RAFT_OK) {
+    int status = sim_member_new (sim, id);
+    if (status == RAFT_EDISK_FULL) {
+      sim_violate (sim, "options", "disk_bytes: expected enough space for a "
+                   "new data directory, got %llu",
+                   (unsigned long long)sim->options.disk_bytes);
+      return;
+    }
+    if (status != RAFT_OK) {
       sim_violate (sim, "memory", "out of memory while making a member");
       return;
     }

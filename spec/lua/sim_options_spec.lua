@@ -11,3 +11,11 @@ describe("sim.mix", function ()
       sim.mix({ seed = 1, members = 5 }, nil, { seed = 7 }, nil))
   end)
 end)
+
+describe("sim: the option disk_bytes", function ()
+  it("is refused if a new data directory does not fit", function ()
+    local violation = sim.run { disk_bytes = 1000 }.violation
+    assert.same({ "options", "disk_bytes: expected enough space for a new data"
+      .. " directory, got 1000" }, { violation.name, violation.text })
+  end)
+end)
