@@ -352,6 +352,16 @@ describe("sim_disk: a copy", function ()
     assert.is_not.equal(it_.disk:hash(), copy:hash())
   end)
 
+  it("keeps both names of a file that has two", function ()
+    local it_ = new_disk()
+    it_:ask { operation = "rename", name = "a", target = "b" }
+    it_:ask { operation = "rename", name = "b", target = "c" }
+    it_.disk:crash(2) -- keeps only the second rename
+    local copy = it_.disk:copy()
+    assert.same({ "a", "c" }, copy:names())
+    assert.equal(it_.disk:hash(), copy:hash())
+  end)
+
   it("has a hash that depends only on its contents", function ()
     local one, two = new_disk(), new_disk()
     one:write(0, sectors "xy")

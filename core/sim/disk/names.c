@@ -171,32 +171,38 @@ void sim_names_crash (struct sim_names *names, struct sim_keep_policy *policy) {
   names->seen = seen;
 }
 
+/* Returns whether one of the first 'count' names refers to 'file'. */
+static bool has_file (const struct sim_entries *entries, size_t count,
+                      const struct sim_file *file) {
+  for (size_t i = 0; i < count; i++) {
+    if (entries->items[i].file == file) {
+      return true;
+    }
+  }
+  return false;
+}
+
 void sim_names_each (const struct sim_names *names,
                      void (*visit) (struct sim_file *file, void *argument),
                      void *argument) {
-  /* A file is skipped if an earlier list contains it. */
-  for (size_t i = 0; i < names->seen.count; i++) {
-    visit (names->seen.items[i].file, argument);
-  }
-  for (size_t i = 0; i < names->stored.count; i++) {
-    struct sim_file *file = names->stored.items[i].file;
-    bool is_new = true;
-    for (size_t k = 0; k < names->seen.count && is_new; k++) {
-      is_new = names->seen.items[k].file != file;
+  const struct sim_entries *seen = &names->seen, *stored = &names->stored;
+  /* A file can be in several lists. After a crash or a failed sync, it can also
+  ** have two names in one list. */
+  for (size_t i = 0; i < seen->count; i++) {
+    if (!has_file (seen, i, seen->items[i].file)) {
+      visit (seen->items[i].file, argument);
     }
-    if (is_new) {
+  }
+  for (size_t i = 0; i < stored->count; i++) {
+    struct sim_file *file = stored->items[i].file;
+    if (!has_file (seen, seen->count, file) && !has_file (stored, i, file)) {
       visit (file, argument);
     }
   }
   for (size_t i = 0; i < names->count; i++) {
     struct sim_file *file = names->operations[i].file;
-    bool is_new = true;
-    for (size_t k = 0; k < names->seen.count && is_new; k++) {
-      is_new = names->seen.items[k].file != file;
-    }
-    for (size_t k = 0; k < names->stored.count && is_new; k++) {
-      is_new = names->stored.items[k].file != file;
-    }
+    bool is_new = !has_file (seen, seen->count, file)
+                  && !has_file (stored, stored->count, file);
     for (size_t k = 0; k < i && is_new; k++) {
       is_new = names->operations[k].file != file;
     }
