@@ -398,9 +398,26 @@ static void do_named (struct fault_fs *fault, struct fs_request *above) {
   send (call);
 }
 
+/* Returns whether the request needs a file under a name that exists only in the
+** wrapped disk, because a rename is being held back. */
+static bool uses_old_name (struct fault_fs *fault,
+                           const struct fs_request *above) {
+  return (above->operation == FS_OPEN || above->operation == FS_REMOVE
+          || above->operation == FS_RENAME)
+         && held_named (&fault->held, above->name) == NULL
+         && held_below (&fault->held, above->name) != NULL;
+}
+
 static void submit (struct port_fs *port, struct fs_request *request) {
   struct fault_fs *fault = (struct fault_fs *)port;
   struct fault_call *call;
+  if (uses_old_name (fault, request)) {
+    call = call_new (fault, request, FS_LIST);
+    call->status = RAFT_ENOT_FOUND;
+    call->request.bytes = &call->nothing;
+    send (call);
+    return;
+  }
   switch (request->operation) {
     case FS_WRITE: do_write (fault, request); return;
     case FS_READ: do_read (fault, request); return;

@@ -122,6 +122,18 @@ describe("fault_fs: a rename", function ()
     assert.same({ "b" }, disk:names())
   end)
 
+  it("hides the old name at once", function ()
+    local disk = forgetful()
+    ask(disk, { operation = "create", name = "a" })
+    ask(disk, { operation = "rename", name = "a", target = "b" })
+    for _, operation in ipairs { "remove", "open", "rename" } do
+      assert.equal("not_found",
+        disk:perform { operation = operation, name = "a", target = "c" }.status)
+    end
+    ask(disk, { operation = "sync_directory" })
+    assert.same({ "b" }, disk:names())
+  end)
+
   it("over another file hides that one at once", function ()
     local disk = forgetful()
     local old = ask(disk, { operation = "create", name = "b" }).file
