@@ -12,7 +12,7 @@ describe("address.parse", function ()
 
   for _, text in ipairs {
     "", ":1", "host", "host:", "host:x", "host:-1", "ho st:1", "::1:7101",
-    "[::1]", "a:1 ", ("x"):rep(130) .. ":1",
+    "[::1]", "a:1 ", "büro:1", ("x"):rep(130) .. ":1",
   } do
     it("refuses '" .. text:sub(1, 20) .. "'", function ()
       local value, message = address.parse(text)

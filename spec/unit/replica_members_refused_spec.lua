@@ -50,6 +50,11 @@ describe("replica: set_members refuses", function ()
       .. "expected one above 5 for a new member, got %d"):format(gone))
   end)
 
+  it("an address that a greeting cannot carry", function ()
+    refused({ voters = { 1, 2, 3 }, learners = { { 4, "büro:4" } } }, "invalid",
+      'member 4: expected an address "host:port" in ASCII')
+  end)
+
   it("a member or an address twice, and one without an address", function ()
     refused({ voters = { 1, 2, 3 }, learners = { 3 } }, "invalid",
       "member 3 is named twice")

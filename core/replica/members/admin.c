@@ -79,6 +79,15 @@ static int read_address (struct set_reader *reader,
                       "address \"host:port\" of less than %d bytes",
                       (unsigned long long)member->id, WIRE_ADDRESS_MAX);
   }
+  /* A stored configuration may contain any UTF-8 address, but the other members
+  ** would refuse that address in a greeting (wire/greeting.c). */
+  for (size_t i = 0; i < view.size; i++) {
+    if (view.data[i] > 0x7f) {
+      return raft_fail (reader->why, RAFT_EINVALID, "member %llu: expected an "
+                        "address \"host:port\" in ASCII",
+                        (unsigned long long)member->id);
+    }
+  }
   memcpy (member->address, view.data, view.size);
   return RAFT_OK;
 }
