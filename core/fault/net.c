@@ -111,6 +111,7 @@ static void put (struct fault_net *fault, const struct fault_late *given,
   struct fault_late **place = &fault->late;
   struct fault_late *late;
   if (at <= fault->clock->now (fault->clock)) {
+    fault_net_on_time (fault); /* overdue messages go first */
     pass_on (fault, given);
     return;
   }

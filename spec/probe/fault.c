@@ -158,10 +158,15 @@ static int net_hears_client (lua_State *L) {
   return 1;
 }
 
+/* net:pass (us [, is_timer_late]): advances the clock. Sends the messages that
+** are due, unless the timer is late. */
 static int net_pass (lua_State *L) {
   struct probe_net *net = check_net (L);
   raft_time deadline;
   net->clock.now += (raft_time)luaL_checknumber (L, 2);
+  if (lua_toboolean (L, 3)) {
+    return 0;
+  }
   fault_net_on_time (net->fault);
   deadline = fault_net_deadline (net->fault);
   if (deadline == RAFT_TIME_MAX) {

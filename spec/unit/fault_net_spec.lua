@@ -76,6 +76,16 @@ describe("fault_net", function ()
     assert.is_true(heard > 700 and heard < 900, tostring(heard))
   end)
 
+  it("sends overdue messages before one that is not delayed", function ()
+    local net = new { delay_min_us = 100, delay_max_us = 100 }
+    net:send(2, "a")
+    net:set("delay_max_us", 0)
+    net:pass(200, true) -- the timer has not fired yet
+    net:send(2, "b")
+    net:pass(0)
+    assert.same({ "2:a", "2:b" }, net:take())
+  end)
+
   it("duplicates some messages", function ()
     local net = new { duplicate = 1000, reorder_us = 100 }
     net:send(2, "a")
