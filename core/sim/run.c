@@ -278,7 +278,7 @@ bool sim_run_settle (struct simulation *sim) {
   sim_act_record (sim, &settle);
   sim_guarded (sim, end_faults, NULL);
   return converge (sim)
-         && (sim->options.calm_us == 0
+         && (sim->options.calm_us == 0 || sim->options.checks == 0
              || (run_quiet_phase (sim) && check_transfer (sim)));
 }
 

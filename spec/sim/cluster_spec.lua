@@ -62,6 +62,13 @@ describe("sim: a cluster", function ()
     world:close()
   end)
 
+  it("has no quiet phase with the checks turned off", function ()
+    local world = sim.new(sim.mix(sim.profiles.quiet, { checks = 0 }))
+    world:begin()
+    world:run_for(1 * S)
+    finish(world)
+  end)
+
   it("answers nothing, and loses nothing, without a majority", function ()
     local world = started { members = 3, seed = 4, deadline_us = 1 * S }
     local leader = world:await_leader()
