@@ -71,9 +71,7 @@ static void make_members (struct simulation *sim, void *argument) {
       sim_violate (sim, "options", "disk_bytes: expected enough space for a "
                    "new data directory, got %llu",
                    (unsigned long long)sim->options.disk_bytes);
-      return;
-    }
-    if (status != RAFT_OK) {
+    } else if (status != RAFT_OK) {
       sim_violate (sim, "memory", "out of memory while making a member");
       return;
     }
