@@ -108,7 +108,8 @@ function World.ready(options)
   assert.same({ "first", 50, 1, 1 }, { propose.params[1], propose.params[2],
     propose.params[3], propose.params[4] })
   world:answer(endpoint, propose.id, "done")
-  assert.same({ "ok", "done" }, { world:completed()[1].code, "done" })
+  local call = world:completed_one()
+  assert.same({ "ok", "done" }, { call.code, call.result })
   return world, endpoint
 end
 

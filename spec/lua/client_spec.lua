@@ -299,12 +299,21 @@ describe("raft.client: without a reachable member", function()
     assert.equal(1024, client:outstanding())
   end)
 
-  it("run says so when a coroutine waits for nothing", function()
-    client:go(function()
+  it("run resumes a coroutine that has yielded", function()
+    local task = client:go(function()
       coroutine.yield() -- lets other coroutines run once
     end)
+    assert.equal("suspended", coroutine.status(task))
     client:run()
-    assert.equal(0, client:outstanding())
+    assert.equal("dead", coroutine.status(task))
+  end)
+
+  it("run raises an error if no call can wake a coroutine", function()
+    assert.error_matches(function()
+      client:go(function()
+        client:run() -- would wait for this coroutine to end
+      end)
+    end, "a coroutine waits for something that is not a call of this client")
   end)
 
   it("has a descriptor, and a time when step has work", function()

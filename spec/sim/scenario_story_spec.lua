@@ -136,10 +136,18 @@ describe("scenario: clients", function()
     end
   end)
 
-  it("without a session may be told apart", function()
+  it("open no session with session = false", function()
     tell(function(cluster)
-      cluster:client { session = false }:propose { "set", "x", 1 }
+      local leader = cluster:await_leader()
       cluster:settle()
+      -- Returns how many entries a new client's first command commits.
+      local function entries(options)
+        local before = cluster:status(leader).commit
+        cluster:client(options):propose { "set", "x", 1 }
+        return cluster:status(leader).commit - before
+      end
+      assert.equal(1, entries { session = false })
+      assert.equal(2, entries {}) -- the first one opens the session
     end)
   end)
 end)
