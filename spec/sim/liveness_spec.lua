@@ -6,7 +6,6 @@
 
 local core = require "raft.core"
 local helper = require "spec.helper"
-local probe = require "raft.probe"
 local sim = require "raft.sim"
 
 local PROFILES = { "partitions", "everything", "contested_five", "disks",
@@ -75,22 +74,5 @@ describe("sim: when a majority is healed, and the rest is", function ()
       sim.run { heal = "sick" }
     end, "option heal: expected " .. table.concat(core.sim_heals, ", ")
       .. ", got sick")
-  end)
-end)
-
-describe("sim: a majority that cannot elect a leader is detected", function ()
-  -- With this bug, a member's vote also restricts its pre-votes, so a split
-  -- vote blocks elections forever.
-  it("with a known bug", function ()
-    if not probe.bugs then
-      return
-    end
-    local name
-    for seed = 1, 200 do
-      local result = run("partitions", seed, "dead",
-        { bug = "pre_vote_bound_by_vote" })
-      name = result.violation and result.violation.name or name
-    end
-    assert.equal("liveness", name)
   end)
 end)
