@@ -3,15 +3,39 @@
 -- run.lua - the specs under `luarocks test`, with the Lua that it selected.
 --
 -- The rock does not include raft.probe. If that module cannot be loaded, only
--- spec/lua runs. scripts/test runs all specs.
+-- the files of spec/lua that do not need it run. scripts/test runs all specs.
 --
 --   eval "$(luarocks-5.4 path --tree TREE)" && luarocks-5.4 test
 
-if #arg == 0 then
-  local all = pcall(require, "raft.probe")
-  arg[1] = all and "spec" or "spec/lua"
-  io.stderr:write("running ", arg[1], all and "\n"
-    or " only: raft.probe is not there (see scripts/test)\n")
+local lfs = require "lfs" -- a dependency of busted
+
+-- Returns whether a file requires raft.probe, itself or through a spec module.
+local function needs_probe(path)
+  local file = assert(io.open(path))
+  local source = file:read "*a"
+  file:close()
+  for name in source:gmatch 'require[ (]"([%w_.]+)"' do
+    if name == "raft.probe"
+       or name:find "^spec%." and needs_probe(name:gsub("%.", "/") .. ".lua")
+    then
+      return true
+    end
+  end
+  return false
+end
+
+if #arg == 0 and pcall(require, "raft.probe") then
+  arg[1] = "spec"
+elseif #arg == 0 then
+  for name in lfs.dir "spec/lua" do
+    if name:find "_spec%.lua$" and not needs_probe("spec/lua/" .. name) then
+      arg[#arg + 1] = "spec/lua/" .. name
+    end
+  end
+  table.sort(arg)
+  io.stderr:write("running only ", #arg, " files of spec/lua: raft.probe is",
+    " not there (see scripts/test)\n")
+  arg[#arg + 1] = "--exclude-tags=full"
 end
 
 require "busted.runner" { standalone = false }
