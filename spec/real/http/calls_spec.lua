@@ -14,7 +14,9 @@ describe("HTTP", function ()
   lazy_setup(function ()
     cluster = web.cluster(2, function (id, made)
       return { http = made.host .. ":808" .. id,
-        http_hosts = "a.example, Raft.example:80" }
+        http_hosts = "a.example, Raft.example:80",
+        -- waiting.py leaves its connections silent while 20 commands commit.
+        limits = { greeting = "1h", http_request = "1h" } }
     end)
     leader, follower = cluster.addresses[1], cluster.addresses[2]
     propose = leader .. "/propose?timeout=1min"
