@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- A rename or removal survives a power loss only after its directory is synced.
--- These specs check the order of such calls in code that the simulator does not
--- run. The library spec/fixture/file_calls.c records the calls.
+-- A creation, rename or removal survives a power loss only after its directory
+-- is synced. These specs check the order of such calls in code that the
+-- simulator does not run. The library spec/fixture/file_calls.c records them.
 
 local Cluster = require "spec.real.cluster"
 local raft = require "raft"
@@ -46,6 +46,42 @@ describe("a directory is synced #once", function ()
       .. format:format(...))
     assert.equal(0, code, out)
   end
+
+  describe("by luaraft init, which", function ()
+    -- Creates a data directory, and checks that each of 'parents' is synced.
+    -- All paths are relative to cluster.dir. Returns the exit code and output.
+    local function init(path, parents)
+      workshop.write("", record)
+      local code, out = Cluster.sh(("%s%s init --id 1 --dir %s/%s"
+        .. " --members 1=127.0.0.1:7101")
+        :format(cluster.environment, Cluster.COMMAND, cluster.dir, path))
+      local base = cluster.dir:match "[^/]+$":gsub("%p", "%%%0")
+      for _, parent in ipairs(parents) do
+        assert(calls_of_thread("fsync .*/" .. base .. parent .. "$"),
+          "no sync of ." .. parent .. "\n" .. out)
+      end
+      return code, out
+    end
+
+    it("syncs the parent of each directory that it creates", function ()
+      assert.equal(0, init("a/b/c/", { "", "/a", "/a/b" }))
+    end)
+
+    it("syncs the parent of a directory that the user has created", function ()
+      assert.equal(0, (Cluster.sh("mkdir -p " .. cluster.dir .. "/own/1")))
+      assert.equal(0, init("own/1", { "/own" }))
+    end)
+
+    it("fails if that sync fails, also when it is repeated", function ()
+      for _ = 1, 2 do
+        assert.not_equal(0, init("failing/1", { "/failing" }))
+      end
+    end)
+
+    it("accepts a parent that does not support syncs", function ()
+      assert.equal(0, init("unsupported/1", { "/unsupported" }))
+    end)
+  end)
 
   it("after luaraft move has stored the addresses", function ()
     local dir = cluster.dir .. "/moving"
