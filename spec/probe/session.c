@@ -199,7 +199,16 @@ static const luaL_Reg table_methods[] = {
   { NULL, NULL }
 };
 
-/* digest_poll ({ voters }, { { member, index, hash }, … }, interval)
+static void read_voters (lua_State *L, int at, struct raft_id_set *voters) {
+  voters->count = 0;
+  for (int i = 1; i <= (int)lua_rawlen (L, at) && i <= RAFT_MEMBERS_MAX; i++) {
+    lua_rawgeti (L, at, i);
+    voters->ids[voters->count++] = (raft_id)lua_tonumber (L, -1);
+    lua_pop (L, 1);
+  }
+}
+
+/* digest_poll (voters, { { member, index, hash [, new_voters] }, … }, interval)
 ** -> a list with the state of the comparison after each reported hash:
 ** "open" | "decided" | "undecidable" | "ignored" */
 static int digest_poll_run (lua_State *L) {
@@ -208,15 +217,16 @@ static int digest_poll_run (lua_State *L) {
   struct raft_id_set voters = { { 0 }, 0 };
   int i, count = (int)lua_rawlen (L, 2);
   replica_digest_init (digest, (uint64_t)luaL_checknumber (L, 3));
-  for (i = 1; i <= (int)lua_rawlen (L, 1) && i <= RAFT_MEMBERS_MAX; i++) {
-    lua_rawgeti (L, 1, i);
-    voters.ids[voters.count++] = (raft_id)lua_tonumber (L, -1);
-    lua_pop (L, 1);
-  }
+  read_voters (L, 1, &voters);
   lua_newtable (L);
   for (i = 1; i <= count; i++) {
     const struct digest_poll *poll;
     lua_rawgeti (L, 2, i);
+    lua_rawgeti (L, -1, 4);
+    if (lua_istable (L, -1)) {
+      read_voters (L, -1, &voters);
+    }
+    lua_pop (L, 1);
     lua_rawgeti (L, -1, 1);
     lua_rawgeti (L, -2, 2);
     lua_rawgeti (L, -3, 3);

@@ -251,6 +251,21 @@ describe("replica: results that differ", function ()
     end
   end)
 
+  it("are not decided by voters that have been removed", function ()
+    assert.same({ "open", "open", "open", "decided" },
+      probe.digest_poll({ 1, 2, 3, 4, 5 }, { { 4, 4, 8 }, { 5, 4, 8 },
+        { 1, 4, 7, { 1, 2, 3 } }, { 2, 4, 7 } }, 4))
+  end)
+
+  it("are compared when one of 15 voters has been replaced", function ()
+    local old, new_voters, reports = {}, {}, {}
+    for id = 1, 15 do
+      old[id], new_voters[id], reports[id] = id, id + 1, { id, 4, 7 }
+    end
+    reports[16] = { 16, 4, 7, new_voters }
+    assert.equal("decided", probe.digest_poll(old, reports, 4)[16])
+  end)
+
   it("are decided by a majority of the voters", function ()
     local poll = probe.digest_poll
     local five = { 1, 2, 3, 4, 5 }

@@ -140,6 +140,18 @@ static bool digest_votes (const struct raft_id_set *voters, raft_id member) {
   return false;
 }
 
+/* Drops the reports of members that are no longer voters. */
+static void digest_poll_prune (struct digest_poll *poll,
+                               const struct raft_id_set *voters) {
+  uint32_t kept = 0;
+  for (uint32_t i = 0; i < poll->count; i++) {
+    if (digest_votes (voters, poll->reports[i].member)) {
+      poll->reports[kept++] = poll->reports[i];
+    }
+  }
+  poll->count = kept;
+}
+
 /* Only a member's latest hash is kept, because the member may report a
 ** different hash after a restart. */
 static void digest_poll_note (struct digest_poll *poll, raft_id member,
@@ -157,17 +169,23 @@ static void digest_poll_note (struct digest_poll *poll, raft_id member,
   poll->count++;
 }
 
-static void digest_poll_decide (struct digest_poll *poll, uint32_t voters) {
-  uint32_t majority = voters / 2 + 1;
-  uint32_t missing = voters - poll->count;
+/* A member that has lost its vote since it reported still receives the verdict,
+** but its hash does not count. Former voters could otherwise outvote the
+** remaining ones, whose majority is smaller. */
+static void digest_poll_decide (struct digest_poll *poll,
+                                const struct raft_id_set *voters) {
+  uint32_t majority = voters->count / 2 + 1;
+  uint32_t missing = voters->count;
   uint32_t best = 0, i, j;
   if (poll->state == DIGEST_DECIDED) {
     return;
   }
   for (i = 0; i < poll->count; i++) {
     uint32_t equal = 0;
+    missing -= digest_votes (voters, poll->reports[i].member);
     for (j = 0; j < poll->count; j++) {
-      equal += poll->reports[j].hash == poll->reports[i].hash;
+      equal += poll->reports[j].hash == poll->reports[i].hash
+               && digest_votes (voters, poll->reports[j].member);
     }
     if (equal >= majority) {
       poll->state = DIGEST_DECIDED;
@@ -192,7 +210,10 @@ struct digest_poll *replica_digest_report (struct replica_digest *digest,
     memset (poll, 0, sizeof *poll);
     poll->index = index;
   }
+  if (poll->count == RAFT_MEMBERS_MAX) {
+    digest_poll_prune (poll, voters);
+  }
   digest_poll_note (poll, member, hash);
-  digest_poll_decide (poll, voters->count);
+  digest_poll_decide (poll, voters);
   return poll;
 }
