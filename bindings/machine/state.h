@@ -84,6 +84,7 @@ struct lua_machine {
   size_t image_at;        /* bytes of 'image' read so far */
   struct machine_frozen *frozen; /* the snapshot that is being taken, or NULL */
   bool has_pieces;        /* snapshot() has returned a function */
+  bool has_value;         /* snapshot() has returned something else */
   /* The last child process forked for a snapshot failed, so the next snapshot
   ** is taken without forking. */
   bool has_lost_child;

@@ -58,9 +58,9 @@ struct machine_state_request {
   bool must_normalise;
   /* SNAPSHOT: if this limit is not 0 and the machine expects to pause commands
   ** for longer, it may decline the snapshot with RAFT_EBUSY. It then sets
-  ** 'pause_us' to its estimate, and 'evidence' as the last PULL would. */
+  ** 'evidence' as the last PULL would. */
   raft_time pause_limit_us;
-  raft_time pause_us;
+  raft_time pause_us; /* set by SNAPSHOT, declined or not: the expected pause */
   enum machine_view view;         /* input of DIGEST */
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */

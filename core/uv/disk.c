@@ -73,8 +73,8 @@ static int make_error (int number) {
 }
 
 /* Makes the name of the directory 'path' durable. It is no error if the parent
-** cannot be synced at all, because it is unreadable (EACCES) or its file system
-** has no such operation (EINVAL, EROFS). */
+** cannot be synced at all, because access is denied (EACCES, EPERM) or its
+** file system has no such operation (EINVAL, EROFS, ENOTSUP, ENOSYS). */
 static int sync_name (const char *path) {
   const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
   int own = open (path, flags);
@@ -86,7 +86,8 @@ static int sync_name (const char *path) {
   if (own >= 0) {
     (void)close (own);
   }
-  return number == EACCES || number == EINVAL || number == EROFS
+  return number == EACCES || number == EPERM || number == EINVAL
+             || number == EROFS || number == ENOTSUP || number == ENOSYS
            ? RAFT_OK
            : real_disk_error (number);
 }

@@ -209,6 +209,25 @@ describe("a snapshot with a limit on its pause", function()
     assert.is_true(finish(machine) == filled(3000, 400, "a"))
   end)
 
+  it("is taken in pieces, also the first time", function()
+    local machine = open({ sandbox = false },
+      "function M:snapshot() return ('ab'):gmatch '.' end")
+    apply(machine, "fill", 300, 4000, "a")
+    assert.equal("taken", outcome(machine))
+    assert.equal("pab", (finish(machine)))
+  end)
+
+  it("is declined with one call of snapshot() and no copy", function()
+    local machine = open({ sandbox = false }, [[
+      function M:snapshot()
+        assert(not self.was_called)
+        self.was_called = true
+        return { assert } -- copying a function would fail
+      end]])
+    apply(machine, "fill", 300, 4000, "a")
+    assert.same({ "busy", "busy" }, { outcome(machine), outcome(machine) })
+  end)
+
   it("is taken by a machine that forks", function()
     local machine = open()
     apply(machine, "fill", 300, 4000, "a")

@@ -174,11 +174,11 @@ static void perform_image (struct cluster_member *member,
     request->status = RAFT_ENO_METHOD;
     return;
   }
+  request->state.pause_us = member->copy_us;
   if (request->operation == MACHINE_SNAPSHOT
       && request->state.pause_limit_us != 0
       && member->copy_us > request->state.pause_limit_us) {
     request->status = RAFT_EBUSY;
-    request->state.pause_us = member->copy_us;
     request->state.evidence = evidence_of (member);
     return;
   }

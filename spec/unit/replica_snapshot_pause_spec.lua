@@ -32,7 +32,8 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   end
 
   -- Starts a cluster, stores its leader in 'first', and returns two other ids,
-  -- which are the followers in a cluster of three.
+  -- which are the followers in a cluster of three. The lower id comes first,
+  -- and is the preferred successor.
   local function open(given)
     given = given or {}
     count = given.members or 3
@@ -41,11 +42,11 @@ describe("replica: a leader whose snapshots pause its machine", function ()
       batch_bytes = 2048, snapshot_pause_us = given.limit,
       transfer_interval_us = given.interval or 100 * MS } }, 2)
     for id = 1, count do
-      made:set_copy_us(id, 200 * MS)
+      made:set_copy_us(id, given.copy or 200 * MS)
       made:set_image_hash(id, given.hash or 10)
     end
     first = leader()
-    return first % 3 + 1, (first + 1) % 3 + 1
+    return first == 1 and 2 or 1, first == 3 and 2 or 3
   end
 
   local function assert_paused()
@@ -155,6 +156,107 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     end
   end)
 
+  -- Begins the transfer to 'successor', which cannot win the election before
+  -- end_election is called. The function 'meanwhile' runs just before.
+  local function begin_election(successor, other, meanwhile)
+    write(2 * INTERVAL - 1)
+    made:hold_machine(first, true)
+    desk.client(made, first):apply(COMMAND)
+    made:hold_disk(first, true)
+    made:hold_disk(other, true)
+    if meanwhile then
+      meanwhile()
+    end
+    made:hold_machine(first, false)
+    made:settle()
+    assert.equal("candidate", made:status(successor).role)
+  end
+
+  -- Returns the answers to held calls by the number of their connection.
+  local function end_election()
+    for id = 1, count do
+      made:hold_disk(id, false)
+    end
+    made:run(100 * MS)
+    local answers = {}
+    for _, answer in ipairs(desk.answers(made)) do
+      answers[answer.connection] = answer
+    end
+    return answers
+  end
+
+  local function greeted(id, connection)
+    local client = desk.client(made, id, connection)
+    client:greet()
+    return client
+  end
+
+  it("holds a read that was in progress when it stepped down", function ()
+    local successor, other = open()
+    begin_election(successor, other, function ()
+      desk.cut_off(made, first, true)
+      assert.is_nil(greeted(first, 2):query "in progress")
+      desk.cut_off(made, first, false)
+    end)
+    assert.equal(successor, end_election()[2].detail.leader)
+  end)
+
+  it("has the other voters hold calls during the election", function ()
+    local successor, other = open()
+    begin_election(successor, other)
+    assert.is_nil(greeted(successor, 2):apply "held")
+    assert.is_nil(greeted(other, 3):apply "held")
+    assert.is_nil(greeted(other, 4):query("held", "follower"))
+    assert.is_nil(greeted(other, 5):ask("backup", {}))
+    local answers = end_election()
+    assert.equal(2 * INTERVAL + 1, answers[2].result)
+    assert.equal(successor, answers[3].detail.leader)
+    assert.is_nil(answers[4].code)
+    assert.is_nil(answers[5].code)
+  end)
+
+  it("has them hold calls for a limited time", function ()
+    local successor, other = open()
+    begin_election(successor, other)
+    assert.is_nil(greeted(successor, 2):apply "held")
+    made:run(3 * SECOND)
+    assert.equal("not_leader", desk.answers(made)[1].code)
+  end)
+
+  it("has no voter hold calls whose own snapshots are quick", function ()
+    local successor, other = open()
+    made:set_copy_us(other, MS)
+    begin_election(successor, other)
+    assert.equal("not_leader", greeted(other, 2):apply "refused".code)
+  end)
+
+  -- A member makes this request when it receives SIGTERM.
+  for _, role in ipairs { "leader", "follower" } do
+    it("lets a request for a transfer wait, as a " .. role, function ()
+      local successor, other = open()
+      begin_election(successor, other, function ()
+        made:hold_disk(successor, role == "leader")
+      end)
+      assert.equal(role, made:status(first).role)
+      assert.is_nil(desk.client(made, first, 2):order("transfer", {}))
+      assert.same({ leader = successor }, end_election()[2].result)
+    end)
+  end
+
+  it("transfers only to a member that has caught up with applying", function ()
+    local second, third = open { copy = 10 * SECOND }
+    write(2 * INTERVAL - 2)
+    made:hold_machine(second, true)
+    made:hold_machine(third, true)
+    write(1)
+    made:run(500 * MS) -- the followers report their backlog
+    write(1)
+    assert.equal(0, transfers())
+    made:hold_machine(third, false)
+    made:run(SECOND)
+    assert.equal(third, leader())
+  end)
+
   it("serves held calls and takes the snapshot if a transfer fails", function ()
     local second, third = open()
     local client = desk.client(made, first, 2)
@@ -169,6 +271,21 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     assert.equal(2 * INTERVAL + 1, desk.answers(made)[1].result)
     assert_paused()
     assert.equal(1, transfers())
+  end)
+
+  it("takes one that a follower needs for a comparison", function ()
+    local odd = open()
+    made:set_image_hash(odd, 11)
+    -- Without a hash of its own, the leader does not see that states differ.
+    made:set_image_hash(first, 0)
+    made:set_copy_us(first, 0)
+    write(INTERVAL)
+    made:set_copy_us(first, 200 * MS)
+    made:crash(odd)
+    made:start(odd)
+    made:run(3 * SECOND)
+    assert.is_true(taken(first) > 1)
+    assert.is_nil(made:traces():find "snapshot_skipped")
   end)
 
   it("skips none while it knows that states differ", function ()

@@ -31,6 +31,7 @@
 struct machine_frozen {
   struct machine_child *child; /* if set, the child makes the snapshot */
   bool in_parts;
+  bool declines_copy;           /* a copy would take too long */
   struct machine_copy copy;     /* copy of the value that snapshot() returned */
   struct copy_encoder *encoder; /* NULL: snapshot() returned a function */
   /* Set when the iterator that snapshot() returned is exhausted. */
@@ -88,7 +89,7 @@ static void body_snapshot (lua_State *L, struct machine_job *job) {
   int status = RAFT_OK;
   (void)machine_push_method (L, "snapshot");
   lua_call (L, 1, 1);
-  if (!lua_isfunction (L, -1)) {
+  if (!lua_isfunction (L, -1) && !frozen->declines_copy) {
     status = machine_copy_value (L, &job->self->heap, &frozen->copy, &detail);
   }
   if (status == RAFT_ENOMEM) {
@@ -174,6 +175,12 @@ static int freeze_here (struct machine_job *job) {
   }
   machine_fetch_slot (self, MACHINE_SLOT_IMAGE);
   self->has_pieces = lua_isfunction (self->L, MACHINE_SLOT_IMAGE);
+  self->has_value = !self->has_pieces;
+  if (self->has_pieces) {
+    job->request->state.pause_us = 0;
+  } else if (frozen->declines_copy) {
+    return RAFT_EBUSY;
+  }
   if (frozen->evidence == MACHINE_EVIDENCE_STRONG
         ? !machine_optional_call (job, body_digest) : self->has_pieces) {
     frozen->evidence = MACHINE_EVIDENCE_NONE;
@@ -374,7 +381,9 @@ static void pull_from_child (struct lua_machine *self,
 
 /* ---- requests ---------------------------------------------------------- */
 
-/* Returns RAFT_EBUSY if the copy would take longer than the request allows. */
+/* Returns RAFT_EBUSY if the copy would take longer than the request allows.
+** Only a call of snapshot() shows whether there is anything to copy. That call
+** may be slow itself, so it is not repeated once it has returned a value. */
 static int begin_here (struct machine_job *job) {
   struct machine_state_request *state = &job->request->state;
   if (!state->in_background) {
@@ -383,7 +392,8 @@ static int begin_here (struct machine_job *job) {
   state->pause_us = machine_estimate_copy (job->self);
   if (state->pause_limit_us != 0 && state->pause_us > state->pause_limit_us) {
     state->evidence = job->self->frozen->evidence;
-    return RAFT_EBUSY;
+    job->self->frozen->declines_copy = true;
+    return job->self->has_value ? RAFT_EBUSY : freeze_here (job);
   }
   return machine_measure_copy (job, freeze_here);
 }

@@ -85,6 +85,22 @@ static int transfer_step (struct replica *replica, raft_id member,
   return status;
 }
 
+/* Lets a request that names no successor wait for the transfer that precedes a
+** snapshot (snapshot/pause.c). A member that is shutting down thus stays until
+** the new leader is known. Returns false if there is no such transfer. */
+static bool transfer_join (struct replica *replica,
+                           const struct replica_caller *caller) {
+  struct replica_admin *admin = &replica->members->admin;
+  if (!replica_pause_holds (replica) || admin->is_transferring
+      || replica->role == RAFT_CANDIDATE) {
+    return false;
+  }
+  admin->is_transferring = true;
+  admin->is_handed_over = replica->role != RAFT_LEADER;
+  admin->transfer_caller = *caller;
+  return true;
+}
+
 void replica_admin_transfer (struct replica *replica,
                              const struct replica_caller *caller,
                              struct wire_view params) {
@@ -95,6 +111,9 @@ void replica_admin_transfer (struct replica *replica,
   if (status != RAFT_OK) {
     replica_answer_error (replica, caller, RAFT_EMALFORMED,
                           "transfer: expected [] or [id]");
+    return;
+  }
+  if (member == RAFT_ID_NONE && transfer_join (replica, caller)) {
     return;
   }
   status = transfer_check (replica, member, &why);

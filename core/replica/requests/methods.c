@@ -360,7 +360,8 @@ static void serve_backup (struct replica *replica,
   if (!is_stale && params.size != 1) {
     replica_answer_error (replica, &request->caller, RAFT_EMALFORMED,
                           "backup: expected [] or [\"stale\"]");
-  } else if (!is_stale && replica->leader == RAFT_ID_NONE) {
+  } else if (!is_stale && replica->leader == RAFT_ID_NONE
+             && !replica_pause_holds (replica)) {
     replica_answer_error (replica, &request->caller, RAFT_ENOT_LEADER, NULL);
   } else {
     read = add_read (replica, request, is_stale ? READ_READY : READ_INTAKE,

@@ -122,6 +122,11 @@ void replica_read_confirmed (struct replica *replica,
   if (slot == 0) {
     return;
   }
+  if (effect->as.read.status == RAFT_ENOT_LEADER
+      && replica_pause_holds (replica)) {
+    replica_reads_move (reads, slot, READ_INTAKE);
+    return;
+  }
   if (effect->as.read.status != RAFT_OK) {
     refuse_read (replica, slot, effect->as.read.status);
     return;

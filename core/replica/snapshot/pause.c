@@ -34,6 +34,13 @@ static bool is_dispensable (const struct replica *replica) {
          && !replica_compare_has_difference (replica);
 }
 
+static void hold_requests (struct replica *replica) {
+  struct raft_timing_status timing;
+  raft_get_timing (replica->raft, &timing);
+  /* The transfer and the election may each take one vote timeout. */
+  replica->snapshots->pause.hold_until = replica->now + 2 * timing.vote_us;
+}
+
 /* ---- skipping a mark --------------------------------------------------- */
 
 raft_time replica_pause_limit (const struct replica *replica) {
@@ -57,7 +64,9 @@ void replica_pause_on_declined (struct replica *replica, raft_index index,
                  0);
 }
 
-void replica_pause_on_frozen (struct replica *replica) {
+void replica_pause_on_frozen (struct replica *replica,
+                              const struct machine_state_request *state) {
+  replica->snapshots->pause.expected_us = state->pause_us;
   replica->snapshots->pause.skipped = 0;
 }
 
@@ -88,14 +97,11 @@ static void transfer (struct replica *replica, raft_id successor) {
   struct replica_pause *pause = &replica->snapshots->pause;
   struct raft_event event = { .kind = RAFT_EVENT_TRANSFER,
                               .as.transfer.member = successor };
-  struct raft_timing_status timing;
   if (replica_step (replica, &event) != RAFT_OK) {
     return;
   }
-  raft_get_timing (replica->raft, &timing);
   pause->has_tried = true;
-  /* The transfer and the election may each take one vote timeout. */
-  pause->hold_until = replica->now + 2 * timing.vote_us;
+  hold_requests (replica);
   pause->expected_until = replica->now + SEARCH_US;
   replica_trace (replica, RAFT_TRACE_SNAPSHOT_TRANSFER, successor,
                  pause->expected_us, 0);
@@ -127,6 +133,26 @@ bool replica_pause_avoid (struct replica *replica) {
 }
 
 /* ---- requests during the transfer -------------------------------------- */
+
+/* Messages do not give the reason for a transfer, so a member judges by its own
+** machine. Half the limit suffices, because the members' estimates differ. */
+static bool expects_transfers (const struct replica *replica) {
+  return replica->snapshots->pause.expected_us
+         > replica->options.limits.snapshot_pause_us / 2;
+}
+
+bool replica_pause_on_message (struct replica *replica,
+                               const struct raft_message *message) {
+  bool is_transfer
+    = message->kind == RAFT_MESSAGE_TIMEOUT_NOW
+      || (message->kind == RAFT_MESSAGE_VOTE && message->as.vote.transfer);
+  if (!is_transfer || message->term < replica->term
+      || replica_pause_holds (replica) || !expects_transfers (replica)) {
+    return false;
+  }
+  hold_requests (replica);
+  return true;
+}
 
 bool replica_pause_holds (const struct replica *replica) {
   return replica->snapshots->pause.hold_until != 0;

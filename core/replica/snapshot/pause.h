@@ -14,7 +14,7 @@ struct replica_pause {
   /* The SNAPSHOT entry that this member skipped as the leader, or 0 if it has
   ** taken a snapshot at a later such entry. */
   raft_index skipped;
-  raft_time expected_us; /* the machine's estimate of the pause */
+  raft_time expected_us; /* the machine's latest estimate of the pause */
   bool expects_hashes;   /* the machine's snapshots have state hashes */
   bool has_tried;        /* a transfer has begun since the skipped entry */
   /* The time at which the search for a successor ends; 0: it has not begun. */
@@ -34,7 +34,8 @@ raft_time replica_pause_limit (const struct replica *replica);
 void replica_pause_on_declined (struct replica *replica, raft_index index,
                                 const struct machine_state_request *state);
 /* Called when the machine has frozen its state at a SNAPSHOT entry. */
-void replica_pause_on_frozen (struct replica *replica);
+void replica_pause_on_frozen (struct replica *replica,
+                              const struct machine_state_request *state);
 /* Called when the leader is about to propose a SNAPSHOT entry. Transfers
 ** leadership instead, if that avoids a pause. Returns true if the proposal has
 ** to wait. */

@@ -343,7 +343,7 @@ static void process_machine (struct replica *replica) {
     machine_refuses (replica);
   } else if (take->request.operation == MACHINE_SNAPSHOT) {
     if (take->is_marked) {
-      replica_pause_on_frozen (replica);
+      replica_pause_on_frozen (replica, state);
     }
     take->forked += state->is_forked;
     take->state = TAKE_WRITING;

@@ -142,6 +142,9 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
   }
   machine->first = next_of (request);
   request->runtime_data = NULL;
+  if (request->operation == MACHINE_SNAPSHOT) {
+    request->state.pause_us = sim->options.copy_us;
+  }
   if (request->operation != MACHINE_CLOSE
       && request->operation != MACHINE_PREFLIGHT
       && runs_out_of_memory (machine, subject)) {
@@ -154,7 +157,6 @@ void sim_machine_step (struct sim_machine *machine, uint64_t number) {
     request->status = RAFT_ENOMEM;
   } else if (is_declined (sim, request)) {
     request->status = RAFT_EBUSY;
-    request->state.pause_us = sim->options.copy_us;
     request->state.evidence = MACHINE_EVIDENCE_STRONG;
   } else if (sim->options.checks > 0) {
     sim_check_perform (sim, member, request);
