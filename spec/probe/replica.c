@@ -406,6 +406,13 @@ static int cluster_l_set_copy_us (lua_State *L) {
   return 0;
 }
 
+static int cluster_l_start_probes (lua_State *L) {
+  struct cluster_member *member = member_at (L, 2);
+  luaL_argcheck (L, member->replica != NULL, 2, "the member is down");
+  replica_on_round_trip (member->replica, (raft_id)luaL_checkinteger (L, 3), 1);
+  return 0;
+}
+
 static int cluster_l_set_vm (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   (void)snprintf (member->vm, sizeof member->vm, "%s",
@@ -563,6 +570,7 @@ static const luaL_Reg cluster_methods[] = {
   { "skew", cluster_l_skew },
   { "set_copy_us", cluster_l_set_copy_us },
   { "set_image_hash", cluster_l_set_image_hash },
+  { "start_probes", cluster_l_start_probes },
   { "set_vm", cluster_l_set_vm },
   { "set_version", cluster_l_set_version },
   { "fail_machine", cluster_l_fail_machine },

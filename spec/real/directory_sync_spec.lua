@@ -79,7 +79,9 @@ describe("a directory is synced #once", function ()
     end)
 
     it("accepts a parent that does not support syncs", function ()
-      assert.equal(0, init("unsupported/1", { "/unsupported" }))
+      for _, name in ipairs { "EINVAL", "EPERM", "ENOTSUP", "ENOSYS" } do
+        assert.equal(0, init(name .. "/1", { "/" .. name }))
+      end
     end)
   end)
 

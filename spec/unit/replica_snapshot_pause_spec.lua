@@ -7,6 +7,7 @@ local desk = require "spec.desk"
 
 local MS, SECOND = 1000, 1e6
 local INTERVAL = 8 -- commands between two snapshots
+local PROBES = 64 -- the feature bit for reports of the backlog
 local COMMAND = ("x"):rep(900)
 
 describe("replica: a leader whose snapshots pause its machine", function ()
@@ -41,6 +42,17 @@ describe("replica: a leader whose snapshots pause its machine", function ()
       snapshot_bytes = 7800, retained_entries = 2, segment_bytes = 8192,
       batch_bytes = 2048, snapshot_pause_us = given.limit,
       transfer_interval_us = given.interval or 100 * MS } }, 2)
+    if given.probes then
+      for id = 1, count do
+        made:crash(id)
+        made:set_version(id, 1, 1, desk.FORMAT_2 + PROBES)
+        made:start(id)
+      end
+      made:run(2 * SECOND)
+      for id = 1, count do
+        made:start_probes(id, id % count + 1)
+      end
+    end
     for id = 1, count do
       made:set_copy_us(id, given.copy or 200 * MS)
       made:set_image_hash(id, given.hash or 10)
@@ -244,7 +256,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   end
 
   it("transfers only to a member that has caught up with applying", function ()
-    local second, third = open { copy = 10 * SECOND }
+    local second, third = open { copy = 10 * SECOND, probes = true }
     write(2 * INTERVAL - 2)
     made:hold_machine(second, true)
     made:hold_machine(third, true)
