@@ -3,14 +3,14 @@
 -- growth.lua [members|clients|restart] - how costs grow with the cluster.
 --
 -- The cost of a put is the processor time of all members together, with 64 puts
--- in flight. 10,000 clients need `ulimit -n` to be higher than that.
+-- in flight. The clients need `ulimit -n` to be at least 12,000.
 
 local Cluster = require("cluster")
 local core = require("raft.core")
 local load = require("lib.load")
 local shell = require("raft.support.shell")
 
-local SECONDS, OUTSTANDING = 3, 64
+local ROUNDS, SECONDS, OUTSTANDING = 5, 1, 64
 local ENTRIES, KEYS = 5000000, 1000000
 
 local parts = {}
@@ -20,26 +20,45 @@ local function start(name, count, limits)
     flags = { "--limits", limits } }
 end
 
--- Prints the cost per put. 'run' sends the puts and returns their number.
-local function print_cost(cluster, title, run)
-  local before, user_before = load.processor_time(cluster)
-  local count = run()
-  local after, user = load.processor_time(cluster)
-  print(("%-16s %7.1f us per put, %5.1f of them outside the kernel"):format(
-    title, (after - before) / count * 1e6, (user - user_before) / count * 1e6))
+---@class bench.Size
+---@field title string
+---@field cluster scripts.Cluster
+---@field run fun(): integer sends puts for SECONDS, and returns their number
+
+-- Prints the cost per put for each size, and stops the clusters. The sizes take
+-- turns, so that a temporary slowdown of the computer affects all of them.
+---@param sizes bench.Size[]
+local function print_costs(sizes)
+  local sums = {}
+  for _ = 1, ROUNDS do
+    for i, size in ipairs(sizes) do
+      local sum = sums[i] or { puts = 0, all = 0, user = 0 }
+      local before, user_before = load.processor_time(size.cluster)
+      local puts = size.run()
+      local after, user = load.processor_time(size.cluster)
+      sums[i] = { puts = sum.puts + puts, all = sum.all + after - before,
+        user = sum.user + user - user_before }
+    end
+  end
+  for i, sum in ipairs(sums) do
+    print(("%-16s %7.1f us per put, %5.1f of them outside the kernel"):format(
+      sizes[i].title, sum.all / sum.puts * 1e6, sum.user / sum.puts * 1e6))
+    sizes[i].cluster:stop()
+  end
   io.flush()
 end
 
 function parts.members()
+  local sizes = {}
   for count = 3, 7, 2 do
     local cluster = start("members" .. count, count, "{}")
     local client = cluster:client("10s")
-    print_cost(cluster, count .. " members", function()
-      return load.run(client, "propose", OUTSTANDING, SECONDS).count
-    end)
-    client:close()
-    cluster:stop()
+    sizes[#sizes + 1] = { title = count .. " members", cluster = cluster,
+      run = function()
+        return load.run(client, "propose", OUTSTANDING, SECONDS).count
+      end }
   end
+  print_costs(sizes)
 end
 
 local function encode(value)
@@ -53,7 +72,8 @@ local COMMAND = { "set", "key", ("x"):rep(load.BYTES - 3) }
 local function put_through(sockets, burst)
   local request = encode({ 0, 1, "propose", { COMMAND } }):rep(burst)
   local answer = encode({ 1, 1, core.null, COMMAND[3] }):rep(burst)
-  local writes, ends = 0, Cluster.now() + SECONDS
+  local first = sockets.writes or 0 -- continues after the previous round
+  local writes, ends = first, Cluster.now() + SECONDS
   local senders = math.floor(OUTSTANDING / burst)
   while Cluster.now() < ends do
     for i = writes, writes + senders - 1 do
@@ -65,7 +85,8 @@ local function put_through(sockets, burst)
     end
     writes = writes + senders
   end
-  return writes * burst
+  sockets.writes = writes
+  return (writes - first) * burst
 end
 
 local function connect(address)
@@ -80,35 +101,31 @@ end
 
 -- The leader can handle several put requests with one socket read and one
 -- write, but only if they arrive on the same connection. So only measurements
--- with the same 'burst' (puts per write) are comparable. Each measurement
--- starts a new cluster, so that all begin with an empty log.
-local function measure_clients(count, burst)
-  local cluster = start(("clients%d-%d"):format(count, burst), 3,
-    '{"connections":11000}')
-  local sockets = {}
-  assert(cluster.watcher:propose(COMMAND))
-  for i = 1, count do
-    sockets[i] = connect(cluster.addresses[cluster:leader()])
+-- with the same 'burst' (puts per write) are comparable. Each number of clients
+-- has its own cluster.
+local function measure_clients(counts, burst)
+  local sizes = {}
+  collectgarbage() -- closes the sockets of the previous measurement
+  for _, count in ipairs(counts) do
+    local cluster = start(("clients%d-%d"):format(count, burst), 3,
+      '{"connections":11000}')
+    assert(cluster.watcher:propose(COMMAND))
+    local sockets = {}
+    for i = 1, count do
+      sockets[i] = connect(cluster.addresses[cluster:leader()])
+    end
+    sizes[#sizes + 1] = { title = count .. " clients", cluster = cluster,
+      run = function() return put_through(sockets, burst) end }
   end
-  print_cost(cluster, count .. " clients", function()
-    return put_through(sockets, burst)
-  end)
-  cluster:stop()
-  for _, socket in ipairs(sockets) do
-    socket:close()
-  end
+  print_costs(sizes)
 end
 
 function parts.clients()
   assert(shell.run("scripts/setup bench > /dev/null"))
   print(("one client after another sends %d puts:"):format(OUTSTANDING))
-  for _, count in ipairs { 1, 100, 1000, 10000 } do
-    measure_clients(count, OUTSTANDING)
-  end
+  measure_clients({ 1, 100, 1000, 10000 }, OUTSTANDING)
   print(("%d clients at a time send one put each:"):format(OUTSTANDING))
-  for _, count in ipairs { OUTSTANDING, 1000, 10000 } do
-    measure_clients(count, 1)
-  end
+  measure_clients({ OUTSTANDING, 1000, 10000 }, 1)
 end
 
 function parts.restart()
