@@ -57,9 +57,10 @@ local function read_all(path)
 end
 
 --- Makes the directories of the members; does not start them.
----@param given table { dir = "…", count = 3, machine = "raft.kv", hosts = a
---- result of raft.chaos.hosts: each member gets its own network namespace,
---- flags = extra arguments for luaraft serve }
+---@param given table 'dir' is the parent directory, 'count' the number of
+--- members, and 'machine' their state machine. 'flags' are extra arguments for
+--- luaraft serve. With 'hosts' from raft.chaos.hosts, each member gets its own
+--- network namespace.
 ---@return scripts.Cluster
 function Cluster.new(given)
   local self = setmetatable({

@@ -72,8 +72,8 @@ function Load.new(cluster, paths, owner)
   local self = setmetatable({
     paths = paths, owner = owner, next = 1, round = 1, count = 0, wrong = 0,
     unknown = 0, refused = 0, under_way = 0, clients = {}, is_on = true,
-    acknowledged = {}, -- path -> the value of the last acknowledged write
-    possible = {},     -- path -> the value of a write with unknown outcome
+    acknowledged = {}, -- for each path, the last acknowledged value
+    possible = {},     -- for each path, a written value with unknown outcome
     acknowledged_at = 0,
   }, Load)
   for i = 1, CLIENTS do

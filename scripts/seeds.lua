@@ -25,7 +25,8 @@ local function path_of(given)
 end
 
 -- Reads the results of earlier runs.
----@return table<string, string> lines "1001..2000" -> "1001..2000 seeds=1000 …"
+---@return table<string, string> lines the result line of each finished range of
+--- seeds, under a key such as "1001..2000"
 local function done_chunks(given)
   local done = {}
   local file = io.open(path_of(given))

@@ -118,11 +118,13 @@ end
 ---@field joint boolean joint consensus: old and new voters both vote
 ---@field used integer the highest member id that was ever used
 ---@field leader integer
----@field members table[] { id = 1, address = "…", voter = true, learner =
---- false, outgoing = false }; a leader adds the progress: match = 12, lag = 0
+---@field members table[] each has 'id', 'address' and the booleans 'voter',
+--- 'learner' and 'outgoing' (a voter of the old set in joint consensus). A
+--- leader adds 'match' (the last replicated index) and 'lag' (entries behind).
 ---@field changing boolean? leader only: a change is in progress
 ---@field catching_up table[]? leader only: new members that are still receiving
---- the log: { id = 4, round = 2, match = 5, target = 9 }
+--- the log. Each has its 'id', the number of its catch-up 'round', the index
+--- that it has reached ('match') and the index that ends the round ('target').
 
 --- Returns the current configuration of the cluster.
 ---@return true?
@@ -156,7 +158,7 @@ end
 ---@return true?
 ---@return string? message
 ---@return string? code
----@return table? detail { removes = { "2", "3" } }
+---@return table? detail 'removes' lists the ids to be removed, as strings
 local function check_removal(self, wanted)
   local ok, now = self:members()
   if not ok or now.role ~= "leader" or now.changing or not wanted.voters[1]
@@ -215,7 +217,8 @@ end
 -- must be the leader.
 ---@param id integer? the new leader; default: the leader chooses
 ---@return true?
----@return table|string result { leader = 2 }, or the error message
+---@return table|string result has the new leader's id in 'leader'; on failure,
+--- the error message
 ---@return string? code
 ---@return table? detail
 function Admin:transfer(id)
@@ -280,8 +283,8 @@ local UPGRADE = {
 --- request to the leader.
 ---@param given raft.admin.Upgrade
 ---@return true?
----@return any result { number = 2, hash = "…", index = 9, changed = true }; or
---- the error message
+---@return any result the version's 'number', 'hash' and log 'index', and
+--- 'changed' (false if that code was active already); or the error message
 ---@return string? code "machine": the new code failed, and the old one stays
 ---@return table? detail
 function Admin:upgrade(given)

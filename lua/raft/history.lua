@@ -137,8 +137,8 @@ function History:invoke(process, f, key, value, time_us)
                                 time = time_us })
 end
 
--- Records the completion of an operation. 'what' is { type = …, value = …,
--- reason = … }.
+-- Records the completion of an operation. 'what' is the completing event, whose
+-- 'type' is "ok", "fail" or "info".
 local function finish(self, number, time_us, what)
   local where = "history:" .. what.type
   local operation = self.operations[number]
@@ -200,8 +200,8 @@ function History:info(number, time_us, reason)
   finish(self, number, time_us, { type = "info", reason = reason })
 end
 
---- Returns all events in order: { { process = 1, type = "invoke", f = "read",
---- key = "x", value = nil, time = 1000, operation = 1 }, … }.
+--- Returns all events in order, in the format shown at the top of this file. An
+--- event's field 'operation' is the number of the operation that it belongs to.
 ---@return table[]
 function History:events()
   return self.list
@@ -233,10 +233,11 @@ function History:each()
   end
 end
 
---- Returns an operation: { number = …, process = …, f = …, key = …, input = …,
---- outcome = …, output = …, line = …, call = …, finish = …, … }. 'outcome' is
---- "ok", "fail", "info" or nil; 'call' and 'finish' are the indexes of its
---- invocation and completion in history:events().
+--- Returns an operation, with its 'number', 'process', name ('f'), 'key',
+--- 'input' and 'output'. 'outcome' is "ok", "fail", "info", or nil if it has
+--- not ended. 'call' and 'finish' are the indexes of its invocation and
+--- completion in history:events(). An operation that was read from a file also
+--- has its 'line' there.
 ---@param number integer from 1
 ---@return table
 function History:operation(number)
@@ -267,9 +268,8 @@ end
 --- Writes the history to a file.
 ---@param path string
 ---@param form string? "jsonl" (the default) or "edn"
----@param bands table[]? faults, { { name = "kill", targets = { 2 }, from =
----  1200000, to = 1700000 }, … }, written as Jepsen writes those of its
----  nemesis
+---@param bands table[]? faults as nemesis.bands lists them; they are written as
+--- events of Jepsen's process "nemesis"
 ---@return true? ok
 ---@return string? message
 ---@return string? code "io"

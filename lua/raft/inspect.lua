@@ -18,14 +18,16 @@ local inspect = {}
 ---@class raft.inspect.Directory
 ---@field dir string
 ---@field holder integer? id of the process that has locked the directory
----@field log table { member = 1, cluster_id = "…", incarnation_id = "…",
---- term = 7, vote = 1, base = 0, last = 12, members = { { id = 1,
---- address = "…", voter = true, … }, … }, … }: the state stored in the readable
---- part of the log
----@field segments table[] log files: { name = "log-0000000001", first = 1,
---- last = 12, first_term = 1, last_term = 7, batches = 9, entries = 12, size =
---- 65536, end = 4096, torn = 0 }; 'message' and 'code' if damaged
----@field snapshots table[] { name = "…", index = 9, term = 2, time = 0, … }
+---@field log table the state stored in the readable part of the log, including
+--- 'member' (the id), 'cluster_id', 'incarnation_id', 'term', 'vote' and
+--- 'members'. The log holds the entries after index 'base', up to index 'last'.
+---@field segments table[] the log files. Each has a 'name', a 'size', and
+--- counts of its 'batches' and 'entries'. 'first', 'last', 'first_term' and
+--- 'last_term' give the range of its entries. Its valid data stops at offset
+--- 'end', followed by 'torn' bytes of an incomplete write. A damaged file has
+--- an error 'message' and 'code'.
+---@field snapshots table[] the snapshot files. Each has a 'name', and the
+--- 'index', 'term' and 'time' of the last entry that it covers.
 ---@field leftovers string[] unfinished files: "log-new", "snapshot-new"
 ---@field problems { message: string, code: string }[]
 ---@field survey raft.core.Survey?

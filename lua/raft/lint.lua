@@ -145,8 +145,9 @@ end
 
 ---@class raft.lint.Report
 ---@field ok boolean no problem was found
----@field finding table? the problem: { kind = "diverges", text = "…", index =
---- 7, command = the value, shown = the value as JSON }
+---@field finding table? the problem, with its 'kind' (such as "diverges") and a
+--- 'text'. 'command' is the command that revealed it, 'index' is that command's
+--- log index, and 'shown' is the command as JSON.
 ---@field machine string path of the machine's file
 ---@field seed integer
 ---@field commands integer number of commands applied to the three machine

@@ -33,8 +33,8 @@ local sleep = cycle.sleep
 -- This module extends the table of nemesis/faults.lua with mix, sequence, etc.
 local nemesis = require "raft.nemesis.faults"
 
---- Lists the faults of a run: { { name = "kill", targets = { 2 }, from =
---- 1200000, to = 1700000 }, … }. Times are microseconds.
+--- Lists the faults of a run. Each has a 'name' such as "kill", the ids of its
+--- 'targets', and its start and end ('from', 'to') in microseconds.
 ---@param cluster Cluster
 ---@return table[]
 function nemesis.bands(cluster)
@@ -129,7 +129,9 @@ local function lack_of_all(list)
 end
 
 --- Runs one of several nemeses each time, chosen at random.
----@param given table { a, b, weights = { 3, 1 }, every = "1s" }
+---@param given table a list of nemeses. Its option 'weights' lists how often
+--- each is chosen relative to the others, and 'every' is the time between two
+--- faults.
 ---@return Nemesis
 function nemesis.mix(given)
   local list, o = split("nemesis.mix", given, {
@@ -150,8 +152,8 @@ end
 
 --- Runs several nemeses one after the other, each after its own pause, and then
 --- repeats the list.
----@param given table { a, b, every = "0s" }; every: the pause between two
---- passes through the list
+---@param given table a list of nemeses. Its option 'every' is the pause between
+--- two passes through the list.
 ---@return Nemesis
 function nemesis.sequence(given)
   local list, o = split("nemesis.sequence", given, {
@@ -175,9 +177,9 @@ local function in_parallel(list, cluster, method, ...)
 end
 
 --- Runs several nemeses concurrently, each with its own pauses.
----@param given table { a, b, every = "1s" }. 'every' matters only inside a
---- combinator such as nemesis.limit, which triggers one fault of each nemesis
---- at a time. It is then the pause between two triggers.
+---@param given table a list of nemeses. Its option 'every' matters only inside
+--- a combinator such as nemesis.limit, which triggers one fault of each nemesis
+--- at a time. 'every' is then the pause between two triggers.
 ---@return Nemesis
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {

@@ -67,8 +67,8 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- libraries of Lua
 ---@field memory string|integer? limit for the machine: "1GiB"
 ---@field instructions integer? limit for one call of the machine
----@field limits table<string, string|integer>? { entry_bytes = "64KiB", close =
---- "10s" }, see docs/limits.md
+---@field limits table<string, string|integer>? overrides limits by name, such
+--- as { entry_bytes = "64KiB" }; see docs/limits.md
 ---@field heartbeat string? default "50ms"
 ---@field election_timeout string? default: at least "250ms", adapted to
 --- measured round trips

@@ -65,7 +65,7 @@ local function key_less(a, b)
   return not a and b
 end
 
---- Whether key a comes before key b in the order of this module.
+---@type fun(a: any, b: any): boolean # Whether key a sorts before key b.
 function ordered.less(a, b)
   rank_of(a, 2)
   rank_of(b, 2)
@@ -105,8 +105,8 @@ function ordered.keys(t, level)
   return numbers
 end
 
---- Like pairs, in key order. Keys that are removed or added during the loop are
--- not visited. Uses the metamethod __pairs on every VM, also on Lua 5.1.
+--- Like pairs, in key order. Skips keys removed or added during the loop.
+---@type fun(t: table): function, any, any # Uses __pairs on every VM.
 function ordered.pairs(t)
   local meta = getmetatable(t)
   local own = type(meta) == "table" and rawget(meta, "__pairs")
@@ -156,7 +156,7 @@ local function position_after(keys, key)
   return low
 end
 
---- Like next, in key order. It sorts the keys of a table; loops use pairs.
+---@type fun(t: table, key?: any): any, any # Like next, but sorts the keys.
 function ordered.next(t, key)
   if maps and maps.is_compact(t) then return maps.next(t, key) end
   if type(t) ~= "table" then
@@ -218,8 +218,8 @@ local function default_less(a, b)
   return a < b
 end
 
---- Sorts a list in place, like table.sort, but stably: equal elements keep
--- their order, so that every member gets the same result.
+--- Like table.sort, but equal elements keep their order, so all members agree.
+---@type fun(list: any[], less?: fun(a: any, b: any): boolean)
 function ordered.sort(list, less)
   if type(list) ~= "table" then
     error("bad argument #1 to 'sort' (table expected, got "

@@ -55,8 +55,7 @@ local RECOVER = {
 ---@field last_time integer time of the last log entry, microseconds since 1970
 ---@field snapshot integer last entry that the newest snapshot covers
 ---@field configuration_index integer
----@field members table[] { id = 1, address = "…", voter = true, learner =
---- false, outgoing = false, priority = 100 }
+---@field members table[] the configuration, as configuration.members lists it
 ---@field used integer the highest member id that was ever used
 ---@field damage string? set if the member's machine state is lost, and says
 --- why. Such a member cannot be the source of a new cluster, although it can

@@ -12,20 +12,15 @@
 -- it:
 --
 --   {
---     nodes = 3,                  -- members; all start when the run begins,
---                                 -- unless starts = false
---     seed = 7,                   -- only for the random bits that members use
---                                 -- themselves, for their election timeouts
---     options = {                 -- see sim.options(); without fault rates
---       duration_us = 2500000,    -- then all faults end and the cluster must
---       settle_us = 0,            -- settle, unless this is 0
---       clients = 2,              -- clients that exist from the start
+--     nodes = 3,
+--     seed = 7,
+--     options = {
+--       duration_us = 2500000, settle_us = 0, clients = 2,
 --       limits = { append_entries = 3 },
 --     },
---     schedule = {                -- actions first, in the order of time
+--     schedule = {
 --       { at = "1.25s", "crash", 2 },
---       { at = "1.25s", after = 2, "start", 2 }, -- after the second event in
---                                                -- that microsecond
+--       { at = "1.25s", after = 2, "start", 2 },
 --       { at = "1500ms", "partition", { 1 }, { 2, 3 } },
 --       { at = "1600ms", "invoke", 1, "write", { "set", "k1", 4 } },
 --       { "drop", "append", from = 1, to = 2, nth = 17 },
@@ -36,15 +31,29 @@
 --     },
 --   }
 --
--- The actions are listed below. M is a member; FROM and TO are members or
--- lists, 0 is all clients; US are microseconds:
+-- 'nodes' is the number of members. They all start when the run begins, unless
+-- the field 'starts' is false. 'seed' affects only the members' own random
+-- numbers, which set their election timeouts.
+--
+-- 'options' are those of sim.options(), without the fault rates. After
+-- 'duration_us' all faults end, and the cluster must recover, unless
+-- 'settle_us' is 0. 'clients' is the number of clients that exist at the start.
+--
+-- 'schedule' lists the actions in order of time, and then the random decisions.
+-- An action with after = 2 runs after the second simulator event of its
+-- microsecond.
+--
+-- In the following list of actions, M is a member and US is a number of
+-- microseconds. FROM and TO are members or lists of members; 0 means all
+-- clients.
 --   start M, kill M, pause M, resume M, wipe M
 --   set_back M, N                         its disk becomes the Nth older copy;
 --                                         needs the option set_back
---   crash M [, "nothing" | "everything" | "contents"]  what the disk keeps of
---                                         unsynced data; default: what the rows
---                                         "keep" say; "contents": all but the
---                                         names of files
+--   crash M [, KEEP]                      cuts the power. KEEP says which
+--                                         unsynced data survives: "nothing",
+--                                         "everything", or "contents" (all but
+--                                         file names). Without KEEP, the
+--                                         schedule's "keep" rows decide.
 --   cut FROM, TO and mend FROM, TO        blocks one direction, and unblocks it
 --   partition A, B and join A, B          the same for both directions
 --   heal                                  unblocks everything
@@ -54,10 +63,11 @@
 --   fail M, "disk" | "machine", N         the Nth request fails; 0: none
 --   fail_memory M, N [, COUNT]            the Nth memory allocation fails
 --   slow M, US                            delays each sync
---   fill M, BYTES                         free space; without BYTES: no limit
+--   fill M [, BYTES]                      leaves BYTES free on the disk;
+--                                         without BYTES, removes the limit
 --   jump M, US                            moves the wall clock; may be negative
---   drift M, PPM                          the monotonic clock is too fast; may
---                                         be negative; 0: correct
+--   drift M, PPM                          speeds up the monotonic clock, or
+--                                         slows it if PPM is negative
 --   set_members M, VOTERS [, LEARNERS]    asks M to change the membership;
 --                                         M = 0 is the leader
 --   transfer M [, TO]                     asks M to transfer leadership

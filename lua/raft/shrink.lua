@@ -268,8 +268,9 @@ end
 ---@param given { runs: integer?, events: integer? }? limits; default: 20000
 ---  runs, 8000000 events
 ---@return Schedule? smallest nil: the schedule does not fail
----@return table|string info { name = "liveness", runs = 312, rows = 17, before
----  = 15805 }, or a message
+---@return table|string info the 'name' of the failure, the number of 'runs'
+--- tried, and the schedule's length at the start ('before') and at the end
+--- ('rows'); or an error message
 function shrink.run(schedule, run, given)
   schedule = schedules.renamed(schedule)
   local self = setmetatable({ run = run, runs = 1, best = schedule,

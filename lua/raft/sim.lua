@@ -43,8 +43,8 @@ local user_line = require "raft.support.user_line"
 local sim = { profiles = require "raft.sim.profiles" }
 
 --- Lists the options of the simulator.
----@return table[] { { name = "loss", value = 0, unit = "permille",
---- meaning = "…" }, … }; value is the default
+---@return table[] options each with its 'name', default 'value', 'unit' and a
+--- description ('meaning')
 function sim.options()
   return core.sim_options()
 end

@@ -33,7 +33,7 @@ local Storage = {}
 Storage.__index = Storage
 
 --- Creates a log in memory. Its entry 1 names the members.
----@param members integer[] { 1, 2, 3 }
+---@param members integer[] the ids of all members
 ---@return TextbookStorage
 function textbook.storage(members)
   return setmetatable({

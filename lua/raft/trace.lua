@@ -96,9 +96,9 @@ end
 
 local LOG_ENTRIES = 16 -- how many final entries of the longest log are shown
 
---- Returns the terms of the latest entries in the log of each member:
----   { { member = 1, first = 1, last = 3, terms = { 1, 2, 2 }, commit = 2,
----       down = false }, … }
+--- Returns the terms of the latest entries in the log of each member. In each
+--- item, 'terms' covers the indexes 'first' to 'last'. The item also has the id
+--- of the 'member', its 'commit' index, and whether it is 'down'.
 --- The range of indexes is chosen from the longest log, so a member that lags
 --- far behind has last < first and no terms.
 ---@param handle table a raft.core.Sim, or a cluster of real processes
@@ -287,12 +287,14 @@ Pairing["raft.receive"] = function(self, record)
   end
 end
 
---- Lists the messages between members in the order in which they were sent:
---- { { from = 1, to = 2, kind = "append", term = 2, text = "…", sent = 1264034,
---- record = 7, arrivals = { { time = 1264627, record = 9 } }, lost = "…",
---- lost_at = 1264034 }, … }. The kind "message" stands for messages that are
---- not part of Raft. A message with neither arrivals nor 'lost' is still in
---- transit, or was lost between real members, which do not record losses.
+--- Lists the messages between members in the order in which they were sent.
+--- Each has a sender ('from'), a receiver ('to'), a 'kind', a 'term' and a
+--- 'text'. The kind "message" stands for messages that are not part of Raft.
+--- 'sent' is the time of sending, and 'record' is the number of the trace
+--- record for it. 'arrivals' lists the 'time' and 'record' of each delivery.
+--- For a lost message, 'lost' is the reason and 'lost_at' the time. A message
+--- with neither arrivals nor 'lost' is still in transit, or was lost between
+--- real members, which do not record losses.
 ---@param run Run
 ---@return table[]
 function trace.messages(run)

@@ -90,8 +90,9 @@ local function module_of(path)
     or root .. path:sub(#root + 1):match("^[^/]*")
 end
 
---- Parses the dependency tables of a document: { { path = "core/wal", line = 7,
--- names = { "core/base", … } } }. The result is also indexed by path.
+--- Parses the dependency tables of a document. Each row has a directory's
+--- 'path', its 'line' in the document, and the 'names' of its dependencies. The
+--- resulting list is also indexed by path.
 function include.rows(document)
   local rows = {}
   for number, line in ipairs(source.lines(document)) do
@@ -250,7 +251,7 @@ end
 
 --- Reports includes that the document does not list, and listed directories and
 -- dependencies that do not exist in the sources.
--- @param files { { path = …, text = … }, … }, all of the project
+-- @param files all files of the project, each with its 'path' and 'text'
 function include.dependencies(document, files)
   local rows, used = include.rows(document), {}
   local found = check_rows(rows)

@@ -121,7 +121,7 @@ end
 
 --- Reports old names of modules (lua/raft/compat/moved.lua) that the rock does
 -- not install.
--- @param moved { [old name] = new name }
+-- @param moved maps each old module name to the new name
 function list.moved(moved, rockspec)
   local found = {}
   local installed = (rockspec.build.install or {}).lua or {}
@@ -163,7 +163,7 @@ local function between(text, name, lines)
 end
 
 --- Returns the rockspec's text with updated lists.
--- @param moved { [old name] = new name }
+-- @param moved maps each old module name to the new name
 function list.sync(text, sources, paths, moved)
   local lines, modules, old = {}, {}, {}
   for i, path in ipairs(sources) do

@@ -19,8 +19,8 @@ local function sysv_symbol(line)
   return kind, name
 end
 
---- Parses the output of nm: { { file = "core/raft/log.o", kind = "T",
--- name = "raft_log_append" } }; 'file' is "" if the output names no file.
+--- Parses the output of nm. Each symbol has a 'name', nm's type letter
+--- ('kind'), and its object 'file', which is "" if the output names no file.
 function object.symbols(listing)
   local found, current = {}, ""
   for line in listing:gmatch("[^\n]+") do

@@ -91,7 +91,7 @@ local function check_writes(file, variable, name, directory, found)
 end
 
 --- Reports code that changes a struct owned by another directory.
--- @param files { { path = …, text = … }, … }, all of the project
+-- @param files all files of the project, each with its 'path' and 'text'
 function owner.check(files)
   local found, structs = {}, owners(files)
   for _, file in ipairs(files) do

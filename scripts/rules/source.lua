@@ -88,8 +88,8 @@ local function count_parameters(list)
   return commas + 1
 end
 
--- Parses the text before an opening brace. Returns { name, parameters } if the
--- text is a function's signature, else nil.
+-- Parses the text before an opening brace. If it is a function's signature,
+-- returns a table with the name and the number of parameters, else nil.
 local function function_of(head)
   head = head:gsub("__attribute__%s*%b()", "")
   local name, parameters = head:match("([%a_][%w_]*)%s*(%b())%s*$")
@@ -143,8 +143,8 @@ local function find_functions(text)
   return found
 end
 
---- The functions of a C file: { { name = "f", line = 7, lines = 12,
--- parameters = 2, text = "{ … }" } }.
+--- Lists the functions of a C file. Each has a 'name', its first 'line', counts
+--- of its 'lines' and 'parameters', and the 'text' of its body.
 function source.c_functions(text)
   functions[text] = functions[text] or find_functions(text)
   return functions[text]
@@ -204,8 +204,8 @@ local OPENS = { ["function"] = true, ["if"] = true, ["do"] = true,
   ["repeat"] = true }
 local CLOSES = { ["end"] = true, ["until"] = true }
 
---- The functions of a Lua file: { { name = "f", line = 7, lines = 12,
--- parameters = 2 } }; a function without a name is called "function".
+--- Lists the functions of a Lua file like source.c_functions, but without their
+--- text. A function without a name is called "function".
 function source.lua_functions(text)
   local found, stack, line = {}, {}, 1
   local bare = source.bare_lua(text)

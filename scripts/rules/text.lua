@@ -3,8 +3,8 @@
 -- text.lua - checks the text of each file: sizes, licence lines, markers of
 -- unfinished work, white space, and clocks in specs.
 --
--- Each rule is a function of a file, { path = "core/base/error.c", text = … },
--- and returns complaints: { { line = 7, text = "…" } }.
+-- Each rule is a function that takes a table with a file's 'path' and 'text'.
+-- It returns a list of complaints, each with a 'line' number and a 'text'.
 
 local source = require "scripts.rules.source"
 

@@ -43,10 +43,10 @@ local function moment_of(result)
   return last and math.min(first or last, last), last
 end
 
--- Returns the time window { from = …, to = … } around the failure, whose trace
--- records must be read from the log files. Returns nil if there is no failure,
--- or if the records in memory, which go back to the time 'since', cover the
--- window.
+-- Returns the time window around the failure, as a table with 'from' and 'to'.
+-- Its trace records must be read from the log files. Returns nil if there is no
+-- failure, or if the records in memory, which go back to the time 'since',
+-- cover the window.
 local function window_of(result, since)
   local first, last = moment_of(result)
   if last and math.max(first, last - LONGEST_US) - BEFORE_US < since then

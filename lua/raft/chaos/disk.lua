@@ -17,7 +17,7 @@ local ENTRY = 5
 local chaos_disk = {}
 
 --- Returns the set of peers whose incarnation (the id of their data directory)
--- is recorded in the log in 'dir': { [2] = true, … }.
+-- is recorded in the log in 'dir'. The keys of the set are member ids.
 ---@param dir string
 ---@return table<integer, boolean>
 function chaos_disk.peers(dir)
@@ -60,7 +60,7 @@ local function each_batch(bytes, fn)
 end
 
 -- Locates the entry bodies in all write batches of a log segment but the last.
--- Returns { { at = …, size = … }, … }, where 'at' is the offset in the segment.
+-- Returns a list with each body's offset in the segment ('at') and its 'size'.
 local function proven_entries(bytes)
   local list, last = {}, 0
   each_batch(bytes, function (batch)

@@ -5,30 +5,38 @@
 --
 --   return raft.scenario { driver = "redis", nodes = 3, … }
 --
--- A driver is a table:
---   name, binaries = { "redis-server" }      programs that must be on PATH
---   start(place) → { "redis-server", "--port", … }   the command line of one
---     member. place = { id = 1, dir = "…", host = "127.1.2.3", port = 7101,
---     nodes = 3, leader = 1, host_of = function(id), port_of = function(id),
---     door_of = function(id) }: port_of returns the port at which this member
---     reaches another one, door_of the port at which all others reach it
---   encode(command) → bytes                  one request of a client
---   decode(bytes, command) → "more": the answer is incomplete; "ok", result,
---     rest of the bytes; "refused": nothing was done, another member should be
---     asked; "failed": the outcome is unknown
--- If requests do not use a TCP connection, the driver also has:
---   connect(place) → { send = , receive = , close = , fd = -1 }, as in
---     chaos/service/wire.lua; chaos/driver/command.lua has an example
--- If only one member accepts writes:
---   has_leader = true                        clients ask only the leader
---   promote(place) → { { id = 2, bytes = "…" }, … }   the requests that tell
---     the members about a new leader; also sent to each member that starts
--- If links between members can be cut:
---   cuts = true        members reach each other at port_of
---   cuts = "doors"     members reach each other at door_of: each member has one
---                      address, which is the same for all others
---   peer_port = 1000   members listen for each other at the port for clients
---                      plus this number; default: 0
+-- A driver is a table with a 'name', a list 'binaries' of the programs that
+-- must be on PATH, and three functions.
+--
+-- start(place) returns the command line of one member, as a list of words.
+-- 'place' has the member's 'id', 'dir', 'host' and 'port', the number of
+-- members ('nodes') and the id of the 'leader'. For any member,
+-- place.host_of(id) returns its host, and place.port_of(id) returns the port at
+-- which the starting member reaches it. place.door_of(id) returns a port at
+-- which all other members reach it.
+--
+-- encode(command) returns the bytes of one client request.
+--
+-- decode(bytes, command) parses an answer. On success it returns "ok", the
+-- result and the unused bytes. It returns "more" if the answer is incomplete,
+-- and "failed" if the outcome is unknown. It returns "refused" if the request
+-- had no effect and another member should be asked.
+--
+-- If requests do not use TCP, the driver also has connect(place). That function
+-- returns an object with the methods send, receive and close of
+-- chaos/service/wire.lua, and with 'fd' set to -1. chaos/driver/command.lua has
+-- an example.
+--
+-- If only one member accepts writes, the driver sets 'has_leader' to true, so
+-- that clients ask only the leader. Its function promote(place) then lists the
+-- requests that announce a new leader, each with the receiver's 'id' and the
+-- 'bytes' to send. A member also gets its request whenever it starts.
+--
+-- Links between members can be cut if the driver sets 'cuts'. With the value
+-- true, members must connect to each other at place.port_of(id). With "doors",
+-- they use place.door_of(id), so each member has one address for all its peers.
+-- A member listens for its peers on its client port plus the driver's
+-- 'peer_port', which defaults to 0.
 --
 -- The results of these functions are checked, so that an error message can
 -- point to the faulty line of the driver.

@@ -229,8 +229,7 @@ end
 
 --- Returns the latest trace records, sorted by time.
 ---@param most integer the maximum number of records
----@return table[] { { number = …, time = …, member = …, term = …, kind = …,
---- level = …, fields = … }, … }
+---@return table[] records in the format that lua/raft/trace.lua describes
 ---@return number since no record after this time is missing from the list
 function Records:merged(most)
   local list = {}

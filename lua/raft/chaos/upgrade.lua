@@ -22,7 +22,8 @@ function upgrade.close(member)
 end
 
 ---@param member MemberProcess
----@param request table { code = …, close_first = …, timeout = … }
+---@param request table the new machine's 'code', and the upgrade options
+--- 'close_first' and 'timeout'
 function upgrade.start(member, request)
   upgrade.close(member)
   os.remove(member.dir .. ".outcome")

@@ -288,8 +288,8 @@ end
 
 --- A set of operations whose results no order can explain.
 ---@class Counterexample
----@field operations table[] { number = 7, process = 1, f = "read", output = 3,
----  outcome = "ok" | "unknown", call = 12, finish = 15, line = 12 }, …
+---@field operations table[] the operations in the set, with fields as in
+--- history:operation, except that 'outcome' is "ok" or "unknown"
 ---@field blocked table the operation whose return cannot be explained
 ---@field others integer how many operations were left out, since they do not
 ---  matter
@@ -297,8 +297,8 @@ end
 --- history
 ---@field first_state any the state after the operations counted in 'earlier';
 --- if there are none, the initial state
----@field order table[] { operation = {…}, state = 3 }, …: the longest partial
---- linearization
+---@field order table[] the longest partial linearization; each step has an
+--- 'operation' and the 'state' after it
 ---@field skipped integer how many steps were omitted from the start of 'order'
 ---@field state any the state after the last operation in 'order'
 

@@ -2,24 +2,33 @@
 --
 -- user.lua - lets the checker use models that a user writes in Lua.
 --
---   return {                                -- a file, or a table given
+-- A model is a table, which the user passes directly or returns from a file:
+--
+--   return {
 --     init = function () return { a = 10, b = 0 } end,
---     step = function (state, input, output)    -- returns is_legal, new state
+--     step = function (state, input, output)
 --       if input.f == "read" then
 --         return output.value.a == state.a and output.value.b == state.b,
 --           state
 --       end
 --       …
 --     end,
---     key = function (input) return input.key end,   -- optional: operations
---                                             -- on other keys are independent
---     looks = { read = true },                -- optional: operations that
---   }                                         -- never change the state
+--     key = function (input) return input.key end,
+--     looks = { read = true },
+--   }
 --
--- input is { f = …, key = …, value = … }. output is { value = … }, or nil if
--- the outcome of the operation is unknown; then 'step' returns the state as if
--- the operation had taken effect. Each call of 'step' gets a new copy of the
--- state, which it may change and return.
+-- 'init' returns the initial state. 'step' returns whether an operation is
+-- legal in a state, and the state after it. Each call of 'step' gets a new copy
+-- of the state, which it may change and return.
+--
+-- 'input' holds the operation's name ('f'), 'key' and argument ('value').
+-- output.value is the result that the client saw. If the outcome is unknown,
+-- 'output' is nil, and 'step' returns the state as if the operation had taken
+-- effect.
+--
+-- The optional function 'key' splits the history: operations with different
+-- keys are checked independently. The optional set 'looks' names the operations
+-- that never change the state.
 
 local user_line = require "raft.support.user_line"
 local core = require "raft.core"

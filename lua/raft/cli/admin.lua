@@ -63,8 +63,8 @@ function cli_admin.add(parser, read)
   local step_down = parser:command("step-down",
     "Make the leader step down without a chosen successor.")
   target.add(step_down, read)
-  step_down:flag("--json", 'Print {"leader":N} if another member leads already,'
-    .. " else {}; default: true.")
+  step_down:flag("--json", 'Instead of the word "true", print {"leader":N} if'
+    .. " another member leads already, else {}.")
   local snapshot = parser:command("snapshot",
     "Make a running member take a snapshot now.")
   target.add(snapshot, read)

@@ -36,8 +36,8 @@ local function read(path)
   return text
 end
 
--- Reads all patches, and returns a list of { name = "stale_vote",
--- group = "votes", text = the patch }.
+-- Reads all patches. Returns a list with each bug's 'name' (such as
+-- "stale_vote"), its 'group' (such as "votes") and the 'text' of its patch.
 local function all(folder)
   local list = {}
   local pipe = shell.open("cd -- %s 2> /dev/null && find . -name '*.patch'"

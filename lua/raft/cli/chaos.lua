@@ -167,8 +167,7 @@ local function new_guard(dir, claim)
   return guard or error(message, 0)
 end
 
--- Builds a name from file and seed: "scripts/chaos/bank.lua" and 7 ->
--- "bank-7-chaos".
+-- Builds a name such as "bank-7-chaos" for the file bank.lua and seed 7.
 local function base_name(subject, seed)
   local name = subject.label:gsub("^.*/", ""):gsub("%.lua$", "")
     :gsub("[^%w_%-]", "_")

@@ -177,8 +177,7 @@ end
 
 --- Checks the files of a command line.
 ---@param io { out: function, err: function, progress: function? }
----@param given table { files = { "a.edn" }, model, initial, limit_states,
----  limit_memory, limit_time, no_partition, json }
+---@param given table the parsed command line
 ---@return integer exit_code
 function cli_check.run(io, given)
   local worst = 0

@@ -70,8 +70,7 @@ end
 
 --- Runs the subcommand.
 ---@param console raft.cli.Console
----@param given table { machine = …, commands = …, seed = …, time = …,
---- no_sandbox = …, json = … }
+---@param given table the parsed command line
 ---@return integer exit_code
 function cli_lint.run(console, given)
   local progress = console.progress or function() end

@@ -152,9 +152,9 @@ function parsers.cluster_name(text)
   return text
 end
 
---- Parses JSON: '{"a":1}' -> { value = { a = 1 } }; "-" reads the JSON text
--- from stdin. The value is wrapped in a table because JSON null becomes nil,
--- which would signal an error.
+--- Parses a JSON text, or reads it from stdin if the argument is "-". Returns a
+--- table with the result in its field 'value', because JSON null becomes nil,
+--- and a bare nil would signal an error.
 function parsers.json(text)
   local is_typed = text ~= "-"
   if not is_typed then
@@ -214,8 +214,8 @@ function parsers.number(most)
   end
 end
 
---- Parses a range of seeds: "1..1000" or "1-1000" -> { first = 1,
---- last = 1000 }; "7" -> { first = 7, last = 7 }.
+--- Parses a range of seeds ("1..1000", "1-1000" or just "7") into a table with
+--- the 'first' and the 'last' seed.
 function parsers.seed_range(text)
   local first, last = text:match("^(%d+)%.%.(%d+)$")
   if not first then
@@ -233,8 +233,8 @@ function parsers.seed_range(text)
   return { first = first, last = last }
 end
 
---- Parses a single seed: "7" -> { first = 7, last = 7 }, for commands that run
--- only one seed.
+--- Parses a single seed, and returns it as a range whose 'first' and 'last' are
+--- equal.
 function parsers.seed(text)
   local range, message = parsers.seed_range(text)
   if range and range.first ~= range.last then

@@ -29,8 +29,8 @@ local RANK = { [OK] = 0, [UNKNOWN] = 1, [FAILED] = 2, [USAGE] = 3 }
 
 -- ---- failures -------------------------------------------------------------
 
--- Returns the failure of a run: { code = 1, name = "durability", text = "…",
--- seed = 7, time = us }, or nil if the run succeeded.
+-- Describes why a run failed or was inconclusive, with the exit code in 'code'.
+-- Returns nil if the run succeeded.
 local function failure_of(result, seed)
   if result.violation then
     return { code = FAILED, seed = seed, name = result.violation.name,
@@ -62,7 +62,8 @@ local function describe(subject, failure, given)
 end
 
 -- Returns the line that --json prints.
----@param files table<string, string> what was written: { schedule = "…" }
+---@param files table<string, string> the paths of the written files, by kind,
+--- such as "schedule"
 local function as_json(subject, total, failure, given, files)
   local is_profile = subject.words[1] == "--profile"
   return results.line(failure, {

@@ -260,8 +260,8 @@ end
 -- ---- the subcommands -------------------------------------------------------
 
 -- Requests the status of each member and calls fn(status). For each member
--- that does not answer, prints a message and calls fn with { address = "…",
--- error = { code = "…", text = "…" } }.
+-- that does not answer, prints a message and passes fn a table with the
+-- member's 'address' and an 'error', which has a 'code' and a 'text'.
 ---@return integer reached how many members answered
 ---@return table up { { "127.0.0.1:7101", true }, … }: whether each one answered
 local function each(console, client, given, failed, fn)

@@ -161,7 +161,8 @@ end
 ---@return true? ok nil: the call failed
 ---@return any result on failure: the error message
 ---@return string? code
----@return table? detail { leader = { … }, retry_ms = 50 }, where known
+---@return table? detail the current 'leader' and the time to wait before a
+--- retry ('retry_ms'), if they are known
 function Call:wait()
   calls.check_self(self, Call, "wait", "call")
   if self.result == PENDING then

@@ -6,7 +6,7 @@
 -- copy with the old name as its argument, and the copy returns the module with
 -- the new name. Under its own name this module returns the table of all names.
 
----@type table<string, string> old name -> new name
+---@type table<string, string> maps each old module name to the new name
 local moved = {
   ["raft.address"] = "raft.support.address",
   ["raft.blame"] = "raft.support.user_line",

@@ -3,7 +3,7 @@
 -- reasons.lua - the former wording of the field 'reason' in log records.
 -- Existing scenarios may still search for the old wording.
 
----@type table<string, string> new text -> old text
+---@type table<string, string> maps each new text to the old text
 local OLD = {
   ["no message from a leader in time"] = "no leader was heard in time",
   ["a majority granted pre-votes"] = "a majority would vote",

@@ -17,8 +17,8 @@ local shorten = require "raft.support.shorten"
 ---@field options raft.lint.Options
 ---@field opened integer how many instances were made
 ---@field handles raft.core.Machine[] instances that are open
----@field entries table[] the log: { index = …, time = …, random = …,
---- command = … }
+---@field entries table[] the log; each entry has a 'command', and the 'index',
+--- 'time' and 'random' value with which the command is applied
 ---@field results table[] results of the first (reference) instance, by log
 --- index
 ---@field answers string[] 'results' encoded as strings, for comparison

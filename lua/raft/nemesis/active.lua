@@ -175,8 +175,8 @@ function ActiveFaults:open(cluster, name, targets)
   return band
 end
 
---- Lists all faults in the order in which they began: { { name = "kill",
---- targets = { 2 }, from = 1200000, to = 1700000 }, … }.
+--- Lists all faults in the order in which they began. Each has a 'name', the
+--- ids of its 'targets', and its start and end ('from', 'to') in microseconds.
 ---@param now integer the end time to report for faults that are still active
 ---@return table[]
 function ActiveFaults:bands_until(now)

@@ -26,7 +26,8 @@ local FINE_US = 2 ^ 30
 
 -- ---- times ----------------------------------------------------------------
 
---- Converts "2s" or { "1s", "2s" } to { least, most } in microseconds.
+--- Converts a duration ("2s") or a range ({ "1s", "2s" }) to a pair of minimum
+--- and maximum, in microseconds.
 ---@param where string name of the called function, for the message
 ---@param name string name of the option
 ---@param value string|string[]

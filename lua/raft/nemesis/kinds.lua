@@ -95,8 +95,8 @@ add("reset", {
   return { targets = { from, to }, is_momentary = true }
 end)
 
--- Maps each kind of network fault to { option of cluster:network, default
--- value }.
+-- For each kind of network fault, names the option of cluster:network that
+-- causes it, and the value that the fault uses by default.
 local NETWORKS = {
   loss = { "loss", "5%" }, duplicate = { "duplicate", "5%" },
   reorder = { "reorder", "10%" }, corrupt = { "corrupt", "1%" },

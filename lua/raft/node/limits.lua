@@ -88,10 +88,10 @@ end
 
 --- Checks limits and converts sizes and durations to numbers.
 ---@param where string function that an error names: "raft.node"
----@param given table? { entry_bytes = "64KiB", close = "5s" }
+---@param given table? the user's limits, such as { close = "5s" }
 ---@param level integer stack level at which to report an error, as for error()
----@return table<string, integer>? limits with the names of core.limits:
---- { entry_bytes = 65536, close_us = 5000000 }
+---@return table<string, integer>? limits under the names that core.limits uses,
+--- such as { close_us = 5000000 }
 function bounds.limits(where, given, level)
   if given == nil then
     return nil

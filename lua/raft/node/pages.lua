@@ -26,7 +26,9 @@ local LEVELS = { [1] = "error", [2] = "warn", [4] = "info" }
 ---@field tls string? the folder of the member's certificates
 ---@field addresses { id: integer, address: string }[]? members that have moved
 
-local peers = {} -- { client = raft.Client, list = "a:1,b:2" }
+-- Caches the 'client' for the other members, and the 'list' of addresses that
+-- it was made for.
+local peers = {}
 local cached = { expires = 0 }
 
 ---@param status table

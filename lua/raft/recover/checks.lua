@@ -147,7 +147,7 @@ end
 --- Returns whether raft.recover may make the new cluster.
 ---@param found raft.recover.Found
 ---@param into string the directory to make
----@param lost table<integer, boolean> { [2] = true, [3] = true }
+---@param lost table<integer, boolean> the set of member ids declared lost
 ---@param given raft.recover.Options
 ---@return true?
 ---@return string? message

@@ -79,9 +79,9 @@ local function kinds_json(kinds, encode)
   return "[" .. table.concat(parts, ",") .. "]"
 end
 
--- Encodes each message as [from, to, kind, term, sent, record, text, [arrival,
--- record, …], lost, lost at]. A record is referred to by its zero-based index,
--- and -1 means no record.
+-- Encodes each result of trace.messages as a JSON array. Its arrivals become
+-- one flat list in which times and trace records alternate. A record is
+-- referred to by its zero-based index, and -1 means no record.
 local function messages_json(run, encode)
   local parts, place = {}, {}
   for i, record in ipairs(run.records) do

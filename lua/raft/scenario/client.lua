@@ -98,7 +98,7 @@ end
 ---@return true? ok
 ---@return any result or, if ok is nil, the message
 ---@return string? code
----@return table? detail { leader = 2 }
+---@return table? detail has the leader's id in 'leader', if it is known
 function Call:try()
   local processes = self.client.processes
   if not self.results then
@@ -202,7 +202,7 @@ end
 ---@return true? ok
 ---@return any result or, if ok is nil, the message
 ---@return string? code
----@return table? detail { leader = 2 }
+---@return table? detail has the leader's id in 'leader', if it is known
 function Client:try(verb, value, given)
   local call = start(self, "client:try", check_verb("client:try", verb),
     value, given)

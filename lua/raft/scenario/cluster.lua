@@ -94,8 +94,8 @@ function Cluster:await_leader(timeout)
   return self:leader() --[[@as integer]]
 end
 
---- Returns all members except the given ones: others(1), others(1, 2) or others
---- { 1, 2 }.
+--- Returns all members except the given ones, which may be passed as separate
+--- arguments or as one list.
 ---@param ... integer|integer[]
 ---@return integer[]
 function Cluster:others(...)
@@ -176,8 +176,8 @@ function Cluster:wait_until(condition, timeout)
   return true
 end
 
---- Makes a random decision that depends on the seed: random(6) returns 1 to 6,
---- random { "a", "b" } one of the two.
+--- Makes a random decision that depends on the seed. Given a number N, returns
+--- a number from 1 to N. Given a list, returns one of its items.
 ---@param bound integer|any[]
 ---@return any
 function Cluster:random(bound)
@@ -285,7 +285,8 @@ end
 ---@param machine string a module name or a Lua file
 ---@param given ScenarioUpgrade?
 ---@return true?
----@return any result { number = 2, hash = "…" }, or the error message
+---@return any result the new version's 'number' and 'hash', or the error
+--- message
 ---@return string? code as for admin:upgrade
 function Cluster:upgrade(machine, given)
   if type(machine) ~= "string" then

@@ -48,8 +48,8 @@ end
 
 --- Starts a proposal and returns without waiting for it.
 ---@param value any the command for the replicated machine
----@param given { timeout: string? }|integer|nil the timeout, either as in {
---- timeout = "5s" } or in microseconds; default: the simulation's option
+---@param given { timeout: string? }|integer|nil a table with a 'timeout' such
+--- as "5s", or the timeout in microseconds; default: the simulation's option
 --- deadline_us
 ---@return integer? number of the call; nil: it was refused
 ---@return string? message
@@ -64,9 +64,9 @@ end
 
 --- Starts a read and returns without waiting for it.
 ---@param value any the query for the replicated machine
----@param given raft.client.QueryOptions|string|nil { read = "stale", max_age =
---- "1s", timeout = "5s" }; or the simulator's name of the kind: "read"
---- (linearizable, the default), "stale", "lease", "follower" or "bounded"
+---@param given raft.client.QueryOptions|string|nil the options 'read',
+--- 'max_age' and 'timeout', or just the kind of read: "read" (linearizable, the
+--- default), "stale", "lease", "follower" or "bounded"
 ---@param timeout_us integer? the timeout, if 'given' is a string
 ---@return integer? number of the call; nil: it was refused
 ---@return string? message

@@ -159,8 +159,8 @@ function swarm.add_uses(given, seed)
   return mixed
 end
 
---- Chooses all options for one seed: { members = 3, clients = 5, crash = 4,
---- limits = { … }, … }.
+--- Chooses all options of sim.run at random for one seed, including the
+--- cluster's size, the fault weights and the limits.
 ---@param seed integer
 ---@return table options
 function swarm.draw(seed)

@@ -368,9 +368,8 @@ function World:schedule()
   return schedule.of(self.handle, self.read)
 end
 
---- Returns the trace as records: { { number = 7, time = 1259791, member = 1,
---- term = 2, kind = "raft.role", level = "info", fields = { to = "leader",
---- … } }, … }.
+--- Returns the trace as a list of records, in the format that
+--- lua/raft/trace.lua describes.
 ---@param pattern string? a Lua pattern for the kind, such as "^raft%.role"
 ---@param first integer? number of the first record
 ---@param last integer? number of the last record
@@ -379,10 +378,10 @@ function World:records(pattern, first, last)
   return recorded.records(self.handle, pattern, first, last)
 end
 
---- The operations of all clients, oldest first: { { number = 1, client = 1,
---- kind = "write", value = { "set", "x", 1 }, from = 1300000, to = 1304100,
---- code = "ok", result = 2 }, … }. An unanswered operation lacks the fields
---- 'to', 'code' and 'result'.
+--- Lists the operations of all clients, oldest first. Each has a 'number', a
+--- 'client', a 'kind' such as "write", the command or query ('value') and the
+--- time of its call ('from'). An answered operation also has the time of the
+--- answer ('to'), a 'code' such as "ok", and the 'result'.
 ---@return table[]
 function World:operations()
   return recorded.operations(self.handle)

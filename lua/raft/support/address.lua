@@ -154,7 +154,8 @@ function address.members(value)
   return list
 end
 
--- Parses one member: "4" -> 4, "4=host:port" -> { 4, "host:port" }
+-- Parses one member. Returns the id for "4", and a pair of id and address for
+-- "4=host:port".
 local function wanted_member(item)
   if type(item) ~= "string" then
     return item
@@ -172,7 +173,7 @@ end
 ---@param value string|table a text such as "1,2,4=host:port", in which only new
 --- members need an address; or a table in the format of the result, which is
 --- left to the leader to validate
----@return table? members { 1, 2, { 4, "host:port" } }
+---@return table? members a list of ids, or pairs of id and address
 ---@return string? message
 function address.wanted_members(value)
   return lists.read(value, WANTED, wanted_member)

@@ -32,7 +32,7 @@ end
 
 local PRIORITIES = { noun = "priorities", example = "1=200,3=0" }
 
--- Parses one priority: "1=200" -> { 1, 200 }
+-- Parses a text such as "1=200" into a pair of member id and priority.
 local function one_priority(item)
   if type(item) ~= "string" then
     return item

@@ -14,11 +14,10 @@ local function has(roles, role)
 end
 
 --- Describes the members of a configuration.
----@param value any a decoded configuration entry: { members = { { 1,
---- "host:port", 1 }, … }, … }
----@return table[]? members { { id = 1, address = "host:port", voter = true,
---- learner = false, outgoing = false, priority = 100 }, … }; nil: the value is
---- not a configuration
+---@param value any a decoded configuration entry. Each item of its 'members' is
+--- an array of id, address, bit mask of roles, and optional priority.
+---@return table[]? members the same items with named fields and one boolean for
+--- each role; nil if the value is not a configuration
 function configuration.members(value)
   if type(value) ~= "table" or type(value.members) ~= "table" then
     return nil

@@ -125,7 +125,7 @@ function output.write(path, kind, chunks)
   return true, path
 end
 
--- Adds a number to a file name: "a/fail.lua" and 2 -> "a/fail-2.lua"
+-- Adds a number to a file name, so that "a/fail.lua" becomes "a/fail-2.lua".
 local function numbered(path, number)
   local stem, extension = path:match "^(.*[^/])(%.[^./]+)$"
   return ("%s-%d%s"):format(stem or path, number, extension or "")

@@ -32,8 +32,8 @@ local SIZES = {
   TiB = 1024 ^ 4,
 }
 
--- Parses a number with one of the units: "1.5s" and DURATIONS -> 1500000.
--- Returns nil for anything else.
+-- Parses a number followed by one of 'units', such as "1.5s", and converts it
+-- to the smallest unit. Returns nil for anything else.
 local function with_unit(value, units)
   if type(value) ~= "string" then
     return nil

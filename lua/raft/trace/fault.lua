@@ -258,9 +258,9 @@ local function add_cuts(self, nodes)
   end
 end
 
---- Lists the faults of a run, oldest first: { { name = "partition", targets =
---- { 1, 2, 3 }, text = "1 | 2 3", from = 2000000, to = 3000000 }, … }. If
---- 'from' equals 'to', the fault was momentary.
+--- Lists the faults of a run, oldest first. Each has a 'name', the ids of its
+--- 'targets', and a 'text' to display, such as "1 | 2 3" for a partition. Its
+--- start and end times, 'from' and 'to', are equal if the fault was momentary.
 ---@param run Run
 ---@return table[]
 function trace_fault.bands(run)

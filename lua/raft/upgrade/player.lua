@@ -146,7 +146,8 @@ end
 
 --- Applies the next entry.
 ---@param entry table a raw log record from raft.inspect
----@return table? result { status = …, value = … }, if the machine got a command
+---@return table? result the 'status' and 'value' of the machine's answer; nil
+--- if the entry gave the machine no command
 function Player:apply(entry)
   need(entry.index == self.index + 1 or nil, ("expected entry %.0f, which the"
     .. " member has just removed: try again"):format(self.index + 1), "busy")

@@ -37,8 +37,8 @@ local SHOWN = 10 -- maximum number of differences in a report
 ---@field commands integer how many commands were compared
 ---@field differing integer? how many of their answers differ
 ---@field differences table[]? the first few commands whose answers differ, each
---- as { index = …, command = …, old = …, new = … }. The answers 'old' and 'new'
---- have a status ("ok" or "apply_failed") and a value.
+--- with the log 'index', the 'command', and the answers of the 'old' and
+--- the 'new' code. An answer has a status ("ok" or "apply_failed") and a value.
 ---@field pause_us integer? how long the new code took to convert the final
 --- state
 ---@field bytes integer? memory of the converted state

@@ -36,7 +36,7 @@ end
 --- Finds which process in 'pids' opened a connection.
 ---@param port integer the port of this end
 ---@param other integer the port of the other end
----@param pids table<any, integer> { [1] = 4711 }
+---@param pids table<any, integer> process ids, under keys such as member ids
 ---@return any key of the process in pids; nil: not found
 function service_owner.of(port, other, pids)
   local inode = inode_of(other, port)

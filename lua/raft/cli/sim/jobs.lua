@@ -110,7 +110,7 @@ end
 ---@param seeds { first: integer, last: integer }
 ---@param count integer how many processes there are
 ---@param most integer
----@return table[] { { first = 1, last = 8 }, … }
+---@return table[] ranges each with its 'first' and 'last' seed
 function jobs.parts(seeds, count, most)
   local size = math.min(most,
     math.ceil((seeds.last - seeds.first + 1) / count))

@@ -4,16 +4,18 @@
 -- profiles.
 --
 -- Each scenario, option table or profile is wrapped in a table of the same
--- shape, called a subject:
+-- shape, called a subject. A subject's 'label' names it in messages, and
+-- 'words' are the command-line arguments that select it. 'seed' is its default
+-- seed, and 'start' is the simulated time at which a run begins. 'is_plain' is
+-- true if its schedules can be replayed without a scenario file. The subject of
+-- a scenario also has the scenario's 'title', 'options' and 'workload', and
+-- 'is_scenario' is true.
 --
---   { label = "file.lua", words = { "file.lua" } for the command line, seed,
---     start = the clock at the beginning, run = function(seed, watch, record),
---     replay = function(schedule) }
---
--- The subject of a scenario also has the fields title, is_scenario, is_plain,
--- options and workload. watch(handle, result, cluster) is called before the
--- cluster is closed. If 'watch' is given, the run keeps up to TRACES trace
--- records for it.
+-- subject.replay(schedule) repeats a recorded run.
+-- subject.run(seed, watch, record) runs one seed, and records its schedule if
+-- 'record' is true. If the function 'watch' is given, the run keeps up to
+-- TRACES trace records, and calls watch(handle, result, cluster) before it
+-- closes the cluster.
 
 local bugs = require "raft.support.bug"
 local scenario = require "raft.scenario"

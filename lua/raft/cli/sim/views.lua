@@ -11,7 +11,7 @@ local sim = require "raft.sim"
 
 local views = {}
 
--- Builds a name from file and seed: "scripts/chaos/bank.lua" and 7 -> "bank-7".
+-- Builds a name such as "bank-7" for the file bank.lua and seed 7.
 local function base_name(subject, seed)
   local name = subject.label:gsub("^.*/", ""):gsub("%.lua$", "")
     :gsub("[^%w_%-]", "_")
