@@ -7,14 +7,17 @@
 ** in Lua runs between the guarded calls. The handle's field 'check' is NULL
 ** after close() or a failed assertion.
 **
-**   core.check {
-**     actions = { "write", "read" },      what each operation does
-**     firsts = { "\1", "\1" },            bytes; a number for "look" and "step"
-**     seconds = { false, false },         bytes, for swap
-**     components = { 0, 0 },
-**     events = { 1, -1, 2, -2 },          n: operation n starts; -n: it returns
-**     initial = "", states = 1e6, bytes = 2^28,
-**     exact = false, fail_at = 0 } */
+** core.check takes a table in which four lists have one item per operation.
+** 'actions' names what each operation does, such as "write". 'firsts' holds the
+** first argument, which is a number for "look" and "step" and a string
+** otherwise. 'seconds' holds the new value of a "swap". 'components' holds the
+** number of the object that the operation acts on.
+**
+** The list 'events' gives the order in time: n means that operation n starts,
+** and -n that it returns. 'initial' is the initial state of every object.
+** 'states' limits the number of search nodes, and 'bytes' limits the memory.
+** 'exact' turns off the pruning that can make the result of furthest() end too
+** early. Specs set 'fail_at' to n to make the nth allocation fail. */
 
 #include "bindings/check.h"
 
@@ -296,7 +299,8 @@ static int begin_search (lua_State *L, struct handle *handle,
   return status == RAFT_OK ? guarded (handle, body_begin, call) : status;
 }
 
-/* check (history) -> search; or nil, message, code */
+/* Implements core.check, which creates a search for a linearizable order of the
+** given operations. Returns nil, message, code on failure. */
 static int check_open (lua_State *L) {
   struct call call = { .number = 0 };
   struct handle *handle;
@@ -345,8 +349,10 @@ int binding_check_action (lua_State *L, int index) {
 
 /* ---- methods ----------------------------------------------------------- */
 
-/* run (budget) -> "running" | "linearizable" | "not" | "unknown"
-**              | "asking", state, operation */
+/* run (budget) visits up to 'budget' more search nodes. It returns the verdict
+** "linearizable", "not" or "unknown", or "running" if the budget ran out first.
+** If the Lua model has to apply an operation, it returns "asking", the id of
+** the model's state and the number of the operation. */
 static int method_run (lua_State *L) {
   static const char *const words[] = { "running", "asking", "linearizable",
                                        "not", "unknown" };
@@ -394,7 +400,8 @@ static int method_answer (lua_State *L) {
   return 1;
 }
 
-/* counts () -> { states = 12, peak_bytes = 4096, no_memory = false } */
+/* counts () returns a table with the number of search nodes visited ('states'),
+** the peak memory use, and whether the search ran out of memory. */
 static int method_counts (lua_State *L) {
   struct handle *handle = check_handle (L);
   struct check_counts counts;

@@ -13,7 +13,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds check (history) -> search to the table on top of the stack. */
+/* Adds the function 'check', which creates a linearizability search, to the
+** table on top of the stack. */
 void binding_check_open (lua_State *L);
 
 /* Adds the operations and events of a history to a search. Returns RAFT_OK or

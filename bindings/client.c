@@ -2,20 +2,25 @@
 **
 ** client.c - the userdata raft.client.
 **
-**   handle:propose (value, deadline_us)           -> number
-**   handle:query (value, read, deadline_us, max_age_us, index) -> number
-**   handle:ask (endpoint, method, params, deadline_us) -> number
-**   handle:cancel (number)                        -> whether it was pending
-**   handle:turn (wait_us)                         -> whether a call is done
-**   handle:take () -> number, true, result
-**                  -> number, nil, message, code, leader, retry_ms
-**                  -> nothing when no call has completed
-**   handle:take_batch (numbers, results) -> count: moves the numbers and
-**                  results of completed calls into the two lists; stops at
-**                  the first failed call, or after BATCH_BYTES of results
-**   handle:fd ()
-**   handle:wait () -> microseconds until the next deadline, or nil: none
-**   handle:close ()   handle:is_closed ()
+** These methods start a call and return a number that identifies it:
+**
+**   handle:propose (value, deadline_us)
+**   handle:query (value, read, deadline_us, max_age_us, index)
+**   handle:ask (endpoint, method, params, deadline_us)
+**
+** cancel (number) cancels a call, and returns whether it was still pending.
+** turn (wait_us) runs the event loop, and returns whether a call has completed.
+** For use in another event loop, fd () returns the descriptor to poll, and
+** wait () returns the microseconds until the next deadline, or nil.
+**
+** take () returns the number of a completed call, or nothing if there is none.
+** After a success, the number is followed by true and the result. After a
+** failure, it is followed by nil, the error message and code, the leader's id,
+** and the milliseconds to wait before a retry.
+**
+** take_batch (numbers, results) moves the numbers and results of completed
+** calls into the two lists, and returns their count. It stops at the first
+** failed call, or after BATCH_BYTES of results.
 **
 ** The methods propose, query and ask return nil, message, code when a call is
 ** refused. Error messages for arguments are short, because lua/raft/client.lua

@@ -13,11 +13,10 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds to the table on top of the stack:
-**   client (addresses, deadline_us, retry_us, has_session, starts_at_first,
-**     tls) -> handle; or nil, message, code
-**   now () -> microseconds of the monotonic clock
-**   wall () -> microseconds since 1970 */
+/* Adds three functions to the table on top of the stack. 'client' creates a
+** raft.client userdata, or returns nil, message, code. 'now' reads the
+** monotonic clock, and 'wall' returns the time since 1970, both in
+** microseconds. */
 void binding_client_open (lua_State *L);
 
 RAFT_HIDDEN_END

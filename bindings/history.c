@@ -74,8 +74,8 @@ static int feed (struct handle *handle, const char *data, size_t size,
   return status;
 }
 
-/* feed (text or nil) -> true | nil, message, code, line. Parses the next part
-** of the file. Pass nil at the end of the file. */
+/* feed (text) parses the next part of the file. Pass nil at the end of the
+** file. Returns true, or nil, message, code and the line of the error. */
 static int method_feed (lua_State *L) {
   struct handle *handle = history_handle (L, 1);
   struct raft_detail detail = { "" };
@@ -160,8 +160,9 @@ static bool is_map (const struct raft_pool *values, uint32_t number) {
   return (head & 0xf0) == 0x80 || head == 0xde || head == 0xdf;
 }
 
-/* operation (number) -> f, key, input, outcome, output, process, line, whether
-** 'output' is a map */
+/* operation (number) returns the operation's name, key, input, outcome, output,
+** process and line in the file, and whether the output is a map. The outcome is
+** "ok", "fail" or "info", or nil if the operation never ended. */
 static int method_operation (lua_State *L) {
   static const char *const outcomes[] = { NULL, "ok", "fail", "info" };
   const struct handle *handle = history_handle (L, 1);
@@ -179,7 +180,10 @@ static int method_operation (lua_State *L) {
   return 8;
 }
 
-/* times (number) -> call, finish, call_time, end_time, age, reason */
+/* times (number) returns the positions of the operation's start and end among
+** all events, and then the times of these two events. The last two results are
+** the maximum age allowed for a stale read, and the recorded reason of a
+** failure. */
 static int method_times (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history_operation *operation = check_operation (L, handle);
@@ -207,8 +211,8 @@ static int method_event (lua_State *L) {
   return 2;
 }
 
-/* words () -> { { f = "read", count = 12, first = 7 }, … }. There is one item
-** for each operation name 'f'. 'count' says how often the name occurs, and
+/* words () returns a list with one table for each operation name, such as
+** "read". The field 'f' is the name, and 'count' says how often it occurs.
 ** 'first' is the index of the first such operation that has an input or
 ** output. */
 static int method_words (lua_State *L) {
@@ -253,10 +257,12 @@ static int method_begins_with_zero (lua_State *L) {
   return 1;
 }
 
-/* counts () -> { operations = …, events = …, bytes = …, has_ages = …,
-** back_us = …, back_line = …, is_sorted = … }. If the timestamps jump backwards
-** significantly, back_us is the size of the jump and back_line is its line in
-** the file. Without such a jump, these two fields and is_sorted are nil. */
+/* counts () returns a table with the numbers of operations, events and
+** allocated bytes. 'has_ages' says whether any read has a maximum age.
+**
+** Three more fields are set if the timestamps jump backwards significantly.
+** 'back_us' is the size of the jump, 'back_line' is its line in the file, and
+** 'is_sorted' says whether the events were reordered by time. */
 static int method_counts (lua_State *L) {
   const struct handle *handle = history_handle (L, 1);
   const struct history *history = &handle->history;
@@ -291,7 +297,8 @@ static int parse_one (struct parse *parse, bool is_json) {
            : status;
 }
 
-/* parse (text, "json" or "edn") -> true, value | nil, message, code */
+/* parse (text, format) parses one value in the format "json" or "edn". Returns
+** true and the value, or nil, message, code. */
 static int parse_text (lua_State *L) {
   static const char *const forms[] = { "json", "edn", NULL };
   struct parse parse;

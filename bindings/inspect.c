@@ -2,20 +2,21 @@
 **
 ** inspect.c - the userdata raft.survey: reads a member's directory.
 **
-**   local survey = core.survey "data/1"
-**   survey:names() -> { "admin.sock", "log-0000000001", … }; or nil, message,
-**       code, also when a recovery is unfinished
-**   survey:holder() -> the process that has locked the directory, or nil
-**   survey:begin(first segment, last index in a snapshot)
-**   survey:segment(number, is_last) -> { name = , size = , end = , … }; for a
-**       damaged segment with message and code
-**   survey:look(number) -> true: reads a segment again, for 'batch'
-**   survey:finish() -> true; or nil, message, code
-**   survey:contents() -> { term = , vote = , base = , last = , … }
-**   survey:batch(offset) -> a batch of the segment that was read last:
-**       { offset = , size = , number = , term = , vote = , records = { … } };
-**       or nil
-**   survey:snapshot(index, with_blocks, with_contents) -> { index = , … }
+** core.survey (path) opens the directory. The method names () lists its files,
+** and fails if a recovery into this directory is unfinished. holder () returns
+** the id of the process that has locked the directory, or nil.
+**
+** To verify the log, call begin () with the number of the first segment and the
+** last index that a snapshot covers. Then call segment (number, is_last) for
+** each segment, and finally finish (). segment () returns a summary of the
+** file, with the fields 'message' and 'code' if the file is damaged.
+** Afterwards, contents () returns the log's term, vote and range of indexes.
+**
+** batch (offset) returns a batch of records from the segment that was read
+** last, or nil. look (number) reads a segment again for that purpose.
+**
+** snapshot (index, with_blocks, with_contents) describes a snapshot file.
+** 'with_blocks' verifies its data too, and 'with_contents' returns that data.
 **
 ** A survey takes no lock and changes nothing, so a member may be running in the
 ** directory. The log can then change while it is being read, which may look

@@ -2,14 +2,12 @@
 **
 ** module.c - the C module raft.core, which lua/raft is built on.
 **
-** Its table has the functions of all bindings, and the tables of core/base:
-**   version  "0.1.0"
-**   errors   { not_leader = { number = 3, text = "this member …",
-**                           is_refusal = true } }
-**   limits   { { name = "entry_bytes", value = 1048576,
-**                unit = "bytes", reason = "one command, …" } }
-**   traces   { { name = "raft.role", level = "info" } }
-**   reasons  { "started", … } */
+** The module holds the functions of all bindings, the release number in
+** 'version', and four tables from core/base. 'errors' maps each error name to
+** its number, its text, and whether it means that a command was not applied.
+** 'limits' lists the limits with their default values. 'traces' lists the kinds
+** of trace records with their levels, and 'reasons' lists the reasons that such
+** records can state. */
 
 #include "bindings/compat.h"
 

@@ -135,7 +135,8 @@ static int body_event (struct handle *handle, struct call *call) {
   return parts_add_event (&handle->parts, call->number, call->flag);
 }
 
-/* event (number, is_return) -> true; or nil, message, code */
+/* event (number, is_return) records the start or the return of an operation as
+** the next event of the history. Returns true, or nil, message, code. */
 static int method_event (lua_State *L) {
   struct handle *handle = parts_handle (L);
   struct call call = { .number = check_number (L, 2, CHECK_NONE / 2),
@@ -208,8 +209,9 @@ static int method_operation (lua_State *L) {
   return 2;
 }
 
-/* list (part, first, last) -> events { 1, 2, -1, … }, where n is the start of
-** the part's nth operation and -n is its return */
+/* list (part, first, last) returns a range of the part's events as a list of
+** numbers, where n is the start of the part's nth operation and -n is its
+** return. */
 static int method_list (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   uint32_t part, first, i;
@@ -257,8 +259,8 @@ static int fill (struct check *check, const void *context) {
   return parts_fill (filling->parts, filling->part, check);
 }
 
-/* search (part, { initial = …, states = …, bytes = …, fail_at = …, exact = … })
-** -> search; or nil, message, code */
+/* search (part, options) creates a linearizability search for one part of the
+** history, or returns nil, message, code. check.c describes the options. */
 static int method_search (lua_State *L) {
   const struct handle *handle = parts_handle (L);
   struct filling filling = { .parts = &handle->parts };
@@ -280,7 +282,7 @@ static int method_close (lua_State *L) {
   return 0;
 }
 
-/* parts () -> parts */
+/* Implements core.parts, which returns a userdata without any operations. */
 static int parts_new (lua_State *L) {
   struct handle *handle = lua_newuserdata (L, sizeof *handle);
   memset (handle, 0, sizeof *handle);

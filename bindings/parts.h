@@ -13,7 +13,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds parts () -> parts to the table on top of the stack. */
+/* Adds the function 'parts' to the table on top of the stack. That function
+** creates the userdata that splits a history by key. */
 void binding_parts_open (lua_State *L);
 
 RAFT_HIDDEN_END

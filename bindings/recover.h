@@ -10,21 +10,23 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds these functions to the table on top of the stack:
-**   directory_look { dir = …, limits = … } -> survivor
-**   directory_recover { dir = …, into = …, limits = … } -> survivor
-**   directory_is_within (path, outer) -> boolean
-**   backup_read (directory, name [, options of node_init]) -> survivor
-**   backup_create (path) -> name of a new, private file next to 'path'
-**   backup_publish (name from backup_create, path)
-** 'survivor' is a table that describes the stored log (see
-** binding_survivor_push). On failure, the functions return nil, message,
-** code. */
+/* Adds the following functions to the table on top of the stack. On failure,
+** they return nil, message, code.
+**
+** directory_look reads the data directory given by the option 'dir'.
+** directory_recover also creates a new cluster from it in the directory 'into'.
+** backup_read (directory, name) verifies a backup file, and restores it if the
+** options of node_init follow. All three return a description of the stored log
+** (see binding_survivor_push).
+**
+** directory_is_within (path, outer) returns whether 'path' is inside 'outer'.
+** backup_create (path) creates a private temporary file next to 'path' and
+** returns its name. backup_publish (name, path) moves that file to 'path'. */
 void binding_recover_open (lua_State *L);
 
-/* Pushes { member = 1, cluster = "…", incarnation = "…", term = , last = ,
-** last_term = , last_time = , snapshot = , configuration_index = ,
-** configuration = payload }. */
+/* Pushes a table that describes the log stored in a directory or backup. 'last'
+** is the last log index, and 'snapshot' is the index of the newest usable
+** snapshot, or 0. 'configuration' is encoded as in a log entry. */
 void binding_survivor_push (lua_State *L,
                             const struct replica_survivor *survivor);
 

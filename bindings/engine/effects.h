@@ -13,15 +13,16 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Pushes { { kind = "persist", ticket = 1, term = 2, vote = 1, … }, … } */
+/* Pushes a list with one table per effect. The field 'kind' names the effect,
+** such as "persist", and determines the other fields. */
 void raft_effects_push (lua_State *L, const struct raft_effect *effects,
                         size_t count);
 
-/* Pushes { role = "leader", term = 2, commit = 7, members = { … }, … } */
+/* Pushes the engine's status as a Lua table. */
 void raft_status_push (lua_State *L, const struct raft_status *status);
 
-/* Pushes { voters = { 1, 2, 3 }, outgoing = {}, learners = {}, lease_us = 0
-** } */
+/* Pushes a configuration as a Lua table, with lists of member ids in the fields
+** 'voters', 'outgoing' and 'learners'. */
 void raft_configuration_push (lua_State *L,
                               const struct raft_configuration *value);
 

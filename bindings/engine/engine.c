@@ -124,7 +124,8 @@ static int fail (lua_State *L, struct engine *engine, int status) {
   return 3;
 }
 
-/* new (options, recovered) -> engine; or nil, message, code */
+/* new (options, recovered) creates an engine that starts from the state
+** recovered from disk. Returns nil, message, code on failure. */
 static int engine_new (lua_State *L) {
   struct raft_options options;
   struct raft_recovered recovered;
@@ -144,7 +145,8 @@ static int engine_new (lua_State *L) {
   return 1;
 }
 
-/* step (event) -> effects; or nil, message, code */
+/* step (event) passes one event to the engine, and returns the list of effects
+** that the caller must perform. Returns nil, message, code on failure. */
 static int engine_step (lua_State *L) {
   struct engine *engine = check_engine (L);
   struct raft_event event;
@@ -185,7 +187,7 @@ static int engine_status (lua_State *L) {
   return 1;
 }
 
-/* hash () -> 16 hexadecimal digits */
+/* hash () returns a hash of the engine's state, as 16 hexadecimal digits. */
 static int engine_hash (lua_State *L) {
   struct engine *engine = check_engine (L);
   struct call call = { .hash = 0 };
@@ -197,7 +199,7 @@ static int engine_hash (lua_State *L) {
   return 1;
 }
 
-/* copy () -> engine; or nil, message, code */
+/* copy () returns an independent copy of the engine, or nil, message, code. */
 static int engine_copy (lua_State *L) {
   struct engine *engine = check_engine (L);
   struct call call = { .copy = push_engine (L) };
@@ -210,7 +212,7 @@ static int engine_copy (lua_State *L) {
   return 1;
 }
 
-/* term_of (index) -> term; or nil, message, code */
+/* term_of (index) returns the term of that log entry, or nil, message, code. */
 static int engine_term_of (lua_State *L) {
   struct engine *engine = check_engine (L);
   lua_Number index = luaL_checknumber (L, 2);
@@ -254,7 +256,8 @@ static int engine_fail_allocation (lua_State *L) {
   return 0;
 }
 
-/* memory () -> { bytes = 1000, peak = 2000, calls = 30 } */
+/* memory () returns a table with the bytes that the engine has allocated now,
+** their peak, and the number of allocations and resizes so far ('calls'). */
 static int engine_memory (lua_State *L) {
   struct engine *engine = check_engine (L);
   lua_createtable (L, 0, 3);

@@ -59,7 +59,8 @@ static void read_id_set (const struct field_table *table, const char *name,
   lua_pop (table->L, 2);
 }
 
-/* Reads a list such as { { id = 2, value = 200 }, … } */
+/* Reads the list of election priorities. Each item has a voter's 'id', and that
+** voter's priority in 'value'. */
 static void read_priorities (const struct field_table *table,
                              struct raft_configuration *value) {
   struct field_table list = field_list (table, "priorities",

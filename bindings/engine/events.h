@@ -15,20 +15,17 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Reads an event from a table such as
-** { kind = "propose", now = 7, wall = 0, random = 1,
-**   entries = { { kind = "command", size = 100, checksum = 1 } } } */
+/* Converts the Lua table at 'index' to an event. The field 'kind' names the
+** event, such as "propose", and determines which other fields are read. */
 void raft_event_read (lua_State *L, int index, struct raft_event *event);
 
-/* Reads engine options from a table such as
-** { id = 1, election_us = 250000, limits = { entry_bytes = 100 },
-**   trace_levels = 31, now = 0, random = 1 } */
+/* Reads the engine's options from the Lua table at 'index'. */
 void raft_options_read (lua_State *L, int index, struct raft_options *options,
                         raft_time *now, uint64_t *random);
 
-/* Reads the state recovered from disk from a table such as
-** { term = 1, vote = 0, runs = { { first = 1, term = 1 } }, last_index = 1,
-**   configuration = { voters = { 1, 2, 3 } }, configuration_index = 1 } */
+/* Reads the state recovered from disk from the Lua table at 'index'. The list
+** 'runs' gives the terms of the log: { first = 4, term = 2 } means that the
+** entries from index 4 up to the next run have term 2. */
 void raft_recovered_read (lua_State *L, int index,
                           struct raft_recovered *recovered);
 

@@ -3,37 +3,35 @@
 ** handle.c - the userdata raft.machine: a state machine without a member, for
 ** 'luaraft lint' and specs.
 **
-**   local machine, message, code = core.machine_open { machine = "raft.kv" }
-**   machine:apply { { index = 1, time = 5, random = 7, command = … }, … }
-**     -> { { status = "ok", value = … }, … }; or nil, message, code
-**   machine:query (question) -> status, value; or nil, message, code
-**   machine:digest () -> hex; or nil, message, code
-**   machine:view ("state" or "fields") -> encoded value, "file:line"
-**   core.machine_difference (view, view) -> where they differ, or nil
-**   machine:snapshot (as_member) -> true; machine:pull () -> piece, "" at the
-**     end. With as_member, both behave as in a real member. snapshot then also
-**     returns whether it forked, and pull also returns progress, hash and
-**     evidence (port/state.h). Two further arguments of snapshot set
-**     must_normalise and pause_limit_us
-**     A second argument of snapshot sets must_normalise, and the fifth result
-**     of pull is restored_hash
-**   machine:restore (pieces) -> true
-**     snapshot, pull and restore return nil, message, code on failure
-**   machine:status () -> { hash = …, vm = …, held_index = …, bytes = …,
-**       peak = …, instructions = … }
-**   machine:close (); machine:reopen (), as machine_open
-**   core.machine_open (options, code, number): runs 'code', not the file
-**   machine:code () -> the encoded code that it runs; core.machine_hash (code)
-**   machine:prepare { code = …, number = …, index = …, time = …, random = …,
-**       closes_first = …, trial = … }
-**     -> hash of the old state; then machine:switch () or machine:discard ()
-**   machine:preflight (as prepare) -> a true value, or nil, message, code.
-**     After the error code "busy", poll machine:preflight () for the result
-**   core.machine_null () -> an open handle for the null machine
+** core.machine_open (options) loads a machine file and returns a handle. If
+** encoded code and its version number follow the options, that code runs
+** instead of the file. core.machine_null () opens the null machine. Most
+** methods perform one request of port/machine.h, and return nil, message, code
+** on failure.
 **
-** 'instructions' is the instruction count of the longest call since the
-** previous status(), in steps of 1000. It is 0 when the machine has no limit
-** for instructions. */
+** apply (entries) takes a list of tables with the fields index, time, random
+** and command. It returns a list with the 'status' and the result ('value') of
+** each command. query (question) returns one status and one result.
+**
+** digest () returns the hash of the state. view ("state") returns the encoded
+** state, and view ("fields") the encoded fields of the machine instance.
+** core.machine_difference describes where two such encodings differ, or returns
+** nil.
+**
+** snapshot () starts a snapshot, pull () returns its next piece, and restore ()
+** takes the list of all pieces. snapshot (true) works in the background, as in
+** a real member, and also returns whether it forked. Two further arguments set
+** must_normalise and pause_limit_us (port/state.h).
+**
+** prepare (version) converts the state for the code in version.code, and
+** returns the hash of the old state. switch () then activates the new code, or
+** discard () drops it. preflight (version) only tests the conversion. If it
+** fails with "busy", poll preflight () without an argument for the result.
+**
+** In the table that status () returns, 'bytes' and 'peak' are the current and
+** the highest memory use. 'instructions' is the instruction count of the
+** longest call since the previous status (), in steps of 1000. It is 0 when the
+** machine has no limit for instructions. */
 
 #include <string.h>
 
@@ -310,7 +308,9 @@ static int push_progress (lua_State *L, const struct machine_request *request) {
   return 4;
 }
 
-/* pull () -> the next piece of the snapshot; "" at the end */
+/* pull () returns the next piece of the snapshot, or "" at the end. For a
+** background snapshot, "" is the end only if the second result is "end". The
+** state hash, 'evidence' and 'restored_hash' (port/state.h) then follow. */
 static int machine_pull (lua_State *L) {
   struct machine_handle *self = check (L);
   if (perform (self, MACHINE_PULL) != RAFT_OK) {
@@ -322,7 +322,8 @@ static int machine_pull (lua_State *L) {
   return 1 + push_progress (L, &self->request);
 }
 
-/* restore (pieces) -> true; or nil, message, code */
+/* restore (pieces) replaces the state by a snapshot, given as a list of
+** strings. Returns true, or nil, message, code. */
 static int machine_restore (lua_State *L) {
   struct machine_handle *self = check (L);
   struct machine_entry piece;

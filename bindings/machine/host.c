@@ -92,7 +92,8 @@ static void push_integer (lua_State *L, int64_t value) {
 #endif
 }
 
-/* random () -> [0, 1); random (n) -> 1 … n; random (m, n) -> m … n */
+/* Takes the same arguments as math.random. Returns a fraction in [0, 1) without
+** arguments, and otherwise an integer in the given range. */
 static int host_random (lua_State *L) {
   struct lua_machine *self = self_of (L);
   int64_t low = 1, high;
@@ -206,7 +207,7 @@ static int host_xpcall (lua_State *L) {
   int status;
   lua_pushvalue (L, 1);
   lua_remove (L, 1);
-  lua_insert (L, 2); /* handler, fn, ... */
+  lua_insert (L, 2); /* the stack is now: handler, fn, arguments */
   status = lua_pcall (L, lua_gettop (L) - 2, LUA_MULTRET, 1);
   lua_pushboolean (L, status == LUA_OK);
   lua_replace (L, 1);

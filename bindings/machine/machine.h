@@ -63,10 +63,9 @@ RAFT_HIDDEN_BEGIN
 int binding_machine_new (struct machine **machine,
                          const struct binding_machine_options *options);
 
-/* Like binding_machine_new, with options from the table at 'index' { machine =
-** "kv", options = …, sandbox = true, memory = 2^30, instructions = 0 } and the
-** package.path of 'L'. Raises an error for an invalid option. Returns RAFT_OK
-** or RAFT_ENOMEM. */
+/* Like binding_machine_new, but takes the options from the Lua table at
+** 'index', and uses the package.path of 'L'. Raises an error for an invalid
+** option. Returns RAFT_OK or RAFT_ENOMEM. */
 int binding_machine_from_lua (lua_State *L, int index,
                               struct machine **machine);
 

@@ -125,8 +125,9 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
 
 /* ---- the new state ----------------------------------------------------- */
 
-/* Pushes the argument of migrate() that describes the old version:
-** { number = …, hash = …, version = … }. */
+/* Pushes the table that describes the old version to migrate(). It holds the
+** version's number, the hash of its code, and the field 'version' of the old
+** machine. */
 static void push_from (lua_State *L, const struct lua_machine *from) {
   struct machine_version version = machine_state_version (from);
   struct raft_detail detail = { "" };

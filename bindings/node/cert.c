@@ -2,12 +2,14 @@
 **
 ** cert.c - keys and certificates in PEM format, for lua/raft/cert.lua.
 **
-**   cert_key ()                            -> key
-**   cert_authority (cluster, order)        -> certificate, serial, expires
-**   cert_issue (authority, order)          -> certificate, serial, expires
-**   cert_revoke (authority, certificates)  -> lists, count
+** cert_key () returns a new private key. cert_authority (cluster, order)
+** creates a self-signed certificate, and cert_issue (authority, order) creates
+** a certificate that the authority signs. Both also return the serial number
+** and the expiry time. cert_revoke (authority, certificates) returns the
+** updated revocation lists and the number of certificates that it revoked.
 **
-** The tables mirror the structs in uv/tls/authority.h. On failure, all
+** The table 'order' describes the requested certificate, and 'authority' holds
+** the issuer's certificates and key (see uv/tls/authority.h). On failure, all
 ** functions return nil, message, code. */
 
 #include "bindings/node/cert.h"

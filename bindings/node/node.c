@@ -74,9 +74,8 @@ static int node_close (lua_State *L) {
   return 0;
 }
 
-/* node_start { dir = …, machine = { machine = "kv", … }, … } -> node; or nil,
-** message, code. Blocks until the member has recovered its log and is
-** listening. */
+/* node_start (options) starts a member and returns its handle, or nil, message,
+** code. Blocks until the member has recovered its log and is listening. */
 static int node_start (lua_State *L) {
   struct real_server_options options;
   struct raft_detail detail = { "" };
@@ -107,8 +106,9 @@ static int node_start (lua_State *L) {
   return 1;
 }
 
-/* node_join { dir = …, id = 4, first = bytes of entry 1, limits = { … } } ->
-** true; or nil, message, code */
+/* Creates the data directory of a member that joins an existing cluster. The
+** option 'first' is the cluster's encoded first log entry. Returns true, or
+** nil, message, code. */
 static int node_join (lua_State *L) {
   struct raft_detail detail = { "" };
   struct raft_limits limits;
@@ -135,8 +135,8 @@ static int node_join (lua_State *L) {
   return 1;
 }
 
-/* node_init { dir = …, id = 1, name = …, members = { … } } -> true; or nil,
-** message, code */
+/* Creates the data directory of a member of a new cluster. Returns true, or
+** nil, message, code. */
 static int node_init (lua_State *L) {
   struct node_init_options options;
   struct raft_detail detail = { "" };
@@ -167,8 +167,9 @@ static void set_printed (lua_State *L, const char *name,
   lua_pop (L, 1);
 }
 
-/* take () -> the next trace record, or nil. The table has the fields of
-** binding_trace_push plus wall, group, text and json. */
+/* take () returns the next trace record as a table, or nil. Besides the fields
+** that binding_trace_push sets, the table has the wall clock time, the Raft
+** group, and the whole record formatted as text and as JSON. */
 static int node_take (lua_State *L) {
   struct real_server *server = check_node (L);
   struct real_record record;
@@ -229,7 +230,8 @@ static int push_answer (lua_State *L, const struct raft_buffer *answer) {
   return status == RAFT_OK ? 1 : binding_push_failure (L, status, &detail);
 }
 
-/* status ([with_state_hash]) -> table; or nil, message, code */
+/* status () returns the member's status as a table, or nil, message, code.
+** status (true) also asks for the hash of the machine's state. */
 static int node_status (lua_State *L) {
   static const uint8_t with_hash_params[]
     = { 0x91, 0xaa, 's', 't', 'a', 't', 'e', '_', 'h', 'a', 's', 'h' };
@@ -246,8 +248,8 @@ static int node_status (lua_State *L) {
                            : binding_push_failure (L, status, NULL);
 }
 
-/* order (method, params, microseconds) -> value; or nil, message, code
-** Sends an admin request to the member and waits for the response. */
+/* order (method, params, timeout_us) sends an admin request to the member and
+** waits for the response. Returns the result, or nil, message, code. */
 static int node_admin_request (lua_State *L) {
   struct real_server *server = check_node (L);
   const char *method = luaL_checkstring (L, 2);
@@ -283,7 +285,9 @@ static int node_signals (lua_State *L) {
   return 1;
 }
 
-/* wait ([microseconds]) -> "ready", "signal", or nil on timeout */
+/* wait ([timeout_us]) returns "ready" once a trace record is available or the
+** member has ended. It returns "signal" if a signal arrives, and nil on
+** timeout. */
 static int node_wait (lua_State *L) {
   struct real_server *server = check_node (L);
   struct node_box *box = check_box (L);

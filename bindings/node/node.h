@@ -29,13 +29,14 @@ void binding_node_open (lua_State *L);
 
 /* ---- options.c: reading options ---------------------------------------- */
 
-/* Reads { dir = "…", listen = "host:port", limits = { … }, … } at 'index', but
-** not 'machine'. The strings are valid as long as the table. Raises an error
-** for an invalid option. */
+/* Reads a member's options, except 'machine', from the Lua table at 'index'.
+** The strings are valid as long as the table. Raises an error for an invalid
+** option. */
 void binding_node_read_options (lua_State *L, int index,
                                 struct real_server_options *options);
-/* Reads the table at 'index': { dir = "…", id = 1, name = "…", limits = { … },
-** members = { { id = 1, address = "…" }, … } }. */
+/* Reads the options for a new cluster from the Lua table at 'index': this
+** member's directory and id, the limits, the cluster's name, and the id and
+** address of every member. */
 void binding_node_read_init (lua_State *L, int index,
                              struct node_init_options *options);
 

@@ -47,7 +47,8 @@ static void copy_text (lua_State *L, const char *what, const char *text,
   (void)snprintf (to, size, "%s", text);
 }
 
-/* Reads the option 'addresses': { { id = 1, address = "host:port" }, … }. */
+/* Reads the option 'addresses', a list in which each item has a member's 'id'
+** and its 'address' as "host:port". */
 static void read_moved (struct field_table *table,
                         struct real_server_options *options) {
   lua_State *L = table->L;

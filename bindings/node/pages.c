@@ -16,7 +16,7 @@
 struct lua_pages {
   struct real_pages port; /* must be first */
   lua_State *L;
-  struct raft_buffer settings; /* encoded: { path = …, cpath = …, … } */
+  struct raft_buffer settings; /* an encoded table with Lua's search paths */
   const char *name;            /* name of the page being made */
   struct raft_buffer *bytes;
 };
@@ -42,7 +42,9 @@ static int prepare_pages (lua_State *L) {
   return 0;
 }
 
-/* Calls pages[name] ({ status, events }, settings). */
+/* Calls the Lua function that renders the requested page. pages->bytes holds
+** the member's encoded status and events, and is replaced by the page's
+** text. */
 static int make_page (lua_State *L) {
   struct lua_pages *pages = lua_touserdata (L, 1);
   const char *text;

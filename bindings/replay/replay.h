@@ -3,17 +3,18 @@
 ** replay.h - the userdata raft.replay, which tracks client sessions and the
 ** result hash so that a log can be applied offline.
 **
-**   local replay = core.replay { cluster = "16 digits" }
-**   replay:read (contents of a snapshot) -> the machine's state, versions;
-**       or nil, message, code. 'versions' holds the VERSION entries of the
-**       running code and of a pending upgrade:
-**       { current = { index = …, payload = … },
-**         proposed = { index = …, payload = …, time = …, random = … } }
-**   replay:limit { sessions = , session_bytes = , session_expire_us = }
-**   replay:admit (encoded entry) -> whether to apply the entry, and the name
-**       of its client. If it returns true, call 'keep' with the result.
-**   replay:keep (is_ok, encoded result)
-**   replay:hash () -> hash of all results, or nil if some are unknown */
+** core.replay takes a table whose field 'cluster' is the cluster's id in
+** hexadecimal. The method limit () sets the limits of the session table.
+**
+** read (contents) loads a snapshot, and returns the machine's state and a table
+** of VERSION entries. In that table, 'current' is the entry of the running
+** code, and 'proposed' is the entry of a pending upgrade. On failure, read ()
+** returns nil, message, code.
+**
+** admit (entry) takes an encoded log entry, and returns whether to apply it and
+** the name of its client. After applying the entry, pass the encoded result to
+** keep (is_ok, result). hash () returns the hash of all results, or nil if some
+** results are unknown. */
 
 #ifndef RAFT_BINDINGS_REPLAY_REPLAY_H
 #define RAFT_BINDINGS_REPLAY_REPLAY_H

@@ -199,7 +199,9 @@ static void call_client_new (struct simulation *sim, void *argument) {
                                    box->is_pinned);
 }
 
-/* client ([has_session [, home [, is_pinned]]]) -> the new client's number */
+/* client (has_session, home, is_pinned) creates a client and returns its
+** number. The client contacts the member 'home' first, and no other member if
+** 'is_pinned' is true. All arguments are optional. */
 static int method_client (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   struct client_call_box box = { 0 };
@@ -229,8 +231,9 @@ static void call_invoke (struct simulation *sim, void *argument) {
                                    box->terms, &box->status);
 }
 
-/* invoke (client, "write" | "read" | …, bytes [, deadline [, max_age]]) ->
-** number; or nil, message, code */
+/* invoke (client, kind, bytes [, deadline [, max_age]]) starts an operation of
+** a kind such as "write" or "read". 'bytes' is the encoded command or query.
+** Returns the operation's number, or nil, message, code. */
 static int method_invoke (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   struct client_call_box box = { 0 };
@@ -311,7 +314,8 @@ static int method_trace_span (lua_State *L) {
   return 2;
 }
 
-/* trace (i) -> text, time, member, term; or nil when the record is not kept */
+/* trace (i) returns the text, time, member and term of trace record i, or nil
+** if that record is not in memory. */
 static int method_trace (lua_State *L) {
   struct simulation *sim = check_simulation (L);
   size_t at = (size_t)check_number (L, 2, 1, UINT32_MAX);

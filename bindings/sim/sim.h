@@ -23,14 +23,16 @@ void binding_sim_open (lua_State *L);
 
 /* ---- tables.c: Lua tables for structs of core/sim ---------------------- */
 
-/* Reads { seed = 1, loss = 10, …, limits = { … } }. Raises an error for an
-** unknown name or an invalid value. */
+/* Reads the simulator's options from the Lua table at 'index'. Raises an error
+** for an unknown name or an invalid value. */
 void binding_sim_read_options (lua_State *L, int index,
                                struct sim_options *options);
-/* Pushes { { name = "seed", value = 1, unit = "…", meaning = "…" }, … }. */
+/* Pushes a list that gives the name, default value, unit and meaning of each
+** option of the simulator. */
 void binding_sim_push_options (lua_State *L);
-/* Pushes { ok = …, violation = { name = …, text = …, time = … },
-** trace_hash = …, now = …, … }. */
+/* Pushes a table with the run's seed, simulated time, trace hash, counters and
+** coverage. If a check has failed, 'ok' is false and 'violation' holds the name
+** of the check, its message and the time. */
 void binding_sim_push_result (lua_State *L, const struct simulation *sim);
 /* Pushes the status of a member. */
 void binding_sim_push_status (lua_State *L, struct simulation *sim,
@@ -40,21 +42,22 @@ void binding_sim_push_operation (lua_State *L,
 
 /* ---- trace.c ----------------------------------------------------------- */
 
-/* Pushes { { number = …, time = …, member = …, term = …, kind = …, level = …,
-** fields = … }, … } for the trace records from 'first' to 'last', which are
-** numbered from 1. */
+/* Pushes a list with one table for each trace record from 'first' to 'last'.
+** The records are numbered from 1. */
 void binding_sim_push_records (lua_State *L, const struct simulation *sim,
                                size_t first, size_t last);
-/* Pushes { { number = …, client = …, kind = …, from = …, to = …, code = …,
-** bytes = …, result_bytes = … }, … }. Operations that have not completed lack
-** the fields 'to', 'code' and 'result_bytes'. */
+/* Pushes a list with one table for each recorded client operation. 'from' is
+** its start time, and 'bytes' is the encoded command or query. A completed
+** operation also has its end time in 'to', its status in 'code' and its encoded
+** result in 'result_bytes'. */
 void binding_sim_push_operations (lua_State *L,
                                   const struct simulation *sim);
-/* Pushes { { member = …, first = …, last = …, terms = …, commit = …,
-** down = … }, … }. 'terms' covers a window of the latest 'most' log indexes,
-** which is the same for all members. A member's log may start inside the window
-** because of a snapshot, or end before it because the member lags. The data
-** comes from the invariant checker's copy of each log. */
+/* Pushes a list with one table for each member's log. The field 'terms' lists
+** the terms of the entries from index 'first' to 'last'. It covers a window of
+** the latest 'most' log indexes, which is the same for all members. A member's
+** log may start inside the window because of a snapshot, or end before it
+** because the member lags. The data comes from the invariant checker's copy of
+** each log. */
 void binding_sim_push_logs (lua_State *L, const struct simulation *sim,
                             raft_index most);
 /* Returns the simulation of the first argument. Raises an error when it is
@@ -92,12 +95,14 @@ bool binding_sim_is_interrupted (void);
 
 /* ---- turn_limit.c: limits for one turn of a user's coroutine ----------- */
 
-/* sim_watch (thread, prefix, { instructions = …, bytes = …, patience = … } [,
-** source]): sets limits for the coroutine 'thread', which apply until it next
-** yields. Exceeding a limit raises an error in the coroutine. The error names
-** the innermost line in a file whose name does not begin with 'prefix'. If
-** 'source' is given, sim_followed reports the line of that file that ran
-** last. */
+/* sim_watch (thread, prefix, limits [, source]) sets limits for the coroutine
+** 'thread', which apply until it next yields. The table 'limits' gives the
+** maximum 'instructions' and 'bytes' of memory, and in 'patience' a factor for
+** the limit on processor time.
+**
+** Exceeding a limit raises an error in the coroutine. The error names the
+** innermost line in a file whose name does not begin with 'prefix'. If 'source'
+** is given, sim_followed reports the line of that file that ran last. */
 int binding_sim_begin_turn (lua_State *L);
 /* sim_unwatch () removes the limits that sim_watch set, and returns whether the
 ** coroutine exceeded its instruction or memory limit. */
@@ -111,7 +116,8 @@ int binding_sim_current_line (lua_State *L);
 
 /* ---- action.c: actions as methods and in rows --------------------------- */
 
-/* Adds the methods crash, cut, … to the table on top of the stack. */
+/* Adds the methods for the simulator's actions, such as 'crash' and 'cut', to
+** the table on top of the stack. */
 void binding_sim_open_actions (lua_State *L);
 /* Returns the enum sim_action_kind with the name 'word', or 0 if there is
 ** none. */

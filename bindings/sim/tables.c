@@ -162,7 +162,7 @@ static const char *const STATES[]
 static const char *const ROLES[]
   = { "", "follower", "pre_candidate", "candidate", "leader" };
 
-/* For a leader: the replication state of each follower. */
+/* Pushes the replication state that a leader keeps for each follower. */
 static void push_peers (lua_State *L, const struct raft_status *status) {
   lua_newtable (L);
   for (uint32_t i = 0; i < status->member_count; i++) {

@@ -2,17 +2,17 @@
 **
 ** file.c - file functions that Lua's io library lacks.
 **
-**   file_create (path) -> true when an empty file was created; or nil, message,
-**                         code: exists or io
-**   file_store (path, text, is_secret) -> the same, but also writes and syncs
-**                         'text'; a secret file gets mode 0600
-**   file_replace (from, to) -> true once 'from' is renamed to 'to' and their
-**                         directory is synced; or nil, message, "io"
-**   file_directory (path) -> true if it was made or exists; or as above
-**   file_look (path)   -> "file" | "directory" | "other", and a string that is
-**                         equal for two paths of the same file; nil: not found
-**   file_list (path)   -> the names in a directory; nil: it cannot be read
-**  */
+** file_create (path) creates an empty file. file_store (path, text, is_secret)
+** also writes and syncs 'text', and gives a secret file the mode 0600. Both
+** fail with the code "exists" if the file exists. file_replace (from, to)
+** renames a file and syncs its directory. file_directory (path) creates a
+** directory unless it exists. These four functions return true, or nil,
+** message, code.
+**
+** file_look (path) returns "file", "directory" or "other", or nil if the path
+** is not found. Its second result is a string that is equal for all paths of
+** the same file. file_list (path) returns the names in a directory, or nil if
+** the directory cannot be read. */
 
 #include "bindings/system/file.h"
 

@@ -2,14 +2,17 @@
 **
 ** process.c - the userdata raft.process: a child process.
 **
-**   process_start { "lua5.4", "x.lua", log = "1.log", outlives = true }
-**                          -> process; or nil, message, code
-**   process:write (text)   -> whether its standard input took all of it
-**   process:signal ("KILL" | "STOP" | "CONT" | "TERM")
-**   process:ended (wait_us) -> nil if running; or "exit" | "signal", a number
-**   process:pid ()   process:close ()
-**   poll (fds, ready, wait_us) -> how many descriptors are readable; their
-**                          positions in 'fds' are ready[1], ready[2] …
+** process_start takes a list of the program and its arguments, and returns the
+** process or nil, message, code. The list's field 'log' names a file for the
+** child's output.
+**
+** process:write (text) returns whether the child's standard input accepted all
+** of the text. process:signal (name) sends "KILL", "STOP", "CONT" or "TERM".
+** process:ended (wait_us) returns "exit" and the exit code, "signal" and the
+** signal's number, or nil if the child is still running.
+**
+** poll (fds, ready, wait_us) returns how many descriptors of the list 'fds' are
+** readable, and stores their positions in the list 'ready'.
 **
 ** The standard input of the child is a socket that this process holds open. If
 ** this process ends in any way, the child reads an end of file. On Linux the

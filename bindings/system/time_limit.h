@@ -22,12 +22,11 @@ struct timed_turn {
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds to the table on top of the stack:
-**   patience (seconds)  limits the processor time of one uninterrupted run of
-**                       user code; 0: no limit
-**   last_words (descriptor, exit code, before, after)  sets the texts that are
-**                       written around the message when the limit is exceeded
-** */
+/* Adds two functions to the table on top of the stack. patience (seconds)
+** limits the processor time of one uninterrupted run of user code; 0 removes
+** the limit. last_words (descriptor, exit_code, before, after) sets how the
+** process ends when it exceeds the limit. The error message is then written to
+** 'descriptor', between the texts 'before' and 'after'. */
 void binding_time_limit_open (lua_State *L);
 /* Starts timing a turn, which is one uninterrupted run of user code. Returns
 ** the previous turn. To return to the previous turn, pass it to this function;

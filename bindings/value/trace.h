@@ -11,9 +11,9 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Pushes { time = 7, member = 1, term = 2, kind = "raft.role", level = "info",
-** fields = { from = "follower", … } }. Times are microseconds of the monotonic
-** clock. */
+/* Pushes a trace record as a table with its time, member, term, kind and level.
+** The values that depend on the kind are in the nested table 'fields'. Times
+** are microseconds of the monotonic clock. */
 void binding_trace_push (lua_State *L, const struct raft_trace *trace);
 
 RAFT_HIDDEN_END

@@ -99,7 +99,8 @@ bool binding_value_is_map (lua_State *L, int index) {
   return marked;
 }
 
-/* raft.map (table) -> table */
+/* raft.map (table) returns its argument. An empty table is marked so that it is
+** encoded as a map instead of an array. */
 static int map_call (lua_State *L) {
   luaL_checktype (L, 1, LUA_TTABLE);
   lua_settop (L, 1);

@@ -36,9 +36,10 @@ struct binding_compact {
 
 RAFT_HIDDEN_BEGIN
 
-/* Adds to the table on top of the stack: null; map (table) -> table; encode
-** (value) -> true, bytes; decode (bytes) -> true, value. The last two return
-** nil, message, code on an error. May be called several times in one state. */
+/* Adds the value 'null' and the functions 'map', 'encode' and 'decode' to the
+** table on top of the stack. 'encode' and 'decode' return true and their
+** result, or nil, message, code. May be called several times in one Lua
+** state. */
 void binding_value_open (lua_State *L);
 
 /* Pushes raft.null. */

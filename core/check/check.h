@@ -136,10 +136,12 @@ void check_get_counts (const struct check *check,
 ** returns. Otherwise it ends before a return event that the search could not
 ** get past. If the verdict is CHECK_NOT and check_be_exact was called, that
 ** return ends the shortest prefix of the history that is not linearizable.
-**   order    array with space for all operations; *count are written
-**   states   the state of the operation's component after each of them
-**   blocked  the operation of that return; CHECK_NONE: none
-** Ends the search. Returns RAFT_OK or RAFT_ENOMEM. */
+**
+** 'order' must have space for all operations, and *count is set to the number
+** written. 'states' receives the state of each operation's object after that
+** operation. *blocked is set to the operation whose return the search could not
+** get past, or to CHECK_NONE. Ends the search. Returns RAFT_OK or
+** RAFT_ENOMEM. */
 int check_furthest (struct check *check, uint32_t *order, uint32_t *states,
                     uint32_t *count, uint32_t *blocked);
 /* Returns the bytes of a state. They are valid until check_free. */

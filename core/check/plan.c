@@ -197,9 +197,9 @@ static void update_kind (struct plan_component *component,
                       : CHECK_STEP;
 }
 
-/* Tracks in component->change whether all operations that change the state are
-** CHECK_INSERT or all CHECK_ADD, so that their order does not matter. Otherwise
-** sets it to CHECK_STEP. */
+/* Tracks in component->change whether the operations that change the state are
+** all inserts or all additions, so that their order does not matter. The value
+** CHECK_STEP records that the order may matter. */
 static void update_change (struct plan_component *component,
                            enum check_action action) {
   if (plan_is_observation (action) || action == component->change) {

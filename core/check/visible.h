@@ -2,8 +2,8 @@
 **
 ** visible.h - prunes the search based on what later operations can observe.
 **
-** Pruning works only for registers, sets and strings that are appended to. All
-** other objects have the 'kind' CHECK_STEP (plan.h).
+** Pruning works only for registers, sets and strings that are appended to. For
+** any other object, such as a queue, the functions of this file prune nothing.
 **
 ** A write replaces the state, and so hides the effect of all earlier
 ** operations. If many concurrent appends precede a write, each order of the

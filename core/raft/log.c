@@ -175,8 +175,8 @@ bool raft_log_permits_vote (const struct raft_log *log, raft_index index,
   return own < term || (own == term && log->last <= index);
 }
 
-/* Example:  term  1 1 1 2 2 2 2 4 4     find (9, 3) = 7, the end of term 2
-**           index 1 2 3 4 5 6 7 8 9     find (5, 2) = 5;  find (9, 0) = 0 */
+/* For example, suppose that entries 1 to 9 have the terms 1 1 1 2 2 2 2 4 4. A
+** search from index 9 for term 3 returns 7, the last entry of term 2. */
 raft_index raft_log_find (const struct raft_log *log, raft_index index,
                           raft_term term) {
   size_t run = log->run_count;
@@ -324,9 +324,9 @@ void raft_log_evict (struct raft_log *log, raft_index limit, uint64_t bytes) {
   }
 }
 
-/* Example for compact (5), which keeps the rest of run (4,2):
-**   before: base 0, runs (1,1) (4,2) (8,4)
-**   after:  base 5 of term 2, runs (6,2) (8,4) */
+/* If 'index' is in the middle of a term's entries, the rest of that run is
+** kept. For example, if entries 4 to 7 have term 2, compacting up to index 5
+** leaves a run of term 2 that starts at index 6. */
 void raft_log_compact (struct raft_log *log, raft_index index) {
   size_t gone = 0;
   raft_assert (index >= log->base && index <= log->stable);

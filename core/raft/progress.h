@@ -41,8 +41,8 @@ struct raft_progress {
   raft_index next;
   enum raft_progress_mode mode;
   bool waits;         /* PROBE: the last AppendEntries is unanswered */
-  bool stalled;       /* as reported by the follower */
-  bool disk_full;     /* as reported by the follower */
+  bool stalled;       /* the follower reports a slow disk or machine */
+  bool disk_full;     /* the follower reports that its disk is full */
   raft_time heard;    /* when the last result arrived, or start of the term */
   /* End of the last heartbeat pause that the follower has confirmed
   ** (idle.c). */

@@ -6,10 +6,9 @@
 
 #include "base/panic.h"
 
-/* Example with five voters:  2  4  7  7  9
-**                                  ^ (5 - 1) / 2 = 2
-** Three of five values are at or to the right of this position, so a majority
-** has reached 7. No higher value has been reached by three voters. */
+/* Returns the highest value that a majority has reached. For example, if five
+** voters have reached 2, 4, 7, 7 and 9, the result is 7, because three voters
+** have reached 7 but only one has got further. */
 uint64_t raft_quorum_reached (const uint64_t *reached, uint32_t count) {
   uint64_t sorted[RAFT_MEMBERS_MAX];
   raft_assert (count <= RAFT_MEMBERS_MAX);

@@ -4,10 +4,10 @@
 **
 ** Raft needs an election timeout well above the time of a round of messages
 ** (Paper 5.6). Heartbeats do not wait for a disk, but votes do. So there are
-** two timeouts, and slow disks do not delay the detection of a dead leader:
+** two timeouts, and slow disks do not delay the detection of a dead leader.
 **
-**   election timeout   silence of the leader   3 round trips
-**   vote timeout       one election            that, plus 4 syncs
+** The election timeout, which detects a silent leader, allows for three round
+** trips. The vote timeout, which limits one election, adds four disk syncs.
 **
 ** Four syncs are allowed because the candidate and then the voter sync their
 ** votes, and each may have to finish another sync first. */

@@ -3,11 +3,9 @@
 ** copy_snapshot.c - reads the snapshot of the old directory, and writes it
 ** into the new one.
 **
-**   old   | head | size, metadata | machine's state … |
-**   new   | head'| size', metadata'| the same state … |   with another
-**                                                         identity, entry 1,
-**                                                         and checksums
-*/
+** The machine's state is copied unchanged. The header gets the identity of the
+** new directory, the metadata gets the new cluster's first log entry, and the
+** checksums are recomputed. */
 
 #include <string.h>
 

@@ -11,9 +11,9 @@
 **            table: at most one chain moves, and the table is never copied.
 ** Source: W. Litwin, Linear hashing, VLDB 1980.
 **
-**   half = 4, used = 6       slot of a hash: its last bits, 0 … 7;
-**   | 0 | 1 | 2 | 3 | 4 | 5 |        6 and 7 do not exist yet: 2 and 3
-**     ▲ next to be split: hashes that end in 110 go to the new slot 6 */
+** For example, a table with 6 slots selects a slot by the last three bits of
+** the hash. Slots 6 and 7 do not exist yet, so their objects are in slots 2 and
+** 3. When slot 6 is added, the objects that belong there move out of slot 2. */
 
 #ifndef RAFT_SESSION_HASH_TABLE_H
 #define RAFT_SESSION_HASH_TABLE_H

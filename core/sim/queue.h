@@ -50,8 +50,9 @@ struct sim_event {
   uint64_t number;       /* order among events of the same time */
   uint32_t position; /* index in the heap, SIM_IN_WHEEL or SIM_NOT_QUEUED */
   uint8_t kind;          /* enum sim_event_kind */
-  /* depending on 'kind': an enum net_down, an enum sim_fault, a client's
-  ** endpoint number, or 1 for a message with flipped bits */
+  /* The meaning depends on the event's 'kind'. This is the reason why a link
+  ** went down (enum net_down), a fault (enum sim_fault), a client's endpoint
+  ** number, or 1 for a message with flipped bits. */
   uint8_t reason;
   bool is_owned;         /* embedded in another struct; never recycled */
   uint32_t target;       /* the member or client that handles it, from 1 */

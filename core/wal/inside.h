@@ -69,7 +69,7 @@ struct wal_reader {
   struct wal_place reading; /* the batch being read */
   raft_index reading_end;
   uint64_t salt;            /* salt of that batch's segment */
-  /* An older segment that stays open; number 0: none. */
+  /* An older segment that stays open. Its number is 0 if there is none. */
   struct wal_segment opened;
   bool has_head;             /* the header of 'opened' has been read */
   bool is_busy;

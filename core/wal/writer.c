@@ -343,7 +343,9 @@ static void finish_write (struct wal *wal) {
   if (batch->is_position && wal->options.start != 0) {
     wal->newest_batch = wal->next_number - 1;
   }
-  /* write_vote also uses wal->mark, but a new vote needs a mark after it. */
+  /* An empty batch that stores a new vote also uses wal->mark. It must still be
+  ** followed by another batch, which proves to recovery that the vote was
+  ** durable. */
   wal->is_marked = batch == wal->mark && !batch->is_position;
   wal->quiet_since = wal_now (wal);
   count_batch (wal, batch);

@@ -3,10 +3,10 @@
 ** head.h - the meaning of the first byte of a MessagePack value.
 **
 ** The table has one row per byte. The length of a value is either in the low
-** bits of the first byte ('mask') or in the 'length_size' bytes that follow
-** it. What comes after that:
-**   BYTES, EXT    length + count bytes
-**   VALUES        length * count values */
+** bits of the first byte ('mask') or in the 'length_size' bytes that follow it.
+** A string, number or extension then continues for that length plus 'count'
+** bytes. An array or map continues with 'count' values per element, which is
+** one for an array and two for a map. */
 
 #ifndef RAFT_WIRE_HEAD_H
 #define RAFT_WIRE_HEAD_H

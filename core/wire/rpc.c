@@ -149,7 +149,8 @@ static int rpc_error_of_number (uint64_t number) {
   return RAFT_EUNKNOWN;
 }
 
-/* Decodes [number, "message"] or [number, "message", { … }]. */
+/* Decodes an error in luaraft's format: an array of the error number, the
+** message and an optional map of details. */
 static int rpc_decode_our_error (struct wire_cursor *start,
                                  struct wire_rpc *rpc) {
   struct wire_cursor cursor = *start;

@@ -3,10 +3,11 @@
 ** freeze.h - captures the state of a Lua machine at one log index, while the
 ** machine continues to apply commands.
 **
-**   snapshot() returns   sandboxed, large, on Linux   otherwise
-**   a value              a child process encodes it   it is copied at once and
-**                                                     encoded in parts
-**   a function           a child process calls it     it is called in parts
+** On Linux, a child process writes the snapshot of a large, sandboxed machine.
+** In all other cases the member does that work in small steps. If the machine's
+** snapshot() returns a value, the value is copied at once and the copy is
+** encoded step by step. If it returns a function, the calls of that function
+** are spread over the steps.
 **
 ** Compact maps are never copied, so their size is ignored when deciding whether
 ** a state is large. */

@@ -11,7 +11,7 @@
 struct large_head {
   _Alignas (max_align_t) struct large_head *next;
   struct large_head *previous;
-  size_t size; /* of the block, without this header */
+  size_t size; /* size of the block, without this header */
   uint32_t epoch;
 };
 

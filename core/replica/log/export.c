@@ -3,7 +3,8 @@
 ** export.c - hands log entries to an operator who tries an upgrade on another
 ** computer (lua/raft/admin/remote_log.lua).
 **
-**   read_log  [index]  -> encoded entries from that index on, at least one
+** The request 'read_log' takes a log index, and returns one or more encoded
+** entries that start at that index.
 **
 ** Rule: only applied entries are sent, because later entries might still be
 **       truncated. */

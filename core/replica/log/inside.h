@@ -26,7 +26,7 @@ struct replica_export {
   struct replica_caller caller;
 };
 
-/* All state of this directory. */
+/* The state that the files in replica/log share. */
 struct replica_log {
   struct wal *wal;
   bool is_opened;          /* opening has ended, even if it failed */

@@ -8,10 +8,8 @@
 ** result hash and the session table in the same order, and are sent to the
 ** clients that wait.
 **
-**   entries   c1   open  c2   c1'  noop  c3      c1' repeats c1
-**   plan      M0   id    M1   dup  skip  M2
-**   machine   ─────────► M0 M1 M2 ─────────►
-**   results   r0   id    r1   r0   nil   r2
+** For example, if a batch contains a command and a retry of that command, only
+** the original goes to the machine, and both entries get its result.
 **
 ** Rule: only the session table decides whether a command is applied, and the
 **       table depends only on the log. The table is trimmed to its limits every

@@ -62,7 +62,7 @@ struct replica_apply {
   struct machine_result results[REPLICA_APPLY_ENTRIES];
 };
 
-/* All state of this directory. */
+/* The state that the files in replica/machine share. */
 struct replica_machine {
   /* The request that opens or closes the machine. Its 'owner' is NULL unless it
   ** is pending. */

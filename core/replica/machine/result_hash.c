@@ -80,9 +80,8 @@ void replica_digest_trail (const struct replica_digest *digest,
   }
 }
 
-/* index   compared   …  first          hi  …  last
-**   own        h1          h4        h5  h6      h9
-**   other      h1          h4        h5  h7      h8
+/* Finds the range of log indexes in which this member's results first differ
+** from those of the member that sent the hashes in 'trail'.
 **
 ** Each hash covers all earlier results. Once two members' hashes differ, they
 ** therefore differ at every later index too. */

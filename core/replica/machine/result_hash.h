@@ -25,8 +25,8 @@
 #define DIGEST_KEPT 2048
 #define DIGEST_SENT 256  /* Number of per-index hashes sent in one message. */
 
-/* The hashes at the indexes (last - count, last], 8 bytes each,
-** little-endian. */
+/* The result hashes at the 'count' consecutive log indexes that end at 'last'.
+** Each hash takes 8 bytes, in little-endian order. */
 struct digest_trail {
   raft_index last;
   uint32_t count;

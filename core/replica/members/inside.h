@@ -71,7 +71,7 @@ struct replica_positions {
   uint32_t heard_count;
 };
 
-/* All state of this directory. */
+/* The state that the files in replica/members share. */
 struct replica_members {
   raft_index configuration_index;
   raft_index previous_index;          /* 0: there is none */

@@ -20,7 +20,7 @@ struct replica_denials {
   uint64_t last_hash; /* hash of the text that was traced last */
 };
 
-/* All state of this directory. */
+/* The state that the files in replica/requests share. */
 struct replica_requests {
   struct replica_calls calls;
   struct replica_commands commands;

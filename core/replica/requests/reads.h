@@ -6,9 +6,10 @@
 **            the slot was used, so a late answer to an earlier read is
 **            recognised.
 **
-**   intake ─► round ─► applying ─► ready ─► asked ─► free
-**             (engine)  (index)     ▲
-**   stale reads without a maximum age, state hashes ──┘ */
+** A read passes through the states of enum read_state in order. It waits for
+** the engine to provide a read index, then for that index to be applied, and
+** finally for the machine's answer. Stale reads without a maximum age and
+** requests for the state hash need no read index from the engine. */
 
 #ifndef RAFT_REPLICA_REQUESTS_READS_H
 #define RAFT_REPLICA_REQUESTS_READS_H

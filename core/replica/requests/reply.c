@@ -132,7 +132,8 @@ void replica_answer_pair (struct replica *replica,
                       status == RAFT_OK ? RAFT_OK : RAFT_ENOMEM);
 }
 
-/* Encodes { retry_ms = n }, the detail of the error 'overloaded'. */
+/* Encodes the detail of the error 'overloaded', a map whose field 'retry_ms'
+** tells the client how long to wait before a retry. */
 static int answer_retry_detail (struct raft_buffer *out) {
   int status = wire_value_map (out, 1);
   status |= wire_value_string (out, "retry_ms", 8);

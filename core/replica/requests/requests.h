@@ -112,7 +112,7 @@ void replica_answer_kept (struct replica *replica,
 void replica_answer_number (struct replica *replica,
                             const struct replica_caller *caller,
                             uint64_t number);
-/* Sends { key = number }. */
+/* Answers with a map of one pair, made of the arguments 'key' and 'number'. */
 void replica_answer_pair (struct replica *replica,
                           const struct replica_caller *caller,
                           const char *key, uint64_t number);

@@ -2,11 +2,11 @@
 **
 ** backup.c - hands snapshot files to clients that make backups.
 **
-**   backup       [] or ["stale"]   -> { index = n }: a snapshot that covers all
-**                                     that was applied at the request
-**   open_snapshot [index]          -> { index = n }: the newest existing
-**                                     snapshot at or before that index
-**   backup_read  [index, offset]   -> the next bytes of its file; "": the end
+** The request 'backup' opens a snapshot that covers everything that was applied
+** when the request arrived. 'open_snapshot' opens the newest existing snapshot
+** at or before a given index. Both return the snapshot's index. 'backup_read'
+** takes that index and an offset, and returns the next bytes of the file, or an
+** empty string at its end.
 **
 ** A file stays open between the reads, so a backup can finish even if a newer
 ** snapshot causes the file to be deleted. The client verifies the checksums. */

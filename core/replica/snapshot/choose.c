@@ -8,8 +8,9 @@
 ** Opening the log syncs the directory, so a listed snapshot cannot vanish in a
 ** later power failure.
 **
-**   snapshots     40            80          80, the newest. If that is
-**   log               [60 … 60 … 95]          damaged: not 40, because 40 < 60
+** For example, with snapshots at the indexes 40 and 80 and a log that starts at
+** 60, the member uses snapshot 80. If that file is damaged, snapshot 40 cannot
+** replace it, because entries 41 to 59 are missing.
 **
 ** Rule: for each snapshot that cannot be used, file and offset are reported.
 **       Without a usable one the machine is not started. Term, vote and

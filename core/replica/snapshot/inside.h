@@ -156,7 +156,7 @@ struct replica_receive {
   struct replica_meta meta;
 };
 
-/* All state of this directory. */
+/* The state that the files in replica/snapshot share. */
 struct replica_snapshots {
   /* If not 0, this member's snapshots are damaged or are to be replaced, and it
   ** needs a snapshot from the leader that covers at least this index. */

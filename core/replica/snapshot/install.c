@@ -2,10 +2,9 @@
 **
 ** install.c - installs a received snapshot that the engine has accepted.
 **
-**   naming ────► resetting ─► waiting ───► restoring ─► reporting
-**    the file     the log      earlier      the machine  INSTALLED
-**    is synced    restarts     requests of
-**    and renamed               the machine
+** The member syncs and renames the file, and then resets the log. Once the
+** machine has completed its earlier requests, it restores the snapshot. Finally
+** the engine receives the event INSTALLED.
 **
 ** Rule: each step is durable before the next. After a crash the member finds
 **       either its old state or a snapshot that is newer than its log. In the

@@ -5,9 +5,9 @@
 ** Invariant: the bytes that pass in any interval of length t are at most
 **            limit * (t + RATE_AHEAD_US), plus the size of the last piece.
 **
-**        now   now + AHEAD
-**   ──────┼────────┼──────►   paid < now + AHEAD: the next piece may pass
-**              paid */
+** The field 'paid' is the time at which all bytes so far would have passed at
+** exactly the allowed rate. More data may pass once that time is at most
+** RATE_AHEAD_US in the future. */
 
 #ifndef RAFT_REPLICA_SNAPSHOT_RATE_LIMIT_H
 #define RAFT_REPLICA_SNAPSHOT_RATE_LIMIT_H

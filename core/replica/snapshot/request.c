@@ -2,7 +2,7 @@
 **
 ** request.c - the admin request 'snapshot'.
 **
-**   snapshot  []  -> { index = n }: a durable snapshot
+** The request has no parameters, and returns the index of a durable snapshot.
 **
 ** Rule: a request that cannot be served is refused at once, and changes
 **       nothing. Others are answered when the snapshot is complete, or has

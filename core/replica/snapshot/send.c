@@ -357,8 +357,10 @@ void replica_on_snapshot_result (struct replica *replica, raft_id from,
   if (result->outcome == WIRE_SNAPSHOT_INSTALLED) {
     replica->snapshots->sent++;
     if (replica_is_diverged (replica)) {
-      /* The snapshot has given the follower our result hash, so a new
-      ** comparison may find a majority. */
+      /* The members' result hashes differed, and no hash was shared by a
+      ** majority of the voters. The follower has now adopted this leader's hash
+      ** with the snapshot, so discard the hashes collected earlier and count
+      ** again. */
       replica_report_hashes (replica);
     }
     send->status = RAFT_OK;

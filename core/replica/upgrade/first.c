@@ -3,8 +3,8 @@
 ** first.c - version 1: the code that all members run when the log has no
 ** version yet.
 **
-**   follower ── runs: hashes of its code and limits ──► leader
-**            ◄─ no version: and the reason for it  ────
+** Each follower sends the hashes of its code and limits to the leader. A leader
+** that cannot write version 1 yet replies with the reason.
 **
 ** Rule: the leader writes version 1 when format 2 is in use and every member
 **       has announced the leader's own code in this term. In a new cluster

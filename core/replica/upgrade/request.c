@@ -2,13 +2,15 @@
 **
 ** request.c - reads and checks the admin request 'upgrade'.
 **
-**   upgrade  [{ code = bytes, replaces = n, close_first = false,
-**               forward = false, timeout_us = n,
-**               limits = { sessions = n, … } }]
-**            -> { number = …, hash = …, index = …, changed = … }
+** The request is a map in which only 'code', the encoded new code, is required.
+** 'replaces' is the version number that the operator expects to be running.
+** 'close_first' lets members close the old state before they build the new
+** state. 'timeout_us' limits the wait for that conversion. 'limits' changes the
+** session limits that it names. With 'forward', a follower or learner sends the
+** request to the leader.
 **
-** Only 'code' is required. Any limits that are not named stay as they are. With
-** 'forward', a follower or learner sends the request to the leader. */
+** The answer holds the number, hash and log index of the version that is active
+** afterwards, and whether the request changed the version. */
 
 #include <string.h>
 

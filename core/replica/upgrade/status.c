@@ -3,9 +3,11 @@
 ** status.c - what operators see of versions: keys of the status page, and the
 ** admin request 'version'.
 **
-**   version  [] -> { number = …, hash = …, index = …, code = …, vm = …,
-**                    limits = …, semantics = …, code_max = …,
-**                    earlier = [{ number = …, index = …, hash = … }, …] } */
+** The request returns the active version's number, hash, log index, code, Lua
+** VM and session limits, and a list of earlier versions. Two more fields say
+** what an upgrade may use: 'semantics' is the newest version of the sandbox
+** rules that all members support, and 'code_max' is the maximum size of the
+** code in bytes. */
 
 #include <string.h>
 

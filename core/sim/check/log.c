@@ -2,10 +2,9 @@
 **
 ** log.c - checks log matching, commits and leader completeness.
 **
-**   index      1    2    3    4
-**   member 1  t1   t1   t2        contents of each log (members[].log),
-**   member 2  t1   t1   t3   t3   of all logs together (variants),
-**   committed t1   t1             and committed entries with their term */
+** The checks keep a copy of each member's log, a list of the different entries
+** that have appeared at each index ('variants'), and the committed entries with
+** their terms. */
 
 #include "base/checksum.h"
 #include "raft/membership.h"

@@ -8,11 +8,14 @@
 ** Otherwise the leader may never bring a follower up to date after a long
 ** disconnection.
 **
-**   leader     1 1 1 2 2 5 5 5     probes at 8 (term 5). The follower's last
-**   follower   1 1 1 3 3 3         entry of a term <= 5 is 6, of term 3. So the
-**                                  leader goes to its own last entry of a term
-**                                  <= 3, which is 5 (term 2), and then in the
-**                                  same way to 3, where both logs agree. */
+** For example, take two logs whose entries have these terms:
+**
+**   leader     1 1 1 2 2 5 5 5
+**   follower   1 1 1 3 3 3
+**
+** The follower rejects a probe at index 8, and reports that its entry 6 has
+** term 3. The leader goes back to its own last entry of term 3 or lower, which
+** is entry 5. The next rejection leads to entry 3, where both logs agree. */
 
 #include <string.h>
 

@@ -91,8 +91,8 @@ struct sim_client {
 
 RAFT_HIDDEN_BEGIN
 
-/* The names of the operation kinds: "write", … "bounded"; NULL after the
-** last. */
+/* The names of the operation kinds, such as "write". The list ends with
+** NULL. */
 extern const char *const sim_operation_words[];
 
 /* Makes a client with the addresses of all members. Returns NULL when there

@@ -3,9 +3,10 @@
 ** link.h - how one member connects to another. For core/sim/net and
 ** core/sim/member only.
 **
-**   a dials b:   DIAL with a's greeting ──► b accepts or refuses it
-**                a accepts b's greeting ◄── GREETED   (otherwise LINK_DOWN)
-**                replica_on_link_up at a: a may send to b */
+** The connecting member sends its greeting in a DIAL event. If the peer accepts
+** the greeting, it returns its own in a GREETED event; a refusal causes a
+** LINK_DOWN event. Once the connecting member has accepted the peer's greeting,
+** the link is up and that member may send on it. */
 
 #ifndef RAFT_SIM_NET_LINK_H
 #define RAFT_SIM_NET_LINK_H

@@ -21,7 +21,9 @@
 #include "base/types.h"
 #include "sim/check/map.h"
 
-/* X(symbol, name in schedules, name of the value field or "", meaning) */
+/* Each row gives a kind of random decision: its C symbol, its name in fault
+** schedules, the name of the field that holds its value (or ""), and a
+** description. */
 #define SIM_DECISIONS(X)                                                   \
   X(DROP, "drop", "", "a message is lost")                                 \
   X(DELAY, "delay", "by", "microseconds above the shortest delay")         \

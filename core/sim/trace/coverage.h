@@ -16,7 +16,8 @@
 #include "port/fs.h"
 #include "port/net.h"
 
-/* X(symbol, name in results, meaning) */
+/* Each row gives a situation that the simulator counts: its C symbol, its name
+** in the results of a run, and a description. */
 #define SIM_COVERAGE_POINTS(X)                                                \
   X(HINT_USED, "hint_used",                                                   \
     "after a rejection a leader lowers 'next' by several entries")            \

@@ -89,11 +89,9 @@ int wal_contents_reserve (struct wal_contents *contents,
   return status;
 }
 
-/* Example: truncating from index 5 removes the batch that starts at 6. The
-** batch that starts at 4 keeps only entry 4, where the log now ends.
-**   places   1        4     6
-**   index    1  2  3  4  5  6  7
-**                        x  x  x */
+/* For example, take two batches with the entries 4 to 5 and 6 to 7. Truncating
+** from index 5 removes the second batch. The first batch keeps only entry 4,
+** where the log now ends. */
 void wal_contents_truncate (struct wal_contents *contents, raft_index first) {
   raft_assert (first > contents->base_index
                && first <= contents->last_index + 1);

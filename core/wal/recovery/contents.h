@@ -4,9 +4,9 @@
 ** vote, last index, configurations, peers, and the position of each entry on
 ** disk.
 **
-**   index    1  2  3  4  5  6  7  8  9       One place for each batch with
-**            |-- 17 --|  |18|  |-- 19 --|    entries. Index i is in the last
-**   places   1           4     6             place with first <= i.
+** The array 'places' holds the disk position and the first index of each batch
+** that has entries. An entry is in the last batch whose first index is not
+** above the entry's index.
 **
 ** Callers reserve memory with wal_contents_reserve before they change the
 ** state, so a change cannot fail halfway.

@@ -49,12 +49,11 @@ static bool begins_log (const struct replaying *now) {
 
 /* Starts a log whose oldest segments are missing. Whether a snapshot covers
 ** them is checked at the end, because their last entries may be truncated by a
-** later record:
+** later record.
 **
-**   index   … 320 321 … 330 |          The snapshot covers 325. Segment 6 was
-**   segment       6         |  7        removed, since its entries above 320
-**                              |        were truncated.
-**                              checkpoint 330, truncate from 321, 321 … */
+** For example, a removed segment ended at index 330, and the snapshot covers
+** only the entries up to 325. No entry is missing if the next segment truncates
+** the log from index 321. */
 static int replay_beginning (struct replaying *now) {
   if (now->record->a > WAL_BASE_MAX) {
     return corrupt (now, "invalid start index");
