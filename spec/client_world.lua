@@ -28,8 +28,9 @@ function World.new(options)
     World)
 end
 
--- Returns the client's network operations since the last call, each as
--- { operation, endpoint, address or request }.
+-- Returns the client's network operations since the last call. Each is a list
+-- of the operation's name, the endpoint's number, and the address (for
+-- "connect") or the request (for "send").
 function World:did()
   local list = {}
   for i, row in ipairs(self.client:done_with()) do

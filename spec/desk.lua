@@ -57,8 +57,9 @@ for name, row in pairs(core.errors) do
   CODES[row.number] = name
 end
 
--- Decodes an answer into { id, result } or { id, code, message, detail }. A
--- notification gives { method }, and a closed connection { hang_up = true }.
+-- Decodes an answer into a table. A response has the request's 'id', and either
+-- a 'result' or an error's 'code', 'message' and 'detail'. A notification has a
+-- 'method'. For a closed connection, 'hang_up' is true.
 local function read_answer(raw)
   if raw.hang_up then
     return { hang_up = true, connection = raw.connection, from = raw.from }

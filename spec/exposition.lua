@@ -16,7 +16,7 @@ local function check(condition, number, line, what)
   end
 end
 
--- '{a="b",c="d"}' -> { a = "b", c = "d" }
+-- Parses labels such as '{a="b",c="d"}' into a table of values by label name.
 local function labels_of(text, number, line)
   local labels, at = {}, 1
   while at <= #text do
@@ -90,9 +90,9 @@ local function check_family(family)
   assert(#family.samples > 0, family.name .. " has no sample")
 end
 
---- Parses the text, and raises an error if it is invalid. Example result:
---   { raft_term = { name = , type = "gauge", help = , samples = {
---     { name = , labels = { member = "1" }, value = 7 } } } }
+--- Parses the text, and raises an error if it is invalid. Returns the metric
+-- families by name. Each family has a 'name', a 'type', a 'help' text and a
+-- list of 'samples'. Each sample has a 'name', 'labels' and a 'value'.
 function exposition.read(text)
   local families, current, seen, number = {}, nil, {}, 0
   assert(text:sub(-1) == "\n", "the last line has no end")

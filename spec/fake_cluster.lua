@@ -210,7 +210,9 @@ function Fake:client()
 end
 
 --- Creates a mock cluster. The fields of 'given' include:
---   seed, nodes, leader, lasts   for example 1, 5, 1, "10s"
+--   nodes     the number of nodes (default: 5)
+--   leader    the id of the initial leader
+--   lasts     the duration of the run (default: "10s")
 --   spares    how many of the nodes are spares
 --   refuses   fault methods that return false, such as { rot = true }
 --   machine   the class of the state machine

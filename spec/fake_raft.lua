@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- fake_raft.lua - a mock of the module raft, for specs of the command luaraft.
--- Its fields:
 --
---   answers  results by function name: { nil, "no", "io" }, or a function;
---            default: { true }
---   asked    the calls of the last command: { "propose", 1, {} }, …
---   closed   how many clients the command has closed
+-- A spec sets answers[name] to the list of values that the mocked function
+-- 'name' returns, or to a function that computes them. The default result is
+-- true. 'asked' records the calls of the last command, each as a list of the
+-- function's name and its arguments. 'closed' counts the clients that the
+-- command has closed.
 
 local command_line = require "spec.command_line"
 

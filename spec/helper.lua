@@ -33,7 +33,7 @@ end
 local function stream(seed)
   local a = seed % (FIRST.modulus - 1) + 1
   local b = whole(seed / 7919) % (SECOND.modulus - 1) + 1
-  local function draw() -- 0 … 2^31 - 86
+  local function draw() -- returns an integer from 0 to 2^31 - 86
     a = a * FIRST.factor % FIRST.modulus
     b = b * SECOND.factor % SECOND.modulus
     return (a - b) % (FIRST.modulus - 1)

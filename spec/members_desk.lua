@@ -30,7 +30,9 @@ function members_desk.new(count, voters, limits)
   return made, leader, desk.client(made, leader, 100)
 end
 
--- Returns a member's configuration as { index, voters, learners, outgoing }.
+-- Returns a member's configuration: its log 'index', and the ids of its
+-- 'voters', 'learners' and 'outgoing' voters. Also returns the raw result of
+-- the "members" request.
 function members_desk.configuration(made, id)
   local found = desk.client(made, id, 500):order("members", {}).result
   local sets = { index = found.index, voters = {}, learners = {},

@@ -3,8 +3,8 @@
 -- random_value.lua - generates random table keys, and random values that
 -- contain small tables of all kinds.
 --
---   random_value.value(random, 0)   random: see helper.random; 0: nesting depth
---   random_value.key(random)
+-- The argument 'random' is a generator from helper.random. The second argument
+-- of random_value.value is the current nesting depth, so callers pass 0.
 
 local core = require "raft.core"
 

@@ -22,7 +22,7 @@ local function read(path)
   return text
 end
 
--- Returns the code blocks as { { language = "sh", line = 60, text = "…" } }.
+-- Lists the code blocks, each with its 'language', 'line' number and 'text'.
 local function blocks_of(text)
   local blocks, open, number = {}, nil, 0
   for line in text:gmatch("([^\n]*)\n") do

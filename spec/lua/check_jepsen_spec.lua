@@ -19,9 +19,9 @@ local function check(text, ...)
   return code, (line:gsub(path:gsub("%p", "%%%0"), "FILE"))
 end
 
--- Builds an EDN history of sequential operations. A row is
--- { f, value, result }, or { f, value, type = "info" } for an operation that
--- does not end with "ok".
+-- Builds an EDN history of sequential operations. Each row lists an operation's
+-- name, argument and result. The row's field 'type' sets an outcome other than
+-- "ok", such as "info".
 local function edn_of(rows)
   local lines = {}
   for i, row in ipairs(rows) do

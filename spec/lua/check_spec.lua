@@ -5,7 +5,8 @@
 local check_report = require "raft.check.report"
 local history = require "raft.history"
 
--- Builds a history of sequential operations from rows { f, value, result }.
+-- Builds a history of sequential operations. Each row lists an operation's
+-- name, argument and result.
 local function one_by_one(model, rows)
   local h = history.new { model = model }
   for _, row in ipairs(rows) do

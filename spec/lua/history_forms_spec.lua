@@ -23,8 +23,8 @@ local function verdict_of(text)
   return h:check().verdict, h
 end
 
--- Builds an EDN history of sequential operations from rows
--- { f, value, result }.
+-- Builds an EDN history of sequential operations. Each row lists an operation's
+-- name, argument and result.
 local function edn_of(rows)
   local lines = {}
   for i, row in ipairs(rows) do

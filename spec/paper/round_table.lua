@@ -37,9 +37,9 @@ end
 
 local round_table = { MS = MS }
 
---- Creates a test cluster. Example options:
---   { members = 3, logs = { [2] = { 1, 1, 2 } }, terms = { [2] = 3 },
---     limits = …, heartbeat_us = …, priorities = { { id = 2, value = 200 } } }
+--- Creates a test cluster with options.members voters. options.logs and
+-- options.terms give the initial log (a list of terms) and the current term,
+-- both by member id.
 -- options.watch(engine, event) is called before each step. The function that it
 -- returns is called with the effects after the step.
 function round_table.new(options)

@@ -31,7 +31,7 @@ struct store {
 
 void raft_probe_base (lua_State *L);
 
-/* checksum (bytes, salt) -> hex */
+/* checksum (bytes, salt) returns the checksum in hexadecimal. */
 static int base_checksum (lua_State *L) {
   size_t size;
   const char *data = luaL_checklstring (L, 1, &size);
@@ -40,7 +40,7 @@ static int base_checksum (lua_State *L) {
   return 1;
 }
 
-/* error_of_name (name) -> number, 0 when there is none */
+/* error_of_name (name) returns the error's number, or 0 for an unknown name. */
 static int base_error_of_name (lua_State *L) {
   size_t size;
   const char *name = luaL_checklstring (L, 1, &size);
@@ -48,7 +48,7 @@ static int base_error_of_name (lua_State *L) {
   return 1;
 }
 
-/* error_name (number) -> name, text */
+/* error_name (number) returns the error's name and its description. */
 static int base_error_name (lua_State *L) {
   int code = (int)luaL_checknumber (L, 1);
   lua_pushstring (L, raft_error_name (code));
@@ -56,7 +56,8 @@ static int base_error_name (lua_State *L) {
   return 2;
 }
 
-/* error_detail (text) -> the message that raft_fail writes, and the code */
+/* error_detail (text) returns the message that raft_fail writes, and the
+** code. */
 static int base_error_detail (lua_State *L) {
   struct raft_detail detail;
   int code
@@ -66,7 +67,8 @@ static int base_error_detail (lua_State *L) {
   return 2;
 }
 
-/* limits_set (name, value) -> { entry_bytes = …, … }; or nil, code */
+/* limits_set (name, value) changes one of the default limits, and returns all
+** limits by name. If the change is refused, returns nil and an error code. */
 static int base_limits_set (lua_State *L) {
   struct raft_limits limits;
   int status;
@@ -86,8 +88,8 @@ static int base_limits_set (lua_State *L) {
   return 1;
 }
 
-/* u64_bytes (hex) -> the 8 bytes that raft_store_u64 writes for this number,
-** and the number that raft_load_u64 reads back from them, in hex */
+/* u64_bytes (hex) returns the 8 bytes that raft_store_u64 writes for this
+** number, and the number that raft_load_u64 reads back from them, in hex. */
 static int base_u64_bytes (lua_State *L) {
   uint8_t bytes[9] = { 0 };
   uint64_t value;
@@ -146,7 +148,8 @@ static int push_status (lua_State *L, int status) {
   return 1;
 }
 
-/* store () -> a userdata with an arena, an empty buffer and empty slices */
+/* store () returns a userdata with an arena, an empty buffer and empty
+** slices. */
 static int base_store (lua_State *L) {
   struct store *store = lua_newuserdata (L, sizeof *store);
   memset (store, 0, sizeof *store);
@@ -177,7 +180,8 @@ static int store_fail (lua_State *L) {
   return 0;
 }
 
-/* memory () -> { bytes = 10, peak = 20, calls = 3 } */
+/* memory () returns a table with the bytes in use ('bytes'), their maximum so
+** far ('peak'), and the number of allocations ('calls'). */
 static int store_memory (lua_State *L) {
   struct store *store = check_store (L);
   lua_createtable (L, 0, 3);
@@ -187,8 +191,9 @@ static int store_memory (lua_State *L) {
   return 1;
 }
 
-/* churn (count, size) -> the bytes that the arena keeps for reuse, measured
-** after 'count' blocks were allocated, and after all of them were released */
+/* churn (count, size) returns the bytes that the arena keeps for reuse,
+** measured after 'count' blocks were allocated, and after all of them were
+** released. */
 static int store_churn (lua_State *L) {
   struct raft_arena *arena = &check_store (L)->arena;
   size_t count = (size_t)luaL_checknumber (L, 2);
@@ -205,7 +210,7 @@ static int store_churn (lua_State *L) {
   return 2;
 }
 
-/* append (bytes) -> "ok" | "no_memory" */
+/* append (bytes) appends to the buffer. Returns "ok" or "no_memory". */
 static int store_append (lua_State *L) {
   struct store *store = check_store (L);
   size_t size;
@@ -219,7 +224,7 @@ static int store_consume (lua_State *L) {
   return 0;
 }
 
-/* bytes () -> the contents of the buffer */
+/* bytes () returns the contents of the buffer. */
 static int store_bytes (lua_State *L) {
   struct store *store = check_store (L);
   lua_pushlstring (L, (const char *)store->buffer.data, store->buffer.size);
@@ -239,7 +244,7 @@ static struct raft_slice *check_slice (lua_State *L, struct store *store) {
   return &store->slices[(int)number - 1];
 }
 
-/* cut (n, bytes) -> "ok" | "no_memory": slice n becomes a copy of the bytes */
+/* cut (n, bytes) copies the bytes into slice n. Returns "ok" or "no_memory". */
 static int store_cut (lua_State *L) {
   struct store *store = check_store (L);
   struct raft_slice *slice = check_slice (L, store);
@@ -289,7 +294,9 @@ static const luaL_Reg methods[] = {
   { NULL, NULL }
 };
 
-/* durations (microseconds, …) -> counts, total, longest */
+/* Adds each argument, a duration in microseconds, to an empty histogram.
+** Returns the list of bucket counts, the total duration, and the longest
+** one. */
 static int base_durations (lua_State *L) {
   struct raft_durations durations;
   int count = lua_gettop (L);

@@ -63,7 +63,9 @@ static void *start (void *argument) {
   return NULL;
 }
 
-/* hung_child (event) -> "not started" | "lost" | "awaited" */
+/* hung_child (event) forks a child that hangs, and simulates one of the events
+** listed below. Returns "not started" if there is no child, "lost" if reading
+** from the child reports its end, or "awaited" if the reader still waits. */
 static int hung_child (lua_State *L) {
   static const char *const events[]
     = { "fork fails", "time passes", "parent ends", NULL };
@@ -91,7 +93,8 @@ static int hung_child (lua_State *L) {
   return 1;
 }
 
-/* descriptor_limit (count) -> the previous limit */
+/* descriptor_limit (count) sets the soft limit on open files, and returns the
+** previous limit. */
 static int descriptor_limit (lua_State *L) {
   struct rlimit limit;
   (void)getrlimit (RLIMIT_NOFILE, &limit);

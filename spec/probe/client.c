@@ -3,16 +3,16 @@
 ** client.c - lets specs drive a client of core/client. The spec plays the
 ** network and the clock.
 **
-**   local client = probe.client { addresses = { "a:1", "b:1" },
-**                                 no_session = false, retry_us = 10000 }
-**   client:propose(bytes [, deadline_us])   -> number of the call
-**   client:query(bytes, "linear" | "stale" [, deadline_us])
-**   client:ask(endpoint, method, params [, deadline_us])
-**   client:connected(0)  client:disconnected(0)  client:message(0, bytes)
-**   client:progressed(0)
-**   client:advance(us)   lets time pass, and handles deadlines
-**   client:done_with()   -> { { "connect", 0, "a:1" }, { "send", 0, bytes } }
-**   client:completed()   -> { { call = 1, code = "ok", result = bytes } } */
+** probe.client (options) creates a client. Its methods propose, query and ask
+** start a call, and return the call's number.
+**
+** The spec reports network events with the methods connected, disconnected,
+** message and progressed (part of a message was transferred). Their first
+** argument is the endpoint: the index of a member's address, counted from 0.
+** advance (us) lets time pass, and handles deadlines.
+**
+** done_with () lists the client's network operations, and completed () lists
+** the calls that have finished. Both return each item only once. */
 
 #include <stdlib.h>
 #include <string.h>
@@ -328,8 +328,8 @@ static int client_l_call_again (lua_State *L) {
   return 0;
 }
 
-/* client:called_again () -> the status of the call that call_again arranged.
-** This method also works after the client was freed. */
+/* client:called_again () returns the status of the call that call_again
+** arranged. This method also works after the client was freed. */
 static int client_l_called_again (lua_State *L) {
   struct probe_client *owner = luaL_checkudata (L, 1, CLIENT_NAME);
   lua_pushstring (L, raft_error_name (owner->again_status));
@@ -395,7 +395,7 @@ static int client_l_hold_next (lua_State *L) {
   return 0;
 }
 
-/* client:held () -> the current bytes of the message kept by hold_next */
+/* client:held () returns the current bytes of the message kept by hold_next. */
 static int client_l_held (lua_State *L) {
   const struct raft_slice *held = &client_at (L)->held;
   lua_pushlstring (L, (const char *)held->data, held->size);
@@ -494,7 +494,7 @@ static int client_l_fail_memory (lua_State *L) {
   return 0;
 }
 
-/* memory () -> number of allocations so far, bytes in use */
+/* memory () returns the number of allocations so far, and the bytes in use. */
 static int client_l_memory (lua_State *L) {
   struct probe_client *owner = luaL_checkudata (L, 1, CLIENT_NAME);
   lua_pushnumber (L, (lua_Number)owner->arena.calls);

@@ -3,8 +3,7 @@
 ** crash.c - runs the log writes of scenario.c on disks that crash, fail and
 ** lose data.
 **
-**   probe.crash_run { way = "power" | "kill" | "sync" | "write" | "recovery" }
-**     -> { moments, images, recoveries, most_unsynced, failure }
+** probe.crash_run (options) injects the kind of fault that options.way names:
 **
 ** power: power is lost at each "moment" of the scenario, that is, before and
 ** after each disk request. Every subset of the unsynced changes is tried as the
@@ -24,7 +23,11 @@
 **
 ** The check is always the same. The log must open, and must equal the model's
 ** state after the last write reported as durable, or after a later write.
-** 'failure' describes the first case that fails this check. */
+**
+** In the returned table, 'failure' describes the first case that fails this
+** check. 'moments', 'images' and 'recoveries' count the fault points, the disk
+** images and the checked recoveries. 'most_unsynced' is the largest number of
+** unsynced changes at a power loss. */
 
 #include <stdio.h>
 #include <string.h>

@@ -2,14 +2,15 @@
 **
 ** damage.c - damages a closed log at every offset.
 **
-**   probe.crash_damage { way = "truncate" | "flip", what = "told" | "made",
-**                        stride = 1 }
-**     -> { tried, refused, opened, failure }
+** probe.crash_damage (options) truncates each file to every smaller size if the
+** option 'way' is "truncate", or flips each bit if it is "flip". With a
+** 'stride' of n, only every nth size or bit is tried. The log contains all
+** writes of scenario.c, or is newly created if the option 'what' is "made".
 **
-** Truncates each file to every smaller size, or flips each bit (or every
-** 'stride'th). With what = "told", the log contains all writes of scenario.c;
-** with "made", it is newly created. The damaged log must either refuse to open,
-** naming the file and offset, or open with all its contents. */
+** The damaged log must either refuse to open, naming the file and offset, or
+** open with all its contents. The returned table counts the logs that were
+** 'tried', 'refused' and 'opened'. Its field 'failure' describes the first log
+** that broke this rule. */
 
 #include <string.h>
 

@@ -2,19 +2,17 @@
 **
 ** disk.c - exposes core/sim/disk and core/fault to specs.
 **
-**   local disk = probe.disk { forgets = false }
-**   disk:submit { operation = "write", file = 1, offset = 0, bytes = "…" }
-**     -> id;  operations as in port/fs.h, in lower case
-**   disk:step () -> yes; disk:drain (); disk:pending ()
-**   disk:result (id) -> nil, or { status = "ok", file, size, bytes }
-**   disk:perform { … } -> the same, after drain
-**   disk:crash (mask); disk:kill (); disk:become (n); disk:release (n)
-**   disk:fail (kind, after, code); disk:choose (mask); disk:capacity (bytes)
-**   disk:flip (name, offset, bit), disk:truncate (name, size),
-**   disk:remove (name), disk:put (name, bytes) -> yes
-**   disk:names (durable) -> list; disk:contents (name, durable) -> bytes
-**   disk:unsynced (), disk:used (), disk:held (), disk:hash (),
-**   disk:counts () -> { requests, writes, syncs, failed }; disk:copy () */
+** probe.disk (options) creates a simulated disk. Most of its methods wrap a
+** similarly named function of core/sim/disk/disk.h.
+**
+** disk:submit (request) queues a request and returns its id. The request's
+** field 'operation' names an operation of port/fs.h in lower case. disk:step ()
+** performs one queued request, and disk:drain () performs all of them.
+** disk:result (id) returns the outcome, or nil while the request is pending.
+** disk:perform (request) combines submit, drain and result.
+**
+** disk:crash (mask) simulates a power loss. Bit n of 'mask' says whether the
+** nth unsynced change survives. */
 
 #include "spec/probe/disk.h"
 
@@ -285,9 +283,9 @@ static int disk_kill (lua_State *L) {
   return 0;
 }
 
-/* trouble { slow = us, left = bytes, fail = n }: delays each sync, limits the
-** free space, or fails the nth write or sync. A negative 'left' removes the
-** limit. */
+/* disk:trouble (faults) injects the faults given in a table. 'slow' delays each
+** sync by that many microseconds. 'left' limits the free space in bytes, or
+** removes the limit if negative. A 'fail' of n fails the nth write or sync. */
 static int disk_trouble (lua_State *L) {
   struct fault_disk *trouble = probe_disk_check (L, 1)->trouble;
   lua_getfield (L, 2, "slow");

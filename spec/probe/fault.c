@@ -2,17 +2,15 @@
 **
 ** fault.c - core/fault/net and core/fault/clock for specs.
 **
-**   local net = probe.fault_net ()
-**   net:cut (peer, yes); net:deafen (peer, yes); net:slow (peer, us)
-**   net:set (name, value) -> whether there is such a setting
-**   net:send (peer, bytes); net:reply (connection, bytes)
-**     (replies on connection 1 are exempt from faults)
-**   net:reaches (peer); net:hears_client ()
-**   net:pass (us) -> microseconds until the next deadline, or nil
-**   net:take () -> { "2:bytes", … }: what was forwarded since the last call
-**   local clock = probe.fault_clock ()
-**   clock:pass (us); clock:jump (us); clock:drift (ppm)
-**   clock:now (), clock:wall () */
+** probe.fault_net () creates a network layer that injects faults. Its method
+** 'cut' blocks messages to a peer, and 'deafen' blocks messages from a peer.
+** Replies on connection 1 are exempt from faults. net:take () lists the
+** messages that the layer has forwarded since the last call. For example,
+** "2:abc" means that "abc" was sent to peer or connection 2.
+**
+** probe.fault_clock () creates a clock that can jump and drift. clock:pass (us)
+** advances the true time. Times are in microseconds, and drift is in parts per
+** million. */
 
 #include <stdio.h>
 #include <string.h>

@@ -34,9 +34,10 @@ static lua_Integer chunks_left;
 
 void raft_probe_heap (lua_State *L);
 
-/* heap (chunks, { block, size, block, size, … }) -> refused, damaged
-** Resizes numbered blocks, each filled with its number. Counts the resizes that
-** failed and the bytes that changed. */
+/* heap (chunks, steps) resizes numbered blocks in a heap that may allocate at
+** most 'chunks' chunks. The list 'steps' alternates between a block's number
+** and its new size. Returns how many resizes failed, and how many bytes of the
+** blocks' contents were corrupted. */
 static int resize_blocks (lua_State *L) {
   struct machine_heap heap = { 0 };
   uint8_t *blocks[HEAP_BLOCKS] = { NULL };

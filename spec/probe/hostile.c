@@ -455,9 +455,9 @@ static void push_counters (lua_State *L, const struct hostile *hostile) {
 #undef X
 }
 
-/* hostile_run (seed, warm_up, count) -> { inputs = …, … }. Tries warm_up +
-** count inputs. The field kib_before is the resident memory after the warm-up,
-** and kib_peak is its peak from then on. */
+/* hostile_run (seed, warm_up, count) tries warm_up + count inputs, and returns
+** a table of counters. The field kib_before is the resident memory after the
+** warm-up, and kib_peak is its peak from then on. */
 static int probe_run (lua_State *L) {
   double seed = luaL_checknumber (L, 1);
   uint64_t warm_up = (uint64_t)luaL_checknumber (L, 2);
@@ -486,7 +486,7 @@ static int probe_run (lua_State *L) {
   return 1;
 }
 
-/* hostile_input (seed, n) -> the nth input of that seed */
+/* hostile_input (seed, n) returns the nth input of that seed. */
 static int probe_input (lua_State *L) {
   double seed = luaL_checknumber (L, 1);
   uint64_t n = (uint64_t)luaL_checknumber (L, 2);
@@ -500,8 +500,8 @@ static int probe_input (lua_State *L) {
   return 1;
 }
 
-/* is_sanitized () -> whether measuring memory is useless because of a
-** sanitizer */
+/* is_sanitized () returns whether measuring memory is useless because of a
+** sanitizer. */
 static int probe_is_sanitized (lua_State *L) {
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)

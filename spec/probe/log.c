@@ -2,20 +2,18 @@
 **
 ** log.c - a log of core/wal on a simulated disk, for specs.
 **
-**   local log = probe.wal_log (disk, { segment_bytes, batch_bytes, seed })
-**   log:init (entry) -> status, text          steps the disk
-**   log:open () -> status, text               steps the disk
-**   log:begin_open ()                         the caller steps
-**   log:persist { ticket, term, vote, first, entries = { bytes, … } } -> code
-**   log:persist_peer (ticket, member, incarnation) -> code
-**   log:read (first, count, max_bytes) -> status, list or text
-**   log:position () -> start, batch           log:noted (member) -> the same
-**   log:has_position (start, batch)           log:note (member, start, batch)
-**   log:retire (member, start, batch) -> code
-**   log:told () -> what 'opened' reported
-**   log:events () -> callbacks since then
-**   log:rest (); log:pass (us); log:close (); log:free () -> bytes leaked
-**   log:status (); log:fail_allocation (nth) ; log:allocations () */
+** probe.wal_log (disk, options) creates a log object. Most of its methods wrap
+** a similarly named function of core/wal, and return error codes by name. The
+** methods init, open, read and close also perform the disk requests that they
+** cause. After begin_open or persist, the spec must run the disk itself.
+**
+** log:told () returns the state that was recovered when the log opened, and
+** log:events () returns what the log's callbacks have reported since then.
+** log:rest () leaves the log idle until its next deadline. log:free () returns
+** the number of leaked bytes.
+**
+** A struct wal_position is passed and returned as two numbers: the random id of
+** the writing process, and the number of the batch. */
 
 #include <string.h>
 
@@ -433,7 +431,7 @@ static int log_allocations (lua_State *L) {
   return 2;
 }
 
-/* log:peak () -> the largest number of bytes in use at once */
+/* log:peak () returns the largest number of bytes in use at once. */
 static int log_peak (lua_State *L) {
   lua_pushnumber (L, (lua_Number)check (L)->arena.peak);
   return 1;

@@ -2,10 +2,9 @@
 **
 ** log_bytes.c - lets specs encode and parse the file format of core/wal.
 **
-**   probe.wal_entry { index, term, kind, time, payload } -> bytes
-**   probe.wal_scan (bytes) -> { size, number, segment, batches = { … } }
-**   probe.wal_seal_head (bytes) -> bytes
-**   probe.wal_format -> constants of wal/record.h */
+** probe.wal_entry encodes a log entry, probe.wal_scan parses a segment file,
+** and probe.wal_seal_head recomputes the checksum of a file header. The table
+** probe.wal_format holds the constants of wal/record.h. */
 
 #include <string.h>
 

@@ -7,7 +7,8 @@
 
 void raft_probe_machine (lua_State *L);
 
-/* spare_memory (root) -> bytes */
+/* spare_memory (root) returns how many more bytes the process may use,
+** according to the files in proc/ and sys/ under the directory 'root'. */
 static int spare_memory (lua_State *L) {
   lua_pushnumber (L,
                   (lua_Number)machine_spare_memory (luaL_checkstring (L, 1)));

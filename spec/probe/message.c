@@ -45,7 +45,8 @@ static int push_encoded (lua_State *L, int status,
   X(group) X(term) X(index) X(session) X(sequence) X(first_unacknowledged) \
   X(time) X(random) X(payload_checksum)
 
-/* entry_encode ({ kind = "command", term = 1, … }, payload) -> bytes */
+/* entry_encode (header, payload) returns an encoded log entry. 'header' is a
+** table with the fields listed below. */
 static int probe_entry_encode (lua_State *L) {
   struct field_table table = field_open (
     L, 1, "entry", "kind number flags group term index session sequence "
@@ -69,7 +70,8 @@ static int probe_entry_encode (lua_State *L) {
   return 1;
 }
 
-/* entry_decode (bytes) -> { kind = …, payload = …, intact = true, … } */
+/* entry_decode (bytes) returns the entry's fields as a table. The field
+** 'intact' says whether the payload matches its checksum. */
 static int probe_entry_decode (lua_State *L) {
   struct wire_view view = view_at (L, 1);
   struct wire_entry entry;
@@ -90,7 +92,9 @@ static int probe_entry_decode (lua_State *L) {
 
 /* ---- messages ---------------------------------------------------------- */
 
-/* message_encode (event of kind message, group, { entry bytes }) -> bytes */
+/* message_encode (event, group, entries) encodes the Raft message contained in
+** an engine event. 'entries' lists the message's log entries, already
+** encoded. */
 static int probe_message_encode (lua_State *L) {
   struct raft_event event;
   uint64_t group = (uint64_t)luaL_checknumber (L, 2);
@@ -115,8 +119,8 @@ static int probe_message_encode (lua_State *L) {
     NULL);
 }
 
-/* result_hash_encode { group = , from = , to = , term = , index = ,
-**                      hash = } -> bytes */
+/* Encodes the message in which a member reports the hash of its results. The
+** argument is a table with the fields listed below. */
 static int probe_result_hash_encode (lua_State *L) {
   struct field_table table
     = field_open (L, 1, "hash", "group from to term index hash trail ");
@@ -138,7 +142,8 @@ static int probe_result_hash_encode (lua_State *L) {
     out, NULL);
 }
 
-/* message_checksum ({ group = , from = , to = }, body) -> hex */
+/* message_checksum (header, body) returns a message's checksum in hexadecimal.
+** The table 'header' gives the group, the sender and the receiver. */
 static int probe_message_checksum (lua_State *L) {
   struct field_table table = field_open (L, 1, "head", "group from to ");
   struct wire_view body = view_at (L, 2);
@@ -163,7 +168,8 @@ static int room_gc (lua_State *L) {
   return 0;
 }
 
-/* message_room (fail_at or nil) -> a userdata for message_decode */
+/* message_room ([n]) returns scratch memory for message_decode. If n is given,
+** the nth allocation from this memory fails. */
 static int probe_message_room (lua_State *L) {
   lua_Number fail_at = luaL_optnumber (L, 1, 0);
   struct message_room *room = lua_newuserdata (L, sizeof *room);
@@ -179,7 +185,8 @@ static int probe_message_room (lua_State *L) {
   return 1;
 }
 
-/* message_room_calls (room) -> number of allocations so far, bytes in use */
+/* message_room_calls (room) returns the number of allocations so far, and the
+** bytes in use. */
 static int probe_message_room_calls (lua_State *L) {
   struct message_room *room = luaL_checkudata (L, 1, ROOM);
   lua_pushnumber (L, (lua_Number)room->arena.calls);
@@ -187,7 +194,7 @@ static int probe_message_room_calls (lua_State *L) {
   return 2;
 }
 
-/* message_room_free (room) -> the number of leaked bytes */
+/* message_room_free (room) returns the number of leaked bytes. */
 static int probe_message_room_free (lua_State *L) {
   struct message_room *room = luaL_checkudata (L, 1, ROOM);
   wire_message_scratch_free (&room->room);
@@ -233,7 +240,8 @@ static void push_decoded (lua_State *L, const struct wire_message *message) {
   lua_setfield (L, -2, "entry_bytes");
 }
 
-/* message_params (bytes) -> the params of a "raft" notification, or nothing */
+/* message_params (bytes) returns the params of a "raft" notification, or
+** nothing. */
 static int probe_message_params (lua_State *L) {
   struct wire_view bytes = view_at (L, 1);
   struct wire_view params;
@@ -244,7 +252,8 @@ static int probe_message_params (lua_State *L) {
   return 1;
 }
 
-/* message_decode (params, room) -> { group = , message = { … }, … } */
+/* message_decode (params, room) decodes the parameters of a "raft" notification
+** into a table. 'room' is scratch memory from message_room. */
 static int probe_message_decode (lua_State *L) {
   struct wire_view params = view_at (L, 1);
   struct message_room *room = luaL_checkudata (L, 2, ROOM);
@@ -275,7 +284,7 @@ static void copy_text (lua_State *L, int index, const char *name, char *text,
   lua_pop (L, 1);
 }
 
-/* greeting_encode { role = "member", protocol = 1, … } -> bytes */
+/* Encodes a greeting from a table of its fields. */
 static int probe_greeting_encode (lua_State *L) {
   struct field_table table = field_open (
     L, 1, "greeting", "role protocol features cluster group member "
@@ -293,7 +302,8 @@ static int probe_greeting_encode (lua_State *L) {
   return push_encoded (L, wire_greeting_encode (out, &greeting), out, NULL);
 }
 
-/* greeting_decode (params) -> a table like the argument of greeting_encode */
+/* greeting_decode (params) returns a table like the argument of
+** greeting_encode. */
 static int probe_greeting_decode (lua_State *L) {
   struct raft_detail detail = { "" };
   struct wire_greeting greeting;
@@ -323,7 +333,7 @@ static int probe_greeting_decode (lua_State *L) {
 
 /* ---- configurations ---------------------------------------------------- */
 
-/* { name = , lease_us = , members = { { id = , address = , roles = } } } */
+/* Reads a cluster configuration from the Lua table at stack index 'index'. */
 static void read_configuration (lua_State *L, int index,
                                 struct wire_configuration *value) {
   struct field_table table
@@ -357,7 +367,7 @@ static void read_configuration (lua_State *L, int index,
   lua_pop (L, 2);
 }
 
-/* configuration_encode (table) -> payload */
+/* Encodes a configuration table as the payload of a log entry. */
 static int probe_configuration_encode (lua_State *L) {
   struct wire_configuration value;
   struct raft_buffer *out;
@@ -367,8 +377,8 @@ static int probe_configuration_encode (lua_State *L) {
                        NULL);
 }
 
-/* configuration_decode (payload) -> table. Its field 'sets' has the member ids
-** by role, as in struct raft_configuration. */
+/* configuration_decode (payload) returns a table. Its field 'sets' has the
+** member ids by role, as in struct raft_configuration. */
 static int probe_configuration_decode (lua_State *L) {
   struct raft_detail detail = { "" };
   struct wire_configuration value;
@@ -406,7 +416,8 @@ static int probe_configuration_decode (lua_State *L) {
   return 1;
 }
 
-/* first_entry (group, configuration) -> bytes, cluster */
+/* first_entry (group, configuration) returns the encoded first log entry of a
+** new cluster, and the cluster's id in hexadecimal. */
 static int probe_first_entry (lua_State *L) {
   uint64_t group = (uint64_t)luaL_checknumber (L, 1);
   struct raft_detail detail = { "" };

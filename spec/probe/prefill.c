@@ -11,7 +11,9 @@
 
 void raft_probe_prefill (lua_State *L);
 
-/* prefill (path, reserved, offset, bytes, offset, bytes, …) */
+/* Empties a file and writes to it, calling real_prefill_on_written after each
+** write. The arguments are the path, the file's reserved size in bytes, and
+** then an offset and a string for each write. */
 static int write_with_prefill (lua_State *L) {
   struct real_file file = { .reserved = (uint64_t)luaL_checkinteger (L, 2) };
   file.descriptor = open (luaL_checkstring (L, 1), O_WRONLY | O_TRUNC);

@@ -22,9 +22,9 @@ static struct sim_event *earliest_event (struct sim_event *events) {
   return best;
 }
 
-/* queue (steps, delay_us) -> popped, wrong
-** Moves, removes and pops events at random, with delays below 'delay_us'.
-** Counts the popped events, and the pops that had a wrong result. */
+/* queue (steps, delay_us) moves, removes and pops events at random, with delays
+** below 'delay_us'. Returns the number of popped events, and the number of pops
+** that had a wrong result. */
 static int exercise_queue (lua_State *L) {
   uint64_t steps = (uint64_t)luaL_checkinteger (L, 1);
   raft_time delay_us = (raft_time)luaL_checkinteger (L, 2), now = 0;

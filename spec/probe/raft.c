@@ -34,7 +34,8 @@ static void push_number (lua_State *L, uint64_t number) {
 
 /* ---- quorum ------------------------------------------------------------ */
 
-/* quorum_reached { 4, 2, 9 } -> 4; for an empty list math.huge */
+/* Returns the highest value that a majority of the listed values has reached,
+** for example 4 for the list 4, 2, 9. Returns math.huge for an empty list. */
 static int quorum_reached (lua_State *L) {
   uint64_t reached[RAFT_MEMBERS_MAX];
   uint32_t count = (uint32_t)lua_rawlen (L, 1);
@@ -50,7 +51,8 @@ static int quorum_reached (lua_State *L) {
   return 1;
 }
 
-/* quorum_vote (granted, refused, voters) -> "pending" | "won" | "lost" */
+/* quorum_vote (granted, refused, voters) returns the state of an election:
+** "pending", "won" or "lost". */
 static int quorum_vote (lua_State *L) {
   static const char *const words[] = { "pending", "won", "lost" };
   lua_pushstring (L, words[raft_quorum_vote (
@@ -81,7 +83,8 @@ static void configuration_at (lua_State *L, int index,
   set_at (L, index + 2, &value->learners);
 }
 
-/* configuration_members (voters, outgoing, learners) -> sorted ids, valid */
+/* configuration_members (voters, outgoing, learners) returns the sorted ids of
+** all members, and whether the three lists form a valid configuration. */
 static int configuration_members (lua_State *L) {
   struct raft_configuration value;
   raft_id ids[RAFT_MEMBERS_MAX * 3];
@@ -108,8 +111,8 @@ static struct probe_log *log_at (lua_State *L) {
   return luaL_checkudata (L, 1, LOG);
 }
 
-/* log_new { 1, 1, 2 }: a log with entries of these terms, durable and not
-** cached */
+/* log_new (terms) creates a log with one entry for each term in the list. The
+** entries are durable and not cached. */
 static int log_new (lua_State *L) {
   struct raft_term_run runs[64];
   struct raft_recovered recovered = { .runs = runs };
@@ -146,7 +149,8 @@ static int log_gc (lua_State *L) {
   return 0;
 }
 
-/* log:append (term, size) -> true; or nil, code when out of memory */
+/* log:append (term, size) returns true, or nil and an error code when out of
+** memory. */
 static int log_append (lua_State *L) {
   struct probe_log *probe = log_at (L);
   struct raft_entry entry = { .kind = RAFT_ENTRY_COMMAND };
@@ -200,7 +204,8 @@ static int log_is_behind (lua_State *L) {
   return 1;
 }
 
-/* log:page (first, last, max_entries, max_bytes) -> count, bytes */
+/* log:page (first, last, max_entries, max_bytes) returns how many entries of
+** the range fit within both limits (at least one), and their size in bytes. */
 static int log_page (lua_State *L) {
   uint64_t bytes = number_at (L, 5);
   push_number (L, raft_log_page (&log_at (L)->log, number_at (L, 2),
@@ -215,7 +220,7 @@ static int log_evict (lua_State *L) {
   return 0;
 }
 
-/* log:write (): begins a disk write -> the number ("ticket") of that write */
+/* log:write () begins a disk write, and returns its number (the "ticket"). */
 static int log_write (lua_State *L) {
   struct probe_log *probe = log_at (L);
   if (raft_log_reserve (&probe->log, 0, 0) != RAFT_OK) {
@@ -225,7 +230,8 @@ static int log_write (lua_State *L) {
   return 1;
 }
 
-/* log:done (ticket) -> whether that completed a write */
+/* log:done (ticket) reports the disk write with this number as finished.
+** Returns whether the log was waiting for that write. */
 static int log_done (lua_State *L) {
   struct raft_log_write done;
   lua_pushboolean (L, raft_log_write_end (&log_at (L)->log, number_at (L, 2),
@@ -240,8 +246,8 @@ static int log_fail_allocation (lua_State *L) {
   return 0;
 }
 
-/* log:state () -> last, stable, first_cached, cached_bytes, and the first
-** index of each term */
+/* log:state () returns the last index, the last durable index, the first cached
+** index, the cache's size in bytes, and a list of each term's first index. */
 static int log_state (lua_State *L) {
   const struct raft_log *log = &log_at (L)->log;
   push_number (L, log->last);
@@ -273,8 +279,8 @@ static int progress_new (lua_State *L) {
   return 1;
 }
 
-/* progress:may_send (messages, bytes) -> whether another message may be sent,
-** given these limits on the messages and bytes in flight */
+/* progress:may_send (messages, bytes) returns whether another message may be
+** sent, given these limits on the messages and bytes in flight. */
 static int progress_may_send (lua_State *L) {
   struct raft_limits limits;
   raft_limits_default (&limits);
@@ -305,7 +311,8 @@ static int progress_snapshot (lua_State *L) {
   return 0;
 }
 
-/* progress:state () -> mode, match, next, window_count, window_bytes */
+/* progress:state () returns the replication mode, matchIndex, nextIndex, and
+** the numbers of messages and bytes in flight. */
 static int progress_state (lua_State *L) {
   static const char *const modes[] = { "probe", "replicate", "snapshot" };
   const struct raft_progress *progress = progress_at (L);

@@ -2,14 +2,20 @@
 **
 ** recover.c - core/recover for specs, on the disk of a member that is down.
 **
-**   probe.recover (desk, id, { look = true }) -> what is on its disk
-**   probe.recover (desk, id, { fail = "write", after = 3, code = "io" })
-**       -> { status = "ok", text = , same = whether the old disk is unchanged,
-**            forgotten = bytes, requests = to the new disk, survivor = }
+** probe.recover (desk, id, options) recovers the data of member 'id' onto a new
+** disk. With the option 'look', it only inspects the old disk.
 **
-** The option reads_fail = n fails the nth request to the old disk, and
-** memory = n fails the nth allocation. steps = n kills the process after n
-** requests to the new disk. 'capacity' is the size of the new disk in bytes.
+** In the returned table, 'status' is "ok", an error code with its message in
+** 'text', or "died" if the process was killed. 'same' says whether the old disk
+** is unchanged. 'forgotten' counts leaked bytes, and 'requests' counts requests
+** to the new disk. On success, 'survivor' describes the data found.
+**
+** The option 'fail' names a kind of request to the new disk: "write", "sync" or
+** "any". The first 'after' such requests succeed, and the next one fails with
+** the error 'code'. Setting 'reads_fail' to n fails the nth request to the old
+** disk, and setting 'memory' to n fails the nth allocation. The process is
+** killed after 'steps' requests to the new disk. 'capacity' is the size of the
+** new disk in bytes.
 **
 ** After a complete recovery power is lost, and the member gets the new disk.
 ** After an incomplete one it gets the new disk only with keep = "killed" (the

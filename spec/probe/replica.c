@@ -2,13 +2,8 @@
 **
 ** replica.c - the test cluster (cluster.h) for specs of core/replica.
 **
-**   local desk = probe.desk { members = 3, voters = 3, seed = 1,
-**                             hash_interval = 4, traces = true,
-**                             limits = { sessions = 2 } }
-**   desk:init()  desk:start(1)  desk:run(us)  desk:crash(1, mask)  …
-**
-** A failed assertion of the code under test becomes a Lua error of the method
-** that was called. */
+** probe.desk (options) creates a cluster. A failed assertion of the code under
+** test becomes a Lua error of the method that was called. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,8 +104,8 @@ static int cluster_collect (lua_State *L) {
   return 0;
 }
 
-/* desk:init ([id]): makes the directories of all members, or of one -> true;
-** or nil, message, code */
+/* desk:init ([id]) creates the data directory of member 'id', or of all
+** members. Returns true, or nil, a message and an error code. */
 static int cluster_l_init (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
   raft_id id = 1, last = cluster->count;
@@ -172,7 +167,8 @@ static int cluster_l_free (lua_State *L) {
   return 0;
 }
 
-/* desk:files (id) -> the names on its disk, each with a terminating zero */
+/* desk:files (id) returns the member's file names in one string, each followed
+** by a zero byte. */
 static int cluster_l_files (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   struct raft_buffer names;
@@ -237,7 +233,8 @@ static int cluster_l_settle (lua_State *L) {
   return check_panic (L);
 }
 
-/* desk:state (id) -> "up" …, and why it stopped: code, text */
+/* desk:state (id) returns one of the state names below, then the code and the
+** message of the error that stopped the member. */
 static int cluster_l_state (lua_State *L) {
   static const char *const names[] = { "down", "opening", "up", "stopped",
                                        "closed", "refused" };
@@ -268,13 +265,13 @@ static int cluster_l_send (lua_State *L) {
   return send_request (L, false);
 }
 
-/* desk:administer (id, connection, bytes): an admin request. */
+/* desk:administer (id, connection, bytes) sends an admin request. */
 static int cluster_l_administer (lua_State *L) {
   return send_request (L, true);
 }
 
-/* desk:propose (id, connection, request, command [, session, sequence,
-** first]); the command is an encoded value. */
+/* desk:propose (id, connection, request, command) proposes an encoded command.
+** The three session fields of struct wire_propose may follow. */
 static int cluster_l_propose (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
@@ -328,8 +325,8 @@ static void push_answer (lua_State *L, const struct cluster_message *note) {
   lua_setfield (L, -2, "bytes");
 }
 
-/* desk:answers () -> { { from = , connection = , bytes = | hang_up = } }
-** Each answer is returned only once. */
+/* desk:answers () lists the answers that members have sent to clients since the
+** last call. An item with 'hang_up' stands for a closed connection. */
 static int cluster_l_answers (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
   int count = 0;
@@ -366,7 +363,7 @@ static int cluster_l_finish_disk (lua_State *L) {
   return check_panic (L);
 }
 
-/* desk:bare_machine (id, yes): its state machine cannot take snapshots. */
+/* Sets whether a member's state machine lacks support for snapshots. */
 static int cluster_l_bare_machine (lua_State *L) {
   member_at (L, 2)->machine_bare = lua_toboolean (L, 3);
   return 0;
@@ -378,8 +375,8 @@ static int cluster_l_fail_pull (lua_State *L) {
   return 0;
 }
 
-/* desk:snapshot (id) -> true; or nil, message, code. Starts a snapshot, and
-** runs all pending work of the cluster. */
+/* desk:snapshot (id) starts a snapshot, and runs all pending work of the
+** cluster. Returns true, or nil, a message and an error code. */
 static int cluster_l_snapshot (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   int status = cluster_snapshot (member->cluster, member->id);
@@ -484,8 +481,8 @@ static int cluster_l_set_capacity (lua_State *L) {
 
 /* ---- status ------------------------------------------------------------ */
 
-/* desk:memory (id) -> calls, bytes, peak, and the size of the result buffer of
-** the last request to the state machine */
+/* desk:memory (id) returns the number of allocations, the bytes in use, their
+** peak, and the size of the state machine's latest result buffer. */
 static int cluster_l_memory (lua_State *L) {
   const struct cluster_member *member = member_at (L, 2);
   lua_pushnumber (L, (lua_Number)member->arena.calls);
@@ -495,7 +492,7 @@ static int cluster_l_memory (lua_State *L) {
   return 4;
 }
 
-/* desk:applied (id) -> { { index = , command = bytes } } */
+/* desk:applied (id) lists the applied commands with their log indexes. */
 static int cluster_l_applied (lua_State *L) {
   const struct cluster_member *member = member_at (L, 2);
   size_t i;
@@ -515,7 +512,7 @@ static int cluster_l_status (lua_State *L) {
   return cluster_status_push (L, member_at (L, 2));
 }
 
-/* desk:traces () -> the lines since the last call */
+/* desk:traces () returns the trace lines written since the last call. */
 static int cluster_l_traces (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
   lua_pushlstring (L, (const char *)cluster->traces.data, cluster->traces.size);
@@ -528,7 +525,9 @@ static int cluster_l_refused (lua_State *L) {
   return 1;
 }
 
-/* desk:hear (id, bytes, dialled) -> true; or nil, message, code */
+/* desk:hear (id, bytes, dialled) delivers a greeting or refusal to member 'id'.
+** 'dialled' is the peer that it connected to; omit it for an incoming
+** connection. */
 static int cluster_l_greet (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   size_t size;

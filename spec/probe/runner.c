@@ -2,8 +2,9 @@
 **
 ** runner.c - runs planned jobs of two workers with core/uv/runner.c.
 **
-**   runner_jobs (plan, plan) -> the jobs in the order of their completion,
-**       number of takeovers, whether a worker was abandoned
+** runner_jobs takes one plan (a string) for each worker. It returns the jobs in
+** the order of their completion, how often another thread took over the event
+** loop, and whether a worker was abandoned.
 **
 ** A plan has one letter per job. In the result, jobs that ran inline have a
 ** capital letter. Each completion submits the next job of its plan.

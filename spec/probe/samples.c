@@ -266,7 +266,7 @@ static const struct probe_sample *sample_at (lua_State *L, int index) {
   return NULL;
 }
 
-/* sample_names () -> { "value", … } */
+/* sample_names () lists the names that sample_encode accepts. */
 static int probe_names (lua_State *L) {
   unsigned i;
   lua_newtable (L);
@@ -277,7 +277,7 @@ static int probe_names (lua_State *L) {
   return 1;
 }
 
-/* sample_encode (name) -> bytes */
+/* sample_encode (name) returns the encoded sample of that name. */
 static int probe_encode (lua_State *L) {
   const struct probe_sample *sample = sample_at (L, 1);
   struct raft_buffer *out = binding_buffer_push (L);
@@ -289,8 +289,8 @@ static int probe_encode (lua_State *L) {
   return 1;
 }
 
-/* sample_fail (name, n) -> the status when the nth allocation fails, whether
-** the buffer is unchanged, and the number of leaked bytes */
+/* sample_fail (name, n) returns the status when the nth allocation fails,
+** whether the buffer is unchanged, and the number of leaked bytes. */
 static int probe_fail (lua_State *L) {
   const struct probe_sample *sample = sample_at (L, 1);
   lua_Number fail_at = luaL_checknumber (L, 2);

@@ -3,19 +3,19 @@
 ** session.c - the session table and the comparison of result hashes, for
 ** specs.
 **
-**   local table = probe.session_table { sessions = 3, bytes = 1000,
-**                                       result = 500, expire = 50 }
-**   table:open(7)               -> id of the session that expired, or 0
-**   table:close(7)              -> true, false
-**   table:command(7, 1, 1, 20)  -> "fresh" …, size of the stored result or nil
-**   table:batch_end()           stores the results of the batch (20 bytes each)
-**   table:time(50)              -> ids of the sessions that expired
-**   table:trim()                -> ids of the sessions that expired
-**   table:is_swept()            whether all unused memory was freed
-**   table:shed()                frees a part -> true when the table is empty
-**   probe.meta_sheds(130, 1000) frees that many results of that many bytes,
-**       which only a snapshot still uses -> { number of results left after each
-**       step }, bytes left at the end */
+** probe.session_table (limits) creates a session table. Its methods 'time' and
+** 'trim' list the ids of the sessions that they expire. open (id) returns the
+** id of the session that expired to make room, or 0. shed () frees a part of
+** the table, and returns true once the table is empty.
+**
+** command (session, sequence, first_unacknowledged, size) returns "fresh",
+** "duplicate", "lost" or "expired". For a duplicate, it also returns the size
+** of the stored result, if any. For a fresh command, the next batch_end ()
+** stores a result of 'size' bytes.
+**
+** probe.meta_sheds (count, size) incrementally frees 'count' results of 'size'
+** bytes that only a snapshot still uses. It returns a list of how many results
+** remain after each step, and the bytes still allocated at the end. */
 
 #include <stdlib.h>
 #include <string.h>
@@ -173,8 +173,8 @@ static int table_shed (lua_State *L) {
   return 1;
 }
 
-/* look () -> hash, bytes, sessions, records, number of allocations so far,
-** bytes in use */
+/* look () returns the table's hash, its own count of bytes, its numbers of
+** sessions and records, the number of allocations, and the allocated bytes. */
 static int table_look (lua_State *L) {
   struct table_handle *handle = table_at (L);
   field_push_hex (L, replica_session_table_hash (&handle->table));
@@ -208,9 +208,10 @@ static void read_voters (lua_State *L, int at, struct raft_id_set *voters) {
   }
 }
 
-/* digest_poll (voters, { { member, index, hash [, new_voters] }, … }, interval)
-** -> a list with the state of the comparison after each reported hash:
-** "open" | "decided" | "undecidable" | "ignored" */
+/* digest_poll (voters, reports, interval) compares the result hashes that
+** members report. Each report lists a member, a log index, a hash, and
+** optionally a new set of voters. Returns a list with the outcome after each
+** report: "open", "decided", "undecidable" or "ignored". */
 static int digest_poll_run (lua_State *L) {
   static const char *const names[] = { "open", "decided", "undecidable" };
   struct replica_digest *digest = lua_newuserdata (L, sizeof *digest);

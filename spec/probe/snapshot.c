@@ -2,12 +2,13 @@
 **
 ** snapshot.c - snapshot files on a simulated disk, for specs.
 **
-**   local writer = probe.snapshot_writer(disk, { index = 7, term = 2 })
-**   writer:add("bytes"), writer:finish(), writer:give_up()
-**       each begins an operation, which proceeds as the spec runs the disk
-**   writer:state() -> { busy = false, ends = 1, status = "ok", text = "" }
-**   probe.snapshot_read(disk, 7)
-**       -> "ok", content, { index = 7, term = 2, … }; or status, text */
+** probe.snapshot_writer (disk, header) starts a snapshot file. The writer's
+** methods add, finish and give_up each begin an operation, which proceeds as
+** the spec runs the disk. In the result of writer:state (), 'ends' counts the
+** completed operations, and 'status' is the outcome of the latest one.
+**
+** probe.snapshot_read (disk, index) returns "ok", the snapshot's contents and
+** its header. On failure it returns an error code and a message. */
 
 #include <string.h>
 

@@ -2,11 +2,10 @@
 **
 ** socket.c - plain TCP connections, for specs that send what no client would.
 **
-**   socket_connect (host, port) -> descriptor, or nil
-**   socket_send (descriptor, bytes) -> whether all was sent
-**   socket_receive (descriptor, milliseconds) -> bytes, "" at the end of file,
-**       or nil after that time
-**   socket_close (descriptor) */
+** socket_connect (host, port) returns a descriptor, or nil on failure.
+** socket_send (descriptor, bytes) returns whether all bytes were sent.
+** socket_receive (descriptor, milliseconds) returns the received bytes, "" at
+** the end of the stream, or nil on timeout. */
 
 #include "bindings/compat.h"
 
@@ -38,8 +37,8 @@ static int socket_connect (lua_State *L) {
   return 1;
 }
 
-/* socket_listen (host, port) -> descriptor: connections succeed, but nothing
-** answers. */
+/* socket_listen (host, port) returns the descriptor of a listening socket.
+** Connections to it succeed, but nothing answers them. */
 static int socket_listen (lua_State *L) {
   struct sockaddr_in where;
   int descriptor = socket (AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -55,7 +54,8 @@ static int socket_listen (lua_State *L) {
   return 1;
 }
 
-/* socket_accept (descriptor, ms) -> descriptor, or nil */
+/* socket_accept (descriptor, ms) returns the descriptor of a new connection, or
+** nil if none arrives within 'ms' milliseconds. */
 static int socket_accept (lua_State *L) {
   struct pollfd polled = { (int)luaL_checkinteger (L, 1), POLLIN, 0 };
   if (poll (&polled, 1, (int)luaL_checkinteger (L, 2)) <= 0) {
@@ -105,7 +105,8 @@ static int socket_close (lua_State *L) {
   return 0;
 }
 
-/* is_readable (descriptor, ms) -> whether it is readable within that time */
+/* is_readable (descriptor, ms) returns whether it is readable within that
+** time. */
 static int is_readable (lua_State *L) {
   struct pollfd polled = { (int)luaL_checkinteger (L, 1), POLLIN, 0 };
   lua_pushboolean (L, poll (&polled, 1, (int)luaL_checkinteger (L, 2)) > 0);

@@ -311,8 +311,8 @@ static int state_shake (lua_State *L) {
 
 /* ---- the table --------------------------------------------------------- */
 
-/* state_gaps () -> the offset of a range of 8 or more bytes in struct raft that
-** engine_fields does not cover, or nil. Shorter gaps may be padding. */
+/* state_gaps () returns the offset of a range of 8 or more bytes in struct raft
+** that engine_fields does not cover, or nil. Shorter gaps may be padding. */
 static int state_gaps (lua_State *L) {
   unsigned char seen[sizeof (struct raft)];
   size_t gap = 0;
@@ -331,8 +331,8 @@ static int state_gaps (lua_State *L) {
   return 1;
 }
 
-/* state_names () -> the names of the engine fields that must affect
-** raft_hash */
+/* state_names () returns the names of the engine fields that must affect
+** raft_hash. */
 static int state_names (lua_State *L) {
   int count = 0;
   lua_newtable (L);
@@ -379,8 +379,8 @@ static int state_set (lua_State *L) {
   return 1;
 }
 
-/* state_new_fails (nth) -> whether the nth allocation of raft_new and
-** raft_copy failed, and the number of bytes that were not freed */
+/* state_new_fails (nth) returns whether the nth allocation of raft_new and
+** raft_copy failed, and the number of bytes that were not freed. */
 static int state_new_fails (lua_State *L) {
   struct raft_arena arena;
   struct raft_options options;

@@ -8,8 +8,7 @@
 
 void raft_probe_trace (lua_State *L);
 
-/* { kind = 1, time = , member = , group = , term = , fields = { … }, text =
-** } */
+/* Reads a trace record from the Lua table at stack index 'index'. */
 static void read_trace (lua_State *L, int index, struct raft_trace *trace) {
   struct field_table table = field_open (
     L, index, "trace", "kind time member group term fields text ");
@@ -45,17 +44,17 @@ static int print_with (lua_State *L,
   return 1;
 }
 
-/* trace_text (record) -> line */
+/* trace_text (record) formats a trace record as a line of text. */
 static int probe_text (lua_State *L) {
   return print_with (L, raft_trace_text);
 }
 
-/* trace_json (record) -> line */
+/* trace_json (record) formats a trace record as a line of JSON. */
 static int probe_json (lua_State *L) {
   return print_with (L, raft_trace_json);
 }
 
-/* trace_hash (record, …) -> hex: the hash of all records */
+/* Returns the hash of all trace records given as arguments, in hexadecimal. */
 static int probe_hash (lua_State *L) {
   uint64_t hash = 0;
   int count = lua_gettop (L), i;
@@ -68,7 +67,8 @@ static int probe_hash (lua_State *L) {
   return 1;
 }
 
-/* trace_table () -> { { name = , fields = "from:r to:r" }, … } */
+/* trace_table () lists all kinds of trace record, each with its name and the
+** string that declares its fields. */
 static int probe_table (lua_State *L) {
   static const struct {
     const char *name;
@@ -90,8 +90,9 @@ static int probe_table (lua_State *L) {
   return 1;
 }
 
-/* trace_fail (record, n) -> the status when the nth allocation fails, and
-** whether the buffer is unchanged, for text and for JSON */
+/* trace_fail (record, n) formats a record as text and then as JSON, failing the
+** nth allocation each time. For each format, returns the status and whether the
+** output buffer is unchanged. */
 static int probe_fail (lua_State *L) {
   struct raft_trace trace;
   lua_Number fail_at = luaL_checknumber (L, 2);

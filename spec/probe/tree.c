@@ -35,8 +35,8 @@ static int push_record (lua_State *L, const struct tree_record *record) {
   return 2;
 }
 
-/* set (key, value or nil, is_shared) -> old value. Retries until the change
-** succeeds, making the nth allocation fail in attempt n. */
+/* set (key, value or nil, is_shared) returns the old value. Retries until the
+** change succeeds, making the nth allocation fail in attempt n. */
 static int set (lua_State *L) {
   struct run *run = lua_touserdata (L, 1);
   struct wire_view key = view_at (L, 2), value = view_at (L, 3);
@@ -106,8 +106,8 @@ static int height_of (lua_State *L, const struct tree_node *node,
   return height;
 }
 
-/* status () -> number of keys, height, allocated bytes that the tree does not
-** account for, number of failed attempts */
+/* status () returns the number of keys, the height, the allocated bytes that
+** the tree does not account for, and the number of failed attempts. */
 static int status (lua_State *L) {
   struct run *run = lua_touserdata (L, 1);
   lua_pushinteger (L, run->tree.count);

@@ -9,8 +9,8 @@
 
 void raft_probe_value (lua_State *L);
 
-/* value_encode_fail (value, n) -> the status when the nth allocation for the
-** buffer fails, and whether the buffer is unchanged */
+/* value_encode_fail (value, n) returns the status when the nth allocation for
+** the buffer fails, and whether the buffer is unchanged. */
 static int probe_encode_fail (lua_State *L) {
   lua_Number fail_at = luaL_checknumber (L, 2);
   struct raft_detail detail = { "" };

@@ -41,8 +41,9 @@ static int push_encoded (lua_State *L, int status,
 
 /* ---- the scanner ------------------------------------------------------- */
 
-/* wire_scan (bytes, step, { bytes = , elements = , depth = })
-**   -> { sizes of the objects found }, code or nil, bytes scanned */
+/* wire_scan (bytes, step, limits) feeds the bytes to the scanner in chunks of
+** 'step' bytes. Returns a list with the sizes of the complete objects, an error
+** code or nil, and the number of bytes scanned. */
 static int probe_scan (lua_State *L) {
   struct field_table limits
     = field_open (L, 3, "limits", "bytes elements depth ");
@@ -91,7 +92,8 @@ static int push_verdict (lua_State *L, int status,
   return 1;
 }
 
-/* value_check (bytes) -> true */
+/* Returns true if the argument encodes exactly one value in canonical form.
+** Otherwise returns nil, a message and an error code. */
 static int probe_check (lua_State *L) {
   struct wire_view view = view_at (L, 1);
   struct raft_detail detail = { "" };
@@ -99,7 +101,7 @@ static int probe_check (lua_State *L) {
   return push_verdict (L, status, &detail);
 }
 
-/* value_admit (bytes) -> true */
+/* Like probe_check, but also accepts valid encodings that are not canonical. */
 static int probe_admit (lua_State *L) {
   struct wire_view view = view_at (L, 1);
   struct raft_detail detail = { "" };
@@ -107,7 +109,7 @@ static int probe_admit (lua_State *L) {
   return push_verdict (L, status, &detail);
 }
 
-/* value_skip (bytes) -> size of the first value */
+/* value_skip (bytes) returns the size of the first value. */
 static int probe_skip (lua_State *L) {
   struct wire_view view = view_at (L, 1);
   struct wire_cursor cursor = { view.data, view.size, 0 };
@@ -149,14 +151,14 @@ static int probe_take (lua_State *L) {
   return 2;
 }
 
-/* is_utf8 (bytes) -> boolean */
 static int probe_is_utf8 (lua_State *L) {
   struct wire_view view = view_at (L, 1);
   lua_pushboolean (L, wire_is_utf8 (view.data, view.size));
   return 1;
 }
 
-/* key_compare (a, b) -> -1, 0, 1 */
+/* key_compare (a, b) returns -1, 0 or 1 if the encoded map key 'a' sorts
+** before, equal to or after 'b'. */
 static int probe_key_compare (lua_State *L) {
   struct wire_view a = view_at (L, 1), b = view_at (L, 2);
   int order = wire_key_compare (a.data, a.size, b.data, b.size);
@@ -164,7 +166,7 @@ static int probe_key_compare (lua_State *L) {
   return 1;
 }
 
-/* number_encode { value = bits } -> bytes */
+/* Encodes the 64-bit number in the field 'value' of the given table. */
 static int probe_number_encode (lua_State *L) {
   struct field_table table = field_open (L, 1, "number", "value ");
   struct raft_buffer *out = binding_buffer_push (L);
@@ -172,7 +174,7 @@ static int probe_number_encode (lua_State *L) {
     L, wire_number_encode (out, field_bits (&table, "value")), out);
 }
 
-/* number_decode (bytes) -> bits */
+/* Decodes a 64-bit number that number_encode has encoded. */
 static int probe_number_decode (lua_State *L) {
   uint64_t number;
   int status = wire_number_decode (view_at (L, 1), &number);
@@ -185,7 +187,7 @@ static int probe_number_decode (lua_State *L) {
 
 /* ---- requests and answers ---------------------------------------------- */
 
-/* rpc_request (id, method, params) -> bytes */
+/* rpc_request (id, method, params) returns an encoded request. */
 static int probe_request (lua_State *L) {
   uint32_t id = (uint32_t)luaL_checknumber (L, 1);
   const char *method = luaL_checkstring (L, 2);
@@ -194,7 +196,7 @@ static int probe_request (lua_State *L) {
   return push_encoded (L, wire_rpc_request (out, id, method, params), out);
 }
 
-/* rpc_result (id, result) -> bytes */
+/* rpc_result (id, result) returns an encoded successful response. */
 static int probe_result (lua_State *L) {
   uint32_t id = (uint32_t)luaL_checknumber (L, 1);
   struct wire_view result = view_at (L, 2);
@@ -202,7 +204,8 @@ static int probe_result (lua_State *L) {
   return push_encoded (L, wire_rpc_result (out, id, result), out);
 }
 
-/* rpc_error (id, code, text or nil, detail) -> bytes */
+/* rpc_error (id, code, text, detail) returns an encoded error response. 'text'
+** may be nil. */
 static int probe_error (lua_State *L) {
   uint32_t id = (uint32_t)luaL_checknumber (L, 1);
   size_t size;
@@ -215,7 +218,7 @@ static int probe_error (lua_State *L) {
                        out);
 }
 
-/* rpc_notification (method, params) -> bytes */
+/* rpc_notification (method, params) returns an encoded notification. */
 static int probe_notification (lua_State *L) {
   const char *method = luaL_checkstring (L, 1);
   struct wire_view params = view_at (L, 2);
@@ -223,7 +226,8 @@ static int probe_notification (lua_State *L) {
   return push_encoded (L, wire_rpc_notification (out, method, params), out);
 }
 
-/* rpc_decode (bytes) -> { type = "request", id = 1, method = …, … } */
+/* Decodes an RPC message into a table. The fields 'params', 'result' and
+** 'detail' remain encoded. */
 static int probe_rpc_decode (lua_State *L) {
   static const char *const types[]
     = { "request", "response", "notification" };
@@ -249,8 +253,8 @@ static int probe_rpc_decode (lua_State *L) {
   return 1;
 }
 
-/* propose_encode (command, { session = , sequence = , first = ,
-**                            checksum = }) -> params */
+/* propose_encode (command, fields) encodes the parameters of a "propose"
+** request. fields.first is the lowest unacknowledged sequence number. */
 static int probe_propose_encode (lua_State *L) {
   struct field_table table
     = field_open (L, 2, "propose", "session sequence first checksum ");
@@ -264,7 +268,7 @@ static int probe_propose_encode (lua_State *L) {
   return push_encoded (L, wire_propose_encode (out, &propose), out);
 }
 
-/* propose_decode (params) -> { command = …, session = 0, … } */
+/* Decodes the parameters of a "propose" request into a table. */
 static int probe_propose_decode (lua_State *L) {
   struct raft_detail detail = { "" };
   struct wire_propose propose;
@@ -285,7 +289,8 @@ static int probe_propose_decode (lua_State *L) {
 static const char *const read_names[]
   = { "linear", "stale", "lease", "follower", NULL };
 
-/* query_encode (question, "linear" or …, max_age_us, index) -> params */
+/* query_encode (question, read, max_age_us, index) encodes the parameters of a
+** "query" request. 'read' is one of read_names. */
 static int probe_query_encode (lua_State *L) {
   struct wire_query query;
   struct raft_buffer *out;
@@ -297,8 +302,7 @@ static int probe_query_encode (lua_State *L) {
   return push_encoded (L, wire_query_encode (out, &query), out);
 }
 
-/* query_decode (params) -> { question = …, read = "linear", max_age_us = 0,
-** index = 0 } */
+/* Decodes the parameters of a "query" request into a table. */
 static int probe_query_decode (lua_State *L) {
   struct raft_detail detail = { "" };
   struct wire_query query;
@@ -314,7 +318,8 @@ static int probe_query_decode (lua_State *L) {
   return 1;
 }
 
-/* leader_encode (id, address or nil) -> bytes of the error detail */
+/* leader_encode (id [, address]) encodes the error detail that tells a client
+** which member is the leader. */
 static int probe_leader_encode (lua_State *L) {
   raft_id leader = (raft_id)luaL_checknumber (L, 1);
   const char *address = luaL_optstring (L, 2, NULL);
@@ -322,7 +327,7 @@ static int probe_leader_encode (lua_State *L) {
   return push_encoded (L, wire_leader_detail (out, leader, address), out);
 }
 
-/* leader_decode (error detail) -> { leader = 1, address = … } */
+/* Decodes an error detail into a table with the leader's id and address. */
 static int probe_leader_decode (lua_State *L) {
   raft_id leader;
   struct wire_view address;

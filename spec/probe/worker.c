@@ -3,10 +3,13 @@
 ** worker.c - counts the wake-ups that a burst of worker jobs or mailbox records
 ** causes in the receiving thread.
 **
-**   worker_burst (count, can wait) -> wake-ups while the loop did not run, jobs
-**       completed by one iteration of it, wake-ups before the last job was done
-**   mailbox_burst (count) -> bytes in the pipe while records are there, and
-**       after all were taken */
+** worker_burst (count, can_wait) runs 'count' jobs while the event loop is
+** stopped. If 'can_wait' is true, the worker may delay reporting completions.
+** The results are the number of wake-ups, the number of jobs that one loop
+** iteration then completes, and the number of wake-ups before the last job.
+**
+** mailbox_burst (count) queues 'count' records. It returns the number of bytes
+** in the wake-up pipe before and after all records are taken. */
 
 #include "bindings/compat.h"
 

@@ -16,8 +16,9 @@ local WRITERS = [[workload.all {
     workload.register { pause = "5ms" }, workload.append { pause = "5ms" },
     workload.counter { pause = "5ms" }, workload.queue { pause = "5ms" } }]]
 
--- Builds a scenario. 'given' is the source of a nemesis, or a table { nemesis,
--- options = "…", machine = "…", workload = "…" }.
+-- Returns the source of a scenario. 'given' is the source of a nemesis, or a
+-- table with that source as its first item. The table may also name a
+-- 'machine', and give 'options' and a 'workload' as Lua source.
 local function hunt(given, duration)
   local nemesis = type(given) == "table" and given[1] or given
   local more = type(given) == "table" and given or {}

@@ -86,7 +86,8 @@ end
 Cluster.COMMAND = LUA .. " scripts/luaraft"
 
 --- Creates the members' directories, but starts no member. Fields of 'given':
---   count, tls  the number of members (3), and whether they use TLS
+--   count       the number of members (default: 3)
+--   tls         whether the members use TLS
 --   host        the address to listen on; by default a random loopback address
 --   member      options of raft.node for all members
 --   modules     the build that the members use, such as "build/bugs/lua-5.4"
@@ -130,7 +131,7 @@ function Cluster:log_of(id)
   return read_all(self.dir .. "/" .. id .. ".log")
 end
 
---- A client of all members. @param given { deadline = "60s", session = true }
+--- Creates a client of all members. 'given' holds options for raft.client.
 function Cluster:client(given)
   local all = { tls = self.member.tls }
   for key, value in pairs(given or {}) do

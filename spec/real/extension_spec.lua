@@ -26,7 +26,8 @@ describe("a request with a MessagePack extension type", function ()
       assert(bytes ~= "", "the connection was closed")
       return select(2, assert(core.decode(bytes)))
     end
-    -- [0, 7, "query", [timestamp 1]] and [0, 8, "query", [ext 5 "abc"]]
+    -- Queries 7 and 8 contain MessagePack extensions: a timestamp, and a value
+    -- of extension type 5.
     local refused = answer "\148\0\7\165query\145\214\255\0\0\0\1"
     assert.same({ 7, 13 }, { refused[2], refused[3][1] })
     assert.matches("got a timestamp (MessagePack ext -1)", refused[3][2], 1,

@@ -177,7 +177,7 @@ describe("a live port", function ()
     .. "cluster", function ()
     start {}
     local socket = assert(probe.socket_connect(cluster.host, PORT))
-    -- [2, "hello", [{ role = "member", protocol = 1, … }]], no cluster
+    -- Send a member's "hello" notification that lacks the cluster id.
     assert(probe.socket_send(socket, "\147\2\165hello\145\130\164role"
       .. "\166member\168protocol\1"))
     local got = probe.socket_receive(socket, 60000)

@@ -12,7 +12,7 @@ describe("a member that greeted with another address", function ()
     cluster = Cluster.new { count = 2, member = { machine = "raft.kv" } }
     cluster:start(1)
     hello = cluster:greeting(1, 2)
-    -- Append a key and value to the map in [2, "hello", [map]].
+    -- Append a key and value to the map that ends the encoded greeting.
     local other = cluster.host .. ":7103"
     hello = hello:gsub("(hello\145)(.)", function (head, map)
       return head .. string.char(map:byte() + 1)

@@ -12,7 +12,8 @@ local FULL = {
     batch_bytes = 1024, snapshot_bytes = 16384, retained_entries = 8 },
 }
 
--- { profile, seed, what failed, further options }
+-- Each row lists a profile, a seed, the failure that the seed once exposed, and
+-- optionally further options for the run.
 local FAILED = {
   { "copies", 80, "a transfer before a snapshot counted as a lost leader" },
   { "forwards", 7, "a duplicated request for an upgrade was refused" },

@@ -13,8 +13,9 @@ local FOLDER, LINES = "scripts/paper/", 60
 local SEEDS = helper.full and 20 or 8 -- seeds tried to find a failure
 local GOOD_SEEDS = helper.full and 20 or 3 -- seeds that must pass
 
--- Maps a scenario's name to { bug, check that detects the bug, text to replace,
--- replacement, failure message after the replacement }.
+-- For each scenario, lists a bug and the check that must detect it. Three more
+-- items may describe an edit of the scenario: the text to replace, its
+-- replacement, and the failure message that the edit must cause.
 local STORIES = {
   client_retry = { "no_deduplication", "exactly_once",
     "local client = cluster:client()",

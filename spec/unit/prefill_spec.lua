@@ -3,8 +3,8 @@ local probe = require "raft.probe"
 
 local KIB = 1024
 
--- Writes to a new file; '...' holds pairs of an offset and a string. Returns {
--- the file's contents without trailing zeros, the file's size }.
+-- Writes to a new file; '...' holds pairs of an offset and a string. Returns a
+-- list of two items: the file's contents without trailing zeros, and its size.
 local function written(reserved, ...)
   local path = os.tmpname()
   probe.prefill(path, reserved, ...)

@@ -10,7 +10,8 @@ local probe = require "raft.probe"
 -- feature.
 local AGREE, READ, NEW = 1, 2, 32
 
--- Starts three members. builds[id] is { protocol, oldest protocol, features }.
+-- Starts three members. builds[id] lists the newest and the oldest protocol
+-- version that member 'id' supports, and its feature bits.
 local function cluster(builds)
   local made = probe.desk { members = 3, traces = true }
   assert(made:init())

@@ -2,8 +2,9 @@
 --
 -- scripts/test must never report success when a stage has failed.
 
--- Runs scripts/sum on stages such as { tidy = { status = 0, log = "…" } }.
--- Returns the last line of its output, its exit code, and the whole output.
+-- Runs scripts/sum. 'stages' maps each stage's name to its exit 'status' and
+-- 'log' text. Returns the script's last line of output, its exit code, and its
+-- whole output.
 local function sum(stages)
   local folder = os.tmpname()
   os.remove(folder)

@@ -63,7 +63,7 @@ describe("wal: read", function ()
   end)
 
   it("succeeds when it is repeated after a disk error", function ()
-    for nth = 0, 2 do -- opening the segment, its header, the batch
+    for nth = 0, 2 do -- fails the open, the header read, or the batch read
       local log, disk = filled()
       disk:fail("any", nth)
       assert.equal("io", (log:read(2, 1)))
