@@ -5,7 +5,7 @@
 -- damage the old directory. Recovery must never change the old directory, and a
 -- completed recovery must survive a power loss.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local probe = require "raft.probe"
 
 local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
@@ -18,8 +18,8 @@ local UNFINISHED = "recovery-unfinished: a recovery into this directory was "
 -- 'has_base', member 1 has a snapshot and a compacted log; otherwise it has the
 -- complete log. Returns the cluster and the applied commands.
 local function new(has_base, count)
-  local made = desk.new { members = 2, limits = SMALL, hash_interval = 4 }
-  local client = desk.client(made, desk.leader(made, 2), 77)
+  local made = harness.new { members = 2, limits = SMALL, hash_interval = 4 }
+  local client = harness.client(made, harness.leader(made, 2), 77)
   local function fill(word)
     for i = 1, count or 12 do
       client:propose(word .. i .. ("x"):rep(100))
@@ -34,7 +34,7 @@ local function new(has_base, count)
     fill "later"
   end
   made:run(1e6)
-  local commands = desk.applied(made, 1)
+  local commands = harness.applied(made, 1)
   made:crash(1)
   made:crash(2)
   return made, commands
@@ -43,14 +43,14 @@ end
 local function recover(made, given)
   local found = probe.recover(made, 1, given)
   assert.is_true(found.same, "the old directory was changed")
-  assert.equal(0, found.forgotten)
+  assert.equal(0, found.leaked)
   return found
 end
 
 local function check_applied(made, commands)
   made:run(3e6)
   assert.equal("leader", made:status(1).role)
-  assert.same(commands, desk.applied(made, 1))
+  assert.same(commands, harness.applied(made, 1))
 end
 
 -- Checks that a member starts from the new directory and has all commands.
@@ -208,8 +208,8 @@ describe("replica: a recovery", function ()
   it("does without a damaged snapshot when there is an older one",
     function ()
       local limits = { snapshot_bytes = 2 ^ 30, retained_entries = 100 }
-      local made = desk.new { members = 2, limits = limits }
-      local client = desk.client(made, desk.leader(made, 2), 77)
+      local made = harness.new { members = 2, limits = limits }
+      local client = harness.client(made, harness.leader(made, 2), 77)
       for i = 1, 20 do
         client:propose("command" .. i)
         made:settle()
@@ -218,7 +218,7 @@ describe("replica: a recovery", function ()
           assert(made:snapshot(1))
         end
       end
-      local commands = desk.applied(made, 1)
+      local commands = harness.applied(made, 1)
       made:crash(1)
       made:crash(2)
       local older, newest
@@ -233,14 +233,14 @@ describe("replica: a recovery", function ()
   -- Creates three members, one of which lags so far that it needs a snapshot.
   -- The nth write of that member fails.
   local function installing(nth)
-    local made = desk.new { members = 3, limits = SMALL, hash_interval = 4 }
-    local leader = desk.leader(made, 3)
+    local made = harness.new { members = 3, limits = SMALL, hash_interval = 4 }
+    local leader = harness.leader(made, 3)
     local away = leader % 3 + 1
-    desk.cut_off(made, away, true)
-    desk.fill(made, leader, 20)
+    harness.cut_off(made, away, true)
+    harness.fill(made, leader, 20)
     assert(made:snapshot(leader))
     made:fail_disk(away, "write", nth)
-    desk.cut_off(made, away, false)
+    harness.cut_off(made, away, false)
     made:run(1e6)
     return made, leader, away
   end
@@ -255,7 +255,7 @@ describe("replica: a recovery", function ()
       name = ("snapshot-%016d"):format(made:status(leader).snapshot)
     until made:state(away) == "stopped"
       and made:files(away):find(name, 1, true)
-    local commands = desk.applied(made, leader)
+    local commands = harness.applied(made, leader)
     for id = 1, 3 do
       made:crash(id)
     end
@@ -270,7 +270,7 @@ describe("replica: a recovery", function ()
     made:start(away)
     made:run(3e6)
     assert.equal("leader", made:status(away).role)
-    assert.same(commands, desk.applied(made, away))
+    assert.same(commands, harness.applied(made, away))
   end)
 
   it("does not take a snapshot of another directory", function ()
@@ -290,7 +290,7 @@ describe("replica: a recovery", function ()
   end)
 
   it("refuses a directory without a log", function ()
-    local made = desk.new { members = 2, limits = SMALL }
+    local made = harness.new { members = 2, limits = SMALL }
     made:wipe(1)
     local found = recover(made, {})
     assert.same({ "not_initialised",

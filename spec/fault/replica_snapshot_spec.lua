@@ -4,7 +4,7 @@
 -- sync fails, for every N. The member must either continue unharmed or stop
 -- with a reason. After a restart it must have all its data.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local helper = require "spec.helper"
 
 local LIMITS = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
@@ -15,7 +15,7 @@ local function has_leftover(made, id)
 end
 
 local function fill(made, leader, count)
-  local client = desk.client(made, leader, 77)
+  local client = harness.client(made, leader, 77)
   local session = client:open_session()
   for i = 1, count do
     assert.is_nil(client:apply(("x"):rep(4000) .. i, session, i, i).code)
@@ -28,25 +28,25 @@ local function alone(more)
   for name, value in pairs(LIMITS) do
     limits[name] = value
   end
-  local made = desk.new { limits = limits, hash_interval = 4, traces = true }
+  local made = harness.new { limits = limits, hash_interval = 4, traces = true }
   fill(made, 1, 20)
   return made, 1
 end
 
 -- Creates three members, one of which lags so far that it needs a snapshot.
 local function lagging()
-  local made = desk.new { members = 3, limits = LIMITS, hash_interval = 4,
+  local made = harness.new { members = 3, limits = LIMITS, hash_interval = 4,
     traces = true }
-  local leader = desk.leader(made, 3)
+  local leader = harness.leader(made, 3)
   local away = leader % 3 + 1
-  desk.cut_off(made, away, true)
+  harness.cut_off(made, away, true)
   fill(made, leader, 20)
   made:snapshot(leader)
   return made, leader, away
 end
 
 local function send(made, away)
-  desk.cut_off(made, away, false)
+  harness.cut_off(made, away, false)
   made:run(1e6)
 end
 
@@ -83,7 +83,7 @@ describe("a snapshot is taken while", function ()
   local function take(what, stride, break_it, is_over)
     each(what, stride, function (nth)
       local made = alone()
-      local before, hash = desk.applied(made, 1), made:status(1).result_hash
+      local before, hash = harness.applied(made, 1), made:status(1).result_hash
       local calls = made:memory(1)
       break_it(made, nth)
       made:snapshot(1)
@@ -93,7 +93,7 @@ describe("a snapshot is taken while", function ()
       is_sound(made, 1, CODES)
       assert.is_false(has_leftover(made, 1))
       assert.equal(hash, made:status(1).result_hash)
-      assert.same(before, desk.applied(made, 1))
+      assert.same(before, harness.applied(made, 1))
       made:snapshot(1)
       assert.equal(made:status(1).applied, made:status(1).snapshot)
       return last
@@ -146,7 +146,7 @@ describe("a snapshot is taken while", function ()
     assert.truthy(made:traces():find("no space left", 1, true))
     made:set_capacity(1, 2 ^ 40)
     made:run(1e6)
-    assert.is_nil(desk.client(made, 1):apply("more").code)
+    assert.is_nil(harness.client(made, 1):apply("more").code)
     made:snapshot(1)
     assert.equal(made:status(1).applied, made:status(1).snapshot)
   end)
@@ -167,7 +167,7 @@ describe("a snapshot is sent and installed while", function ()
       made:run(6e6)
       assert.is_true(made:status(away).base >= made:status(leader).base,
         "not brought up")
-      assert.same(desk.applied(made, leader), desk.applied(made, away))
+      assert.same(harness.applied(made, leader), harness.applied(made, away))
       assert.is_false(has_leftover(made, away))
       return last
     end)
@@ -202,7 +202,7 @@ describe("a member starts from a snapshot", function ()
   it("while the Nth allocation fails, and says so", function ()
     local made = alone()
     made:snapshot(1)
-    local before = desk.applied(made, 1)
+    local before = harness.applied(made, 1)
     local refused = 0
     for nth = 1, 400, STRIDE do
       made:crash(1)
@@ -220,7 +220,7 @@ describe("a member starts from a snapshot", function ()
       made:fail_memory(1, 0)
       made:run(2e6)
       assert.equal("up", (made:state(1)))
-      assert.same(before, desk.applied(made, 1))
+      assert.same(before, harness.applied(made, 1))
     end
     assert.is_true(refused > 0)
   end)
@@ -233,15 +233,15 @@ describe("a member starts from a snapshot", function ()
     assert.is_true(has_leftover(made, 1))
     made:start(1)
     made:run(1e6)
-    assert.equal(0, #desk.snapshots(made, 1))
+    assert.equal(0, #harness.snapshots(made, 1))
     made:snapshot(1)
     made:run(9e6)
     assert.equal(made:status(1).applied, made:status(1).snapshot)
   end)
 
   it("and removes outdated snapshots", function ()
-    local made = desk.new { members = 2, limits = LIMITS }
-    local client = desk.client(made, desk.leader(made, 2))
+    local made = harness.new { members = 2, limits = LIMITS }
+    local client = harness.client(made, harness.leader(made, 2))
     local function more(id)
       assert.is_nil(client:apply("more").code)
       made:run(1e6)
@@ -252,11 +252,11 @@ describe("a member starts from a snapshot", function ()
     more(1)
     local newest = more(1)
     assert(made:bring(1, 2, ("snapshot-%016d"):format(old)))
-    assert.equal(3, #desk.snapshots(made, 1))
+    assert.equal(3, #harness.snapshots(made, 1))
     made:crash(1)
     made:start(1)
     made:run(2e6)
-    assert.equal(2, #desk.snapshots(made, 1))
+    assert.equal(2, #harness.snapshots(made, 1))
     assert.equal(newest, made:status(1).snapshot)
   end)
 end)

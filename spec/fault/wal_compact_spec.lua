@@ -6,13 +6,13 @@
 -- The log has several segments of 4 KiB. Power fails after each disk request,
 -- and the disk keeps either all or none of the unsynced data.
 
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 
 -- Writes entries 2 to 'last', one per batch, across several segments.
 local function filled(last, options)
-  local log, disk = desk.fresh(options)
+  local log, disk = harness.fresh(options)
   for index = 2, last do
-    desk.write(log, disk, index, 3, { index, index, 700 })
+    harness.write(log, disk, index, 3, { index, index, 700 })
   end
   return log, disk
 end
@@ -29,7 +29,7 @@ local function read_back(log, first, last)
   local status, entries = log:read(first, last + 1 - first)
   assert(status == "ok", entries)
   for i, bytes in ipairs(entries) do
-    assert.equal(desk.entry(first + i - 1, 3, 700), bytes)
+    assert.equal(harness.entry(first + i - 1, 3, 700), bytes)
   end
   return #entries
 end
@@ -47,7 +47,7 @@ describe("wal: compact", function()
     assert.equal(before[#before], after[#after])
     assert.is_true(read_back(log, 13, 30) > 0)
     assert.equal(#after, log:status().segments)
-    desk.close(log, disk)
+    harness.close(log, disk)
   end)
 
   it("keeps what is not covered, and counts the bytes that are left",
@@ -57,8 +57,8 @@ describe("wal: compact", function()
       log:compact(12)
       disk:drain()
       local left = log:status().bytes
-      desk.close(log, disk)
-      log = desk.opened(disk, { covered = 12 })
+      harness.close(log, disk)
+      log = harness.opened(disk, { covered = 12 })
       local told = log:told()
       assert.is_true(left < bytes)
       assert.is_true(told.base > 0 and told.base <= 12)
@@ -69,14 +69,14 @@ describe("wal: compact", function()
       read_back(log, told.base + 1, 30)
       local status = log:read(told.base, 1)
       assert.equal("invalid", status)
-      desk.close(log, disk)
+      harness.close(log, disk)
     end)
 
   it("counts the bytes that are left, of segments of any size", function()
-    local log, disk = desk.fresh()
+    local log, disk = harness.fresh()
     for index = 2, 40 do
       local size = index % 5 == 0 and 500 * index or 700
-      desk.write(log, disk, index, 3, { index, index, size })
+      harness.write(log, disk, index, 3, { index, index, size })
       if index % 6 == 0 then
         log:compact(index - 2)
         disk:drain()
@@ -87,7 +87,7 @@ describe("wal: compact", function()
         assert.equal(sum, log:status().bytes, index)
       end
     end
-    desk.close(log, disk)
+    harness.close(log, disk)
   end)
 
   it("removes a segment that is open for reading", function()
@@ -97,7 +97,7 @@ describe("wal: compact", function()
     log:compact(12)
     disk:drain()
     assert.not_equal(before[1], segments(disk)[1])
-    desk.close(log, disk)
+    harness.close(log, disk)
   end)
 
   it("never removes the segment that is written to", function()
@@ -106,15 +106,15 @@ describe("wal: compact", function()
     disk:drain()
     assert.is_true(#segments(disk) >= 1)
     for index = 31, 60 do
-      desk.write(log, disk, index, 3, { index, index, 700 })
+      harness.write(log, disk, index, 3, { index, index, 700 })
       log:compact(index)
       disk:drain()
     end
     assert.is_true(#segments(disk) <= 3)
-    desk.close(log, disk)
-    log = desk.opened(disk, { covered = 60 })
+    harness.close(log, disk)
+    log = harness.opened(disk, { covered = 60 })
     assert.equal(60, log:told().last)
-    desk.close(log, disk)
+    harness.close(log, disk)
   end)
 
   it("treats missing segments as damage unless a snapshot covers them",
@@ -122,8 +122,8 @@ describe("wal: compact", function()
       local log, disk = filled(30)
       log:compact(12)
       disk:drain()
-      desk.close(log, disk)
-      local status, text = desk.refused(disk)
+      harness.close(log, disk)
+      local status, text = harness.refused(disk)
       assert.equal("corrupt", status)
       assert.truthy(text:find("the file is missing", 1, true))
       assert.truthy(text:find(segments(disk)[1], 1, true))
@@ -132,32 +132,32 @@ describe("wal: compact", function()
   it("a segment missing in between is damage, unless all before is covered",
     function()
       local log, disk = filled(30)
-      desk.close(log, disk)
+      harness.close(log, disk)
       disk:remove(segments(disk)[3])
       for _, covered in ipairs { 0, 4 } do
-        local status, text = desk.refused(disk, { covered = covered })
+        local status, text = harness.refused(disk, { covered = covered })
         assert.equal("corrupt", status)
         assert.truthy(text:find("the file is missing", 1, true))
       end
       -- A gap is accepted if a snapshot covers it. Such a gap arises when a
       -- power loss undoes the removal of an older segment.
-      log = desk.opened(disk, { covered = 30 })
+      log = harness.opened(disk, { covered = 30 })
       assert.equal(30, log:told().last)
       assert.is_true(log:told().base > 4)
-      desk.close(log, disk)
+      harness.close(log, disk)
     end)
 
   it("keeps truncations in effect after their segments are removed",
     function()
       local log, disk = filled(30)
-      desk.write(log, disk, 31, 4, { 20, 24, 700 })
+      harness.write(log, disk, 31, 4, { 20, 24, 700 })
       log:compact(19)
       disk:drain()
-      desk.close(log, disk)
-      log = desk.opened(disk, { covered = 19 })
+      harness.close(log, disk)
+      log = harness.opened(disk, { covered = 19 })
       assert.same({ 19, 24 }, { log:told().base, log:told().last })
-      desk.close(log, disk)
-      assert.equal("corrupt", (desk.refused(disk, { covered = 18 })))
+      harness.close(log, disk)
+      assert.equal("corrupt", (harness.refused(disk, { covered = 18 })))
     end)
 
   for name, reset in pairs { truncation = false, reset = true } do
@@ -175,9 +175,9 @@ describe("wal: compact", function()
             assert.equal(20, log:events().durable)
             local image = disk:copy()
             image:kill()
-            local other = desk.opened(image, { covered = covered })
+            local other = harness.opened(image, { covered = covered })
             assert.is_true(other:told().base <= covered)
-            desk.close(other, image)
+            harness.close(other, image)
             if code == "disk_full" then -- the write is repeated
               log:pass(1000000)
               disk:drain()
@@ -195,18 +195,18 @@ describe("wal: compact", function()
         local log, disk = filled(at)
         assert.equal("ok", log:persist { ticket = at + 1, term = 3,
           first = at + 1, entries = {
-            desk.entry(at + 1, 3, 60, desk.CONFIGURATION) } })
+            harness.entry(at + 1, 3, 60, harness.CONFIGURATION) } })
         disk:drain()
         for index = at - 1, at + 12 do
-          desk.write(log, disk, index + 3, 4, { index, index, 700 })
+          harness.write(log, disk, index + 3, 4, { index, index, 700 })
           log:compact(at - 2)
           disk:drain()
         end
-        desk.close(log, disk)
-        log = desk.opened(disk, { covered = at - 2 })
+        harness.close(log, disk)
+        log = harness.opened(disk, { covered = at - 2 })
         assert.equal(at + 12, log:told().last)
         assert.is_true(log:told().configuration <= 1)
-        desk.close(log, disk)
+        harness.close(log, disk)
       end
     end)
 
@@ -216,7 +216,7 @@ describe("wal: compact", function()
     log:compact(12)
     disk:drain()
     assert.is_true(read_back(log, 20, 20) == 1)
-    desk.close(log, disk)
+    harness.close(log, disk)
   end)
 end)
 
@@ -228,13 +228,13 @@ describe("wal: reset", function()
     disk:drain()
     assert.equal(11, log:events().durable)
     assert.equal("invalid", (log:read(5, 1)))
-    desk.write(log, disk, 12, 5, { 101, 103, 700 })
-    desk.close(log, disk)
-    log = desk.opened(disk, { covered = 100 })
+    harness.write(log, disk, 12, 5, { 101, 103, 700 })
+    harness.close(log, disk)
+    log = harness.opened(disk, { covered = 100 })
     local told = log:told()
     assert.same({ 100, 103, 5, 0 },
       { told.base, told.last, told.term, told.configuration })
-    desk.close(log, disk)
+    harness.close(log, disk)
   end)
 
   it("removes the earlier segments", function()
@@ -243,14 +243,14 @@ describe("wal: reset", function()
       entries = {} }
     disk:drain()
     for index = 101, 120 do
-      desk.write(log, disk, index, 5, { index, index, 700 })
+      harness.write(log, disk, index, 5, { index, index, 700 })
     end
     log:compact(100)
     disk:drain()
-    desk.close(log, disk)
-    log = desk.opened(disk, { covered = 100 })
+    harness.close(log, disk)
+    log = harness.opened(disk, { covered = 100 })
     assert.same({ 100, 120 }, { log:told().base, log:told().last })
-    desk.close(log, disk)
+    harness.close(log, disk)
   end)
 
   it("to an implausibly high index counts as damage", function()
@@ -259,8 +259,8 @@ describe("wal: reset", function()
       log:persist { ticket = 11, term = 5, first = case[1], reset = true,
         entries = {} }
       disk:drain()
-      desk.close(log, disk)
-      log = desk.log(disk, { covered = 2 ^ 53 - 1 })
+      harness.close(log, disk)
+      log = harness.log(disk, { covered = 2 ^ 53 - 1 })
       assert.equal(case[2], (log:open()))
       log:free()
     end
@@ -280,7 +280,7 @@ local function crash_everywhere(story)
       if ended then return kept end
       disk:crash(keep)
       log:free()
-      log = desk.opened(disk, { covered = story.covered })
+      log = harness.opened(disk, { covered = story.covered })
       story.judge(log:told())
       log:free()
       disk:kill()

@@ -2,7 +2,7 @@
 --
 -- wal_full_spec - tests the log on a disk without room for another segment.
 
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 local probe = require "raft.probe"
 
 local ROOM = { segment_bytes = 16384, batch_bytes = 2048 }
@@ -10,11 +10,11 @@ local ROOM = { segment_bytes = 16384, batch_bytes = 2048 }
 -- Writes until the log reports a full disk, which has space for two and a half
 -- segments. Returns the log, the disk and the next index.
 local function filled()
-  local log, disk = desk.fresh(ROOM)
+  local log, disk = harness.fresh(ROOM)
   disk:capacity(2 * 16384 + 8192)
   local index = 2
   while not log:events().full do
-    desk.write(log, disk, index, 2, { index, index, 1000 })
+    harness.write(log, disk, index, 2, { index, index, 1000 })
     index = index + 1
     assert.is_true(index < 100)
   end
@@ -28,17 +28,17 @@ describe("wal: a full disk", function ()
     assert.is_true(log:status().full)
     assert.equal(1, log:events().full_calls)
     for i = index, index + 5 do -- entries already in flight are still written
-      desk.write(log, disk, i, 2, { i, i, 1000 })
+      harness.write(log, disk, i, 2, { i, i, 1000 })
       assert.equal(i, log:events().durable)
     end
-    assert.same({ desk.segment(1), desk.segment(2) }, disk:names())
+    assert.same({ harness.segment(1), harness.segment(2) }, disk:names())
   end)
 
   it("keeps a reserve for terms and votes", function ()
     local log, disk, index = filled()
     local i = index
     while log:events().durable == i - 1 do
-      desk.write(log, disk, i, 2, { i, i, 1000 })
+      harness.write(log, disk, i, 2, { i, i, 1000 })
       i = i + 1
     end
     assert.is_true(i > index + 5)
@@ -47,7 +47,7 @@ describe("wal: a full disk", function ()
     assert.is_true(log:events().closed)
     log:free()
     disk:kill()
-    log = desk.opened(disk, ROOM)
+    log = harness.opened(disk, ROOM)
     assert.equal(i - 2, log:told().last)
     assert.is_true(log:events().full)
     for vote = 1, 4 do
@@ -55,8 +55,8 @@ describe("wal: a full disk", function ()
       disk:drain()
       assert.equal(vote, log:events().durable)
     end
-    desk.close(log, disk)
-    log = desk.opened(disk, ROOM)
+    harness.close(log, disk)
+    log = harness.opened(disk, ROOM)
     assert.equal(6, log:told().term)
     assert.equal(1, log:told().vote)
   end)
@@ -66,7 +66,7 @@ describe("wal: a full disk", function ()
       local log, disk, index = filled()
       local i = index
       while log:events().durable == i - 1 do
-        desk.write(log, disk, i, 2, { i, i, 1000 })
+        harness.write(log, disk, i, 2, { i, i, 1000 })
         i = i + 1
       end
       local stuck = i - 1
@@ -80,7 +80,7 @@ describe("wal: a full disk", function ()
       -- The vote survives a power loss, but the pending entry does not.
       local image = disk:copy()
       image:kill()
-      local other = desk.opened(image, ROOM)
+      local other = harness.opened(image, ROOM)
       assert.same({ 6, 4, stuck - 1 },
         { other:told().term, other:told().vote, other:told().last })
       -- Once there is space, the entry is written and the newer vote is kept.
@@ -90,7 +90,7 @@ describe("wal: a full disk", function ()
       log:close()
       disk:drain()
       log:free()
-      log = desk.opened(disk, ROOM)
+      log = harness.opened(disk, ROOM)
       assert.same({ 6, 4, stuck },
         { log:told().term, log:told().vote, log:told().last })
     end)
@@ -102,11 +102,11 @@ describe("wal: a full disk", function ()
       local log, disk, index = filled()
       local i = index
       while log:events().durable == i - 1 do
-        desk.write(log, disk, i, 2, { i, i, 1900 })
+        harness.write(log, disk, i, 2, { i, i, 1900 })
         i = i + 1
       end
       -- This entry gets its own batch.
-      desk.write(log, disk, i, 2, { i, i, 1900 })
+      harness.write(log, disk, i, 2, { i, i, 1900 })
       log:persist { ticket = i + 1, term = 7, vote = 3 }
       disk:drain()
       assert.equal(i + 1, log:events().voted)
@@ -117,7 +117,7 @@ describe("wal: a full disk", function ()
       disk:drain()
       log:free()
       disk:kill()
-      log = desk.opened(disk, ROOM)
+      log = harness.opened(disk, ROOM)
       assert.same({ 7, 3 }, { log:told().term, log:told().vote })
       seen[log:told().last - i] = true
     end
@@ -126,9 +126,9 @@ describe("wal: a full disk", function ()
 
   it("opens and reads on a disk without a free byte", function ()
     local log, disk, index = filled()
-    desk.close(log, disk)
+    harness.close(log, disk)
     disk:capacity(disk:used())
-    log = desk.opened(disk, ROOM)
+    log = harness.opened(disk, ROOM)
     assert.equal(index - 1, log:told().last)
     assert.equal("ok", (log:read(1, index - 1)))
     log:persist { ticket = 1, term = 3, vote = 2 }
@@ -137,9 +137,9 @@ describe("wal: a full disk", function ()
   end)
 
   it("opens for the first time on a disk without a free byte", function ()
-    local disk = desk.made(ROOM)
+    local disk = harness.made(ROOM)
     disk:capacity(disk:used())
-    local log = desk.opened(disk, ROOM)
+    local log = harness.opened(disk, ROOM)
     assert.is_true(log:events().full)
     log:persist { ticket = 1, term = 3, vote = 2 }
     disk:drain()
@@ -156,7 +156,7 @@ describe("wal: a full disk", function ()
     assert.is_false(log:events().full)
     assert.equal(2, log:events().full_calls)
     for i = index, index + 40 do
-      desk.write(log, disk, i, 2, { i, i, 1000 })
+      harness.write(log, disk, i, 2, { i, i, 1000 })
       assert.equal(i, log:events().durable)
     end
   end)
@@ -165,7 +165,7 @@ describe("wal: a full disk", function ()
     local log, disk, index = filled()
     local i = index
     while log:events().durable == i - 1 do
-      desk.write(log, disk, i, 2, { i, i, 1000 })
+      harness.write(log, disk, i, 2, { i, i, 1000 })
       i = i + 1
     end
     disk:capacity(0)
@@ -175,23 +175,23 @@ describe("wal: a full disk", function ()
 
   it("delays a write that does not fit although its space is reserved",
     function ()
-      local log, disk = desk.fresh(ROOM)
-      desk.write(log, disk, 2, 2, { 2, 2, 100 })
+      local log, disk = harness.fresh(ROOM)
+      harness.write(log, disk, 2, 2, { 2, 2, 100 })
       disk:fail("write", 0, "disk_full")
-      desk.write(log, disk, 3, 2, { 3, 3, 100 })
-      desk.write(log, disk, 4, 2, { 4, 4, 100 })
+      harness.write(log, disk, 3, 2, { 3, 3, 100 })
+      harness.write(log, disk, 4, 2, { 4, 4, 100 })
       assert.same({ true, 2 }, { log:status().full, log:events().durable })
       log:pass(1000000)
       disk:drain()
       assert.same({ false, 4 }, { log:status().full, log:events().durable })
       disk:fail("write", 0, "disk_full")
-      desk.write(log, disk, 5, 2, { 5, 5, 100 })
-      desk.write(log, disk, 6, 2, { 6, 6, 100 })
+      harness.write(log, disk, 5, 2, { 5, 5, 100 })
+      harness.write(log, disk, 6, 2, { 6, 6, 100 })
       log:close()
       disk:drain()
       assert.is_true(log:events().closed)
       log:free()
-      log = desk.opened(disk, ROOM)
+      log = harness.opened(disk, ROOM)
       assert.equal(4, log:told().last)
     end)
 end)
@@ -202,11 +202,11 @@ describe("wal: a vote on a full disk", function ()
   -- Stores a vote in term 7. If 'overtakes' is set, an entry that does not fit
   -- is queued first.
   local function voted(options, overtakes)
-    local disk = desk.made(options)
+    local disk = harness.made(options)
     disk:capacity(disk:used())
-    local log = desk.opened(disk, options)
+    local log = harness.opened(disk, options)
     if overtakes then
-      desk.write(log, disk, 1, 2, { 2, 2, options.segment_bytes })
+      harness.write(log, disk, 1, 2, { 2, 2, options.segment_bytes })
     end
     log:persist { ticket = 2, term = 7, vote = 3 }
     disk:drain()
@@ -216,18 +216,18 @@ describe("wal: a vote on a full disk", function ()
 
   -- Damages the batch that stored the vote, and returns the result of opening.
   local function open_damaged(disk, options)
-    local name = desk.segment(1)
+    local name = harness.segment(1)
     for _, batch in ipairs(probe.wal_scan(disk:contents(name)).batches) do
       if batch.term == 7 then
         disk:flip(name, batch.offset + 24, 1)
-        return (desk.refused(disk, options))
+        return (harness.refused(disk, options))
       end
     end
   end
 
   it("is followed by a mark when the log closes", function ()
     local log, disk = voted(ROOM, true)
-    desk.close(log, disk)
+    harness.close(log, disk)
     assert.equal("corrupt", open_damaged(disk, ROOM))
   end)
 

@@ -3,7 +3,7 @@
 -- wal_nth_spec - fails the Nth allocation, write, sync or disk request of a
 -- short sequence of log operations, for every N.
 
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 local probe = require "raft.probe"
 
 -- Retries a write that fails for lack of memory, up to three times. Returns the
@@ -31,11 +31,11 @@ end
 -- Writes entries 2 to 14 and reads the log back. Returns the number of writes
 -- that failed for lack of memory, and all entries.
 local function tell(log, disk)
-  local entries = { desk.first_entry() }
+  local entries = { harness.first_entry() }
   local refused = 0
   for i = 2, 14 do
-    local kind = i == 5 and desk.CONFIGURATION or 3
-    entries[i] = desk.entry(i, 2, 300, kind)
+    local kind = i == 5 and harness.CONFIGURATION or 3
+    entries[i] = harness.entry(i, 2, 300, kind)
     refused = refused + persist(log, { ticket = i - 1, term = 2, first = i,
       entries = { entries[i] } })
     if i % 3 == 0 then
@@ -54,8 +54,8 @@ describe("wal: the Nth allocation that fails", function ()
     local nth, refused, ended = 0, 0, false
     while not ended do
       nth = nth + 1
-      local disk = desk.made()
-      local log = desk.log(disk)
+      local disk = harness.made()
+      local log = harness.log(disk)
       local before = log:allocations()
       log:fail_allocation(nth)
       local status = log:open()
@@ -63,7 +63,7 @@ describe("wal: the Nth allocation that fails", function ()
         refused = refused + 1
         assert.equal(0, log:free())
         disk:kill()
-        log = desk.log(disk)
+        log = harness.log(disk)
         assert.equal("ok", (log:open()))
         tell(log, disk)
       else
@@ -71,8 +71,8 @@ describe("wal: the Nth allocation that fails", function ()
         local told, entries = tell(log, disk)
         refused = refused + told
         ended = log:allocations() - before < nth
-        desk.close(log, disk)
-        log = desk.opened(disk, { seed = 9 })
+        harness.close(log, disk)
+        log = harness.opened(disk, { seed = 9 })
         compare(log, entries)
       end
       assert.equal(0, log:free())
@@ -83,9 +83,9 @@ describe("wal: the Nth allocation that fails", function ()
   it("leaves init without a trace", function ()
     for nth = 1, 20 do
       local disk = probe.disk {}
-      local log = desk.log(disk)
+      local log = harness.log(disk)
       log:fail_allocation(nth)
-      local status = log:init(desk.first_entry())
+      local status = log:init(harness.first_entry())
       assert.is_true(status == "no_memory" or status == "ok")
       if status == "no_memory" then
         assert.same({}, disk:names())
@@ -100,14 +100,14 @@ end)
 -- Opens and writes a log while a disk request may fail. Returns the log and the
 -- status of log:open.
 local function tell_until_failure(disk)
-  local log = desk.log(disk)
+  local log = harness.log(disk)
   local status = log:open()
   if status ~= "ok" then
     return log, status
   end
   for i = 2, 9 do
     log:persist { ticket = i - 1, term = 2, first = i,
-      entries = { desk.entry(i, 2, 700) } }
+      entries = { harness.entry(i, 2, 700) } }
     if i % 2 == 0 then
       disk:drain()
     end
@@ -121,7 +121,7 @@ for _, kind in ipairs { "write", "sync", "any" } do
     it("is reported once, and nothing becomes durable afterwards", function ()
       local nth, failures = 0, 0
       while true do
-        local disk = desk.made()
+        local disk = harness.made()
         disk:fail(kind, nth, "io")
         local log, status = tell_until_failure(disk)
         if disk:counts().failed == 0 then
@@ -144,7 +144,7 @@ for _, kind in ipairs { "write", "sync", "any" } do
         assert.equal(0, log:free())
         disk:kill()
         -- Reopening the log finds every entry that was durable.
-        log = desk.opened(disk, { seed = 5 })
+        log = harness.opened(disk, { seed = 5 })
         assert.is_true(log:told().last >= events.durable + 1)
         assert.equal(0, log:free())
         nth = nth + 1

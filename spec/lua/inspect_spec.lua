@@ -206,13 +206,13 @@ describe("raft.inspect", function ()
   end)
 
   it("reports an entry that does not match its checksum", function ()
-    local desk = require "spec.wal_desk"
-    local log, disk = desk.fresh()
-    local entry = desk.entry(2, 1, 40)
+    local harness = require "spec.wal_harness"
+    local log, disk = harness.fresh()
+    local entry = harness.entry(2, 1, 40)
     log:persist { ticket = 1, term = 1, first = 2, entries = {
       entry:sub(1, -2) .. "!" } }
     disk:drain()
-    desk.close(log, disk)
+    harness.close(log, disk)
     os.execute("rm " .. dir .. "/log-*")
     for _, name in ipairs(disk:names()) do
       write(dir .. "/" .. name, disk:contents(name))

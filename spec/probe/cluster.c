@@ -204,14 +204,14 @@ static void cluster_configuration (const struct cluster *cluster,
                                    struct wire_configuration *value) {
   raft_id id;
   memset (value, 0, sizeof *value);
-  memcpy (value->name, "desk", 5);
+  memcpy (value->name, "test", 5);
   value->member_count = (uint32_t)cluster->voters;
   for (id = 1; id <= cluster->voters; id++) {
     struct wire_member *member = &value->members[id - 1];
     member->id = id;
     member->roles = WIRE_VOTER;
     member->priority = RAFT_PRIORITY_DEFAULT;
-    memcpy (member->address, "desk:1", 7);
+    memcpy (member->address, "host:1", 7);
     member->address[5] = (char)('0' + id);
   }
 }

@@ -126,7 +126,7 @@ struct cluster {
   } while (0)
 
 /* The userdata with which specs use a cluster (replica.c). */
-#define CLUSTER_NAME "raft.probe.desk"
+#define CLUSTER_NAME "raft.probe.cluster"
 
 struct cluster_handle {
   struct cluster *cluster;   /* NULL: freed */

@@ -78,13 +78,13 @@ static int log_new (lua_State *L) {
 
 static int log_free (lua_State *L) {
   struct probe_log *self = luaL_checkudata (L, 1, LOG);
-  size_t forgotten = 0;
+  size_t leaked = 0;
   if (self->is_begun) {
     self->is_begun = false;
-    forgotten = test_log_end (&self->log);
+    leaked = test_log_end (&self->log);
     luaL_unref (L, LUA_REGISTRYINDEX, self->disk);
   }
-  lua_pushnumber (L, (lua_Number)forgotten);
+  lua_pushnumber (L, (lua_Number)leaked);
   return 1;
 }
 

@@ -2,12 +2,12 @@
 **
 ** recover.c - core/recover for specs, on the disk of a member that is down.
 **
-** probe.recover (desk, id, options) recovers the data of member 'id' onto a new
-** disk. With the option 'look', it only inspects the old disk.
+** probe.recover (cluster, id, options) recovers the data of member 'id' onto a
+** new disk. With the option 'look', it only inspects the old disk.
 **
 ** In the returned table, 'status' is "ok", an error code with its message in
 ** 'text', or "died" if the process was killed. 'same' says whether the old disk
-** is unchanged. 'forgotten' counts leaked bytes, and 'requests' counts requests
+** is unchanged. 'leaked' counts leaked bytes, and 'requests' counts requests
 ** to the new disk. On success, 'survivor' describes the data found.
 **
 ** The option 'fail' names a kind of request to the new disk: "write", "sync" or
@@ -165,7 +165,7 @@ static void push_result (lua_State *L, const struct recovering *self,
                                    : "died");
   field_set_string (L, "text", self->detail.text);
   field_set_boolean (L, "same", self->before == after);
-  field_set_number (L, "forgotten", self->is_done ? self->arena.bytes : 0);
+  field_set_number (L, "leaked", self->is_done ? self->arena.bytes : 0);
   field_set_number (L, "allocations", self->arena.calls);
   field_set_number (L, "requests", requests);
   if (self->is_done && self->status == RAFT_OK) {

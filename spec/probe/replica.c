@@ -2,8 +2,8 @@
 **
 ** replica.c - the test cluster (cluster.h) for specs of core/replica.
 **
-** probe.desk (options) creates a cluster. A failed assertion of the code under
-** test becomes a Lua error of the method that was called. */
+** probe.cluster (options) creates a cluster. A failed assertion of the code
+** under test becomes a Lua error of the method that was called. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,7 +68,7 @@ static void set_limits (lua_State *L, struct cluster *cluster) {
 
 static int cluster_make (lua_State *L) {
   struct field_table options = field_open (
-    L, 1, "desk", "members voters seed hash_interval traces limits ");
+    L, 1, "cluster", "members voters seed hash_interval traces limits ");
   raft_id count = (raft_id)field_number (&options, "members", 1,
                                          CLUSTER_MEMBERS_MAX);
   struct cluster_handle *handle = lua_newuserdata (L, sizeof *handle);
@@ -104,7 +104,7 @@ static int cluster_collect (lua_State *L) {
   return 0;
 }
 
-/* desk:init ([id]) creates the data directory of member 'id', or of all
+/* cluster:init ([id]) creates the data directory of member 'id', or of all
 ** members. Returns true, or nil, a message and an error code. */
 static int cluster_l_init (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
@@ -123,7 +123,7 @@ static int cluster_l_init (lua_State *L) {
   return 1;
 }
 
-/* desk:wipe (id): replaces the disk by an empty one. */
+/* cluster:wipe (id): replaces the disk by an empty one. */
 static int cluster_l_wipe (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   cluster_kill (member->cluster, member->id);
@@ -156,7 +156,8 @@ static int cluster_l_crash (lua_State *L) {
   return check_panic (L);
 }
 
-/* desk:free (id): frees the replica; desk:memory (id) then shows leaks. */
+/* cluster:free (id): frees the replica; cluster:memory (id) then shows
+** leaks. */
 static int cluster_l_free (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   if (member->replica != NULL) {
@@ -167,8 +168,8 @@ static int cluster_l_free (lua_State *L) {
   return 0;
 }
 
-/* desk:files (id) returns the member's file names in one string, each followed
-** by a zero byte. */
+/* cluster:files (id) returns the member's file names in one string, each
+** followed by a zero byte. */
 static int cluster_l_files (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   struct raft_buffer names;
@@ -181,7 +182,7 @@ static int cluster_l_files (lua_State *L) {
   return 1;
 }
 
-/* desk:flip (id, name, offset): flips a bit of a file. */
+/* cluster:flip (id, name, offset): flips a bit of a file. */
 static int cluster_l_flip (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   return push_request (L, sim_disk_flip (
@@ -189,7 +190,7 @@ static int cluster_l_flip (lua_State *L) {
     (uint64_t)luaL_checknumber (L, 4), 0));
 }
 
-/* desk:bring (id, other, name): copies a file from another member's disk. */
+/* cluster:bring (id, other, name): copies a file from another member's disk. */
 static int cluster_l_bring (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   const struct cluster_member *other = member_at (L, 3);
@@ -205,7 +206,7 @@ static int cluster_l_bring (lua_State *L) {
   return push_request (L, status);
 }
 
-/* desk:rot (id, index): changes the last byte of a cached entry. */
+/* cluster:rot (id, index): changes the last byte of a cached entry. */
 static int cluster_l_rot (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   struct raft_slice entry
@@ -233,8 +234,8 @@ static int cluster_l_settle (lua_State *L) {
   return check_panic (L);
 }
 
-/* desk:state (id) returns one of the state names below, then the code and the
-** message of the error that stopped the member. */
+/* cluster:state (id) returns one of the state names below, then the code and
+** the message of the error that stopped the member. */
 static int cluster_l_state (lua_State *L) {
   static const char *const names[] = { "down", "opening", "up", "stopped",
                                        "closed", "refused" };
@@ -260,18 +261,18 @@ static int send_request (lua_State *L, bool is_admin) {
                                         &bytes, is_admin));
 }
 
-/* desk:send (id, connection, bytes [, name]): a client sends a request. */
+/* cluster:send (id, connection, bytes [, name]): a client sends a request. */
 static int cluster_l_send (lua_State *L) {
   return send_request (L, false);
 }
 
-/* desk:administer (id, connection, bytes) sends an admin request. */
+/* cluster:administer (id, connection, bytes) sends an admin request. */
 static int cluster_l_administer (lua_State *L) {
   return send_request (L, true);
 }
 
-/* desk:propose (id, connection, request, command) proposes an encoded command.
-** The three session fields of struct wire_propose may follow. */
+/* cluster:propose (id, connection, request, command) proposes an encoded
+** command. The three session fields of struct wire_propose may follow. */
 static int cluster_l_propose (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   uint64_t connection = (uint64_t)luaL_checknumber (L, 3);
@@ -325,8 +326,8 @@ static void push_answer (lua_State *L, const struct cluster_message *note) {
   lua_setfield (L, -2, "bytes");
 }
 
-/* desk:answers () lists the answers that members have sent to clients since the
-** last call. An item with 'hang_up' stands for a closed connection. */
+/* cluster:answers () lists the answers that members have sent to clients since
+** the last call. An item with 'hang_up' stands for a closed connection. */
 static int cluster_l_answers (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
   int count = 0;
@@ -369,13 +370,13 @@ static int cluster_l_bare_machine (lua_State *L) {
   return 0;
 }
 
-/* desk:fail_pull (id, n): reading the nth piece of a snapshot fails. */
+/* cluster:fail_pull (id, n): reading the nth piece of a snapshot fails. */
 static int cluster_l_fail_pull (lua_State *L) {
   member_at (L, 2)->pull_fails_in = (size_t)luaL_checknumber (L, 3);
   return 0;
 }
 
-/* desk:snapshot (id) starts a snapshot, and runs all pending work of the
+/* cluster:snapshot (id) starts a snapshot, and runs all pending work of the
 ** cluster. Returns true, or nil, a message and an error code. */
 static int cluster_l_snapshot (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
@@ -417,7 +418,7 @@ static int cluster_l_set_vm (lua_State *L) {
   return 0;
 }
 
-/* desk:set_version (id, protocol, oldest, features): from its next start the
+/* cluster:set_version (id, protocol, oldest, features): from its next start the
 ** member simulates another version of luaraft. */
 static int cluster_l_set_version (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
@@ -427,15 +428,15 @@ static int cluster_l_set_version (lua_State *L) {
   return 0;
 }
 
-/* desk:fail_machine (id): from now on, the member's state machine reports a
+/* cluster:fail_machine (id): from now on, the member's state machine reports a
 ** lack of memory when it applies commands. */
 static int cluster_l_fail_machine (lua_State *L) {
   member_at (L, 2)->machine_fails = RAFT_ENOMEM;
   return 0;
 }
 
-/* desk:link_down (at, id, "ended" | "refused" | "silent"): member 'at' learns
-** that its link or dial to 'id' has failed in this way. */
+/* cluster:link_down (at, id, "ended" | "refused" | "silent"): member 'at'
+** learns that its link or dial to 'id' has failed in this way. */
 static int cluster_l_link_down (lua_State *L) {
   static const char *const words[] = { "ended", "refused", "silent", NULL };
   int why = luaL_checkoption (L, 4, NULL, words);
@@ -452,8 +453,8 @@ static int cluster_l_cut (lua_State *L) {
   return 0;
 }
 
-/* desk:fail_disk (id, "write" | "sync", after): lets 'after' requests of this
-** kind succeed, and fails the next one. */
+/* cluster:fail_disk (id, "write" | "sync", after): lets 'after' requests of
+** this kind succeed, and fails the next one. */
 static int cluster_l_fail_disk (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   const char *kind = luaL_checkstring (L, 3);
@@ -463,8 +464,8 @@ static int cluster_l_fail_disk (lua_State *L) {
   return 0;
 }
 
-/* desk:fail_memory (id, nth, count): makes 'count' allocations fail, starting
-** with the nth from now. */
+/* cluster:fail_memory (id, nth, count): makes 'count' allocations fail,
+** starting with the nth from now. */
 static int cluster_l_fail_memory (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
   uint64_t nth = (uint64_t)luaL_checknumber (L, 3);
@@ -481,8 +482,8 @@ static int cluster_l_set_capacity (lua_State *L) {
 
 /* ---- status ------------------------------------------------------------ */
 
-/* desk:memory (id) returns the number of allocations, the bytes in use, their
-** peak, and the size of the state machine's latest result buffer. */
+/* cluster:memory (id) returns the number of allocations, the bytes in use,
+** their peak, and the size of the state machine's latest result buffer. */
 static int cluster_l_memory (lua_State *L) {
   const struct cluster_member *member = member_at (L, 2);
   lua_pushnumber (L, (lua_Number)member->arena.calls);
@@ -492,7 +493,7 @@ static int cluster_l_memory (lua_State *L) {
   return 4;
 }
 
-/* desk:applied (id) lists the applied commands with their log indexes. */
+/* cluster:applied (id) lists the applied commands with their log indexes. */
 static int cluster_l_applied (lua_State *L) {
   const struct cluster_member *member = member_at (L, 2);
   size_t i;
@@ -512,7 +513,7 @@ static int cluster_l_status (lua_State *L) {
   return cluster_status_push (L, member_at (L, 2));
 }
 
-/* desk:traces () returns the trace lines written since the last call. */
+/* cluster:traces () returns the trace lines written since the last call. */
 static int cluster_l_traces (lua_State *L) {
   struct cluster *cluster = cluster_at (L);
   lua_pushlstring (L, (const char *)cluster->traces.data, cluster->traces.size);
@@ -525,8 +526,8 @@ static int cluster_l_refused (lua_State *L) {
   return 1;
 }
 
-/* desk:hear (id, bytes, dialled) delivers a greeting or refusal to member 'id'.
-** 'dialled' is the peer that it connected to; omit it for an incoming
+/* cluster:hear (id, bytes, dialled) delivers a greeting or refusal to member
+** 'id'. 'dialled' is the peer that it connected to; omit it for an incoming
 ** connection. */
 static int cluster_l_greet (lua_State *L) {
   struct cluster_member *member = member_at (L, 2);
@@ -595,5 +596,5 @@ void raft_probe_replica (lua_State *L) {
   }
   lua_pop (L, 1);
   lua_pushcfunction (L, cluster_make);
-  lua_setfield (L, -2, "desk");
+  lua_setfield (L, -2, "cluster");
 }

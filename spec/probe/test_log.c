@@ -147,12 +147,12 @@ void test_log_begin (struct test_log *log, struct sim_disk *disk,
 }
 
 size_t test_log_end (struct test_log *log) {
-  size_t forgotten;
+  size_t leaked;
   wal_free (log->wal);
   log->wal = NULL;
-  forgotten = log->arena.bytes;
+  leaked = log->arena.bytes;
   raft_arena_clear (&log->arena);
-  return forgotten;
+  return leaked;
 }
 
 int test_log_init (struct test_log *log, struct raft_slice entry) {

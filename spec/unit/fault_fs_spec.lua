@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 local helper = require "spec.helper"
 local probe = require "raft.probe"
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 local with_bug = require "spec.with_bug"
 
 -- Creates a disk wrapped in fault_fs. disk:names() and disk:contents() bypass
@@ -178,12 +178,12 @@ end)
 describe("fault_fs under a log", function ()
   local function run(random)
     local disk = probe.disk { forgets = true }
-    desk.made(nil, disk)
-    local log = desk.opened(disk)
+    harness.made(nil, disk)
+    local log = harness.opened(disk)
     local index = 2
     for _ = 1, random:integer(1, 20) do
       log:persist { ticket = index, term = 2, first = index,
-        entries = { desk.entry(index, 2, random:integer(0, 900)) } }
+        entries = { harness.entry(index, 2, random:integer(0, 900)) } }
       index = index + 1
       for _ = 1, random:integer(0, 6) do
         disk:step()
@@ -192,7 +192,7 @@ describe("fault_fs under a log", function ()
     local durable = log:events().durable
     log:free()
     disk:kill()
-    local again = desk.log(disk, { seed = 2 })
+    local again = harness.log(disk, { seed = 2 })
     local status = again:open()
     local last = status == "ok" and again:told().last or 0
     again:free()

@@ -2,12 +2,12 @@
 --
 -- replica_backup_spec - a member hands out snapshot files for backups.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 describe("replica: a backup", function ()
   it("is read to its end after newer snapshots have replaced it", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     client:apply "saved"
     local index = client:ask("backup", {}).result.index
     assert.equal(made:status(1).applied, index)
@@ -24,21 +24,21 @@ describe("replica: a backup", function ()
   end)
 
   it("of a member that is cut off has to be asked for as stale", function ()
-    local made = desk.new { members = 3 }
-    local leader = desk.leader(made, 3)
-    local client = desk.client(made, leader % 3 + 1)
-    desk.cut_off(made, client.id, true)
-    desk.fill(made, leader, 3)
+    local made = harness.new { members = 3 }
+    local leader = harness.leader(made, 3)
+    local client = harness.client(made, leader % 3 + 1)
+    harness.cut_off(made, client.id, true)
+    harness.fill(made, leader, 3)
     client:send("backup", {})
     made:run(5e6)
-    assert.equal("not_leader", desk.answers(made)[1].code)
+    assert.equal("not_leader", harness.answers(made)[1].code)
     assert.equal(made:status(leader).applied - 3,
       client:ask("backup", { "stale" }).result.index)
   end)
 
   it("occupies one of four slots until it has been idle for 30 s", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     made:run(1234) -- no other timer expires together with the backups
     for _ = 1, 4 do
       assert.truthy(client:ask("backup", {}).result)
@@ -54,8 +54,9 @@ describe("replica: a backup", function ()
   end)
 
   it("is refused without snapshots, the role, or right params", function ()
-    local made = desk.new {}
-    local client, writer = desk.client(made, 1), desk.client(made, 1, 2, "ann")
+    local made = harness.new {}
+    local client = harness.client(made, 1)
+    local writer = harness.client(made, 1, 2, "ann")
     assert.equal("denied", writer:ask("backup", {}).code)
     assert.equal("denied", writer:ask("backup_read", { 2, 0 }).code)
     assert.equal("malformed", client:ask("backup", { 1 }).code)

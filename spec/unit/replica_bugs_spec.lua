@@ -3,9 +3,9 @@
 -- Switches on the known bugs of core/replica (spec/bugs), to show that the
 -- other replica specs would detect them. Needs the build of scripts/bugs.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local probe = require "raft.probe"
-local wal_desk = require "spec.wal_desk"
+local wal_harness = require "spec.wal_harness"
 
 local describe_bugs = probe.bugs and describe
   or function () end
@@ -17,25 +17,25 @@ describe_bugs("replica: a member that has the bug", function ()
 
   it("no_deduplication applies a repeated command again", function ()
     probe.set_bug "no_deduplication"
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     -- Send both attempts in one batch. Otherwise the leader would find the
     -- first in its log and not append the second.
     client:propose("once", session, 1, 1)
     client:propose("once", session, 1, 1)
     made:settle()
-    assert.same({ "once", "once" }, desk.applied(made, 1))
+    assert.same({ "once", "once" }, harness.applied(made, 1))
   end)
 
   it("apply_proposes applies what nobody proposed", function ()
     probe.set_bug "apply_proposes"
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     client:apply("once", session, 1, 1)
     made:run(1e5)
-    assert.same({ "once", "once" }, desk.applied(made, 1))
+    assert.same({ "once", "once" }, harness.applied(made, 1))
   end)
 
   -- With the bug, the peers accept the wiped member's greeting. The wipe is
@@ -43,7 +43,7 @@ describe_bugs("replica: a member that has the bug", function ()
   -- it made.
   it("wiped_accepted greets a wiped member", function ()
     probe.set_bug "wiped_accepted"
-    local made = desk.new { members = 3 }
+    local made = harness.new { members = 3 }
     made:run(3e6)
     made:wipe(3)
     assert(made:init(3))
@@ -55,11 +55,11 @@ describe_bugs("replica: a member that has the bug", function ()
 
   it("position_not_stored forgets what it knew of others", function ()
     probe.set_bug "position_not_stored"
-    local log, disk = wal_desk.fresh { start = 1 }
+    local log, disk = wal_harness.fresh { start = 1 }
     log:persist_peer(1, 2, 1002)
     disk:drain()
     log:note(2, 90, 5)
-    wal_desk.close(log, disk)
-    assert.same({ 0, 0 }, { wal_desk.opened(disk, { start = 2 }):noted(2) })
+    wal_harness.close(log, disk)
+    assert.same({ 0, 0 }, { wal_harness.opened(disk, { start = 2 }):noted(2) })
   end)
 end)

@@ -3,16 +3,16 @@
 -- replica_export_spec - a member serves its log entries, so that the dry run of
 -- an upgrade can replay them.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 describe("replica: read_log", function ()
   it("sends no entry that may still be replaced", function ()
-    local made = desk.new { members = 3 }
-    local leader = desk.leader(made, 3)
-    local client = desk.client(made, leader)
+    local made = harness.new { members = 3 }
+    local leader = harness.leader(made, 3)
+    local client = harness.client(made, leader)
     client:apply "applied"
     local applied = made:status(leader).applied
-    desk.cut_off(made, leader, true)
+    harness.cut_off(made, leader, true)
     client:propose "open"
     client:propose "open"
     made:settle()
@@ -24,8 +24,8 @@ describe("replica: read_log", function ()
   end)
 
   it("serves one request at a time, and lets the member close", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     client:apply "applied"
     made:hold_disk(1, true)
     assert.is_nil(client:order("read_log", { 1 }))

@@ -3,14 +3,14 @@
 -- A closed connection shows that the peer's process is gone only if the next
 -- connection attempt is refused.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 -- Isolates the leader and reports the given link failures to the followers.
 -- Returns how many milliseconds the followers take to elect a new leader.
 local function time_to_lead(...)
-  local made = desk.new { members = 3 }
-  local old = desk.leader(made, 3)
-  desk.cut_off(made, old, true)
+  local made = harness.new { members = 3 }
+  local old = harness.leader(made, 3)
+  harness.cut_off(made, old, true)
   for _, why in ipairs { ... } do
     for id = 1, 3 do
       if id ~= old then

@@ -3,7 +3,7 @@
 -- One member has a full disk and another is down. These specs test which
 -- operations still work, and the errors of those that do not.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local LIMITS = { segment_bytes = 8192, batch_bytes = 2048,
   entry_bytes = 1500 }
@@ -13,10 +13,10 @@ local BIG = ("x"):rep(900)
 -- @return the cluster, the leader, the follower with the full disk, and the
 --   follower that has all entries
 local function stuck()
-  local made = desk.new { members = 3, traces = true, limits = LIMITS }
-  local leader = desk.leader(made, 3)
+  local made = harness.new { members = 3, traces = true, limits = LIMITS }
+  local leader = harness.leader(made, 3)
   local full, third = leader % 3 + 1, (leader + 1) % 3 + 1
-  local client = desk.client(made, leader)
+  local client = harness.client(made, leader)
   for _ = 1, 4 do
     client:apply(BIG)
   end
@@ -58,7 +58,7 @@ describe("replica: on a full disk", function ()
       made:crash(leader)
       made:run(3e6)
       local last = made:status(third).last
-      local client = desk.client(made, third, 9)
+      local client = harness.client(made, third, 9)
       local answer = client:apply "small"
       assert.same({ "disk_full", ("no majority can write an entry: disk "
         .. "full on member %d; member %d does not respond"):format(full,
@@ -68,7 +68,7 @@ describe("replica: on a full disk", function ()
       assert.equal(last, made:status(third).last)
       made:start(leader)
       made:run(3e6)
-      assert.is_number(desk.client(made, desk.leader(made, 3), 10)
+      assert.is_number(harness.client(made, harness.leader(made, 3), 10)
         :apply("small").result)
     end)
 
@@ -78,7 +78,7 @@ describe("replica: on a full disk", function ()
     made:run(3e6)
     made:set_capacity(full, 0)
     made:run(3e6)
-    assert.is_number(desk.client(made, third, 9):apply("small").result)
+    assert.is_number(harness.client(made, third, 9):apply("small").result)
     made:run(1e6)
     assert.equal(made:status(third).commit, made:status(full).stable)
   end)

@@ -3,11 +3,11 @@
 -- Tests the keep-alives that a member sends to a client whose request is
 -- pending.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local function counted(made)
   local counts = {}
-  for _, answer in ipairs(desk.answers(made)) do
+  for _, answer in ipairs(harness.answers(made)) do
     local key = answer.connection .. " "
       .. (answer.method or answer.code or "result")
     counts[key] = (counts[key] or 0) + 1
@@ -18,8 +18,9 @@ end
 describe("replica: keep-alives", function ()
   it("are sent while a request has no answer, to clients that want them",
     function ()
-      local made = desk.new {}
-      local plain, patient = desk.client(made, 1, 1), desk.client(made, 1, 2)
+      local made = harness.new {}
+      local plain = harness.client(made, 1, 1)
+      local patient = harness.client(made, 1, 2)
       plain:greet()
       patient:greet { keep_alive_ms = 200 }
       made:run(1e6)
@@ -35,8 +36,8 @@ describe("replica: keep-alives", function ()
     end)
 
   it("are sent every 50 ms at most", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     client:greet { keep_alive_ms = 1 }
     made:hold_disk(1, true)
     client:propose "x"
@@ -46,22 +47,22 @@ describe("replica: keep-alives", function ()
 
   it("stop when leadership is lost, so that session commands are resent",
     function ()
-      local made = desk.new { members = 3 }
-      local leader = desk.leader(made, 3)
-      local client = desk.client(made, leader)
+      local made = harness.new { members = 3 }
+      local leader = harness.leader(made, 3)
+      local client = harness.client(made, leader)
       local session = client:open_session()
       client:greet { keep_alive_ms = 100 }
-      desk.cut_off(made, leader, true)
+      harness.cut_off(made, leader, true)
       client:propose("again", session, 1, 1)
       client:propose "once"
-      desk.client(made, leader, 2):propose("plain", session, 2, 1)
+      harness.client(made, leader, 2):propose("plain", session, 2, 1)
       made:run(2e6)
       local counts = counted(made)
       assert.equal(1, counts["1 unknown"])
       assert.is_nil(counts["1 result"])
       -- This client did not request keep-alives.
       assert.is_nil(counts["2 unknown"])
-      desk.cut_off(made, leader, false)
+      harness.cut_off(made, leader, false)
       made:run(2e6)
       -- The new leader has overwritten the entry of the command "once".
       assert.equal(1, counted(made)["1 unknown"])

@@ -1,11 +1,11 @@
 -- SPDX-License-Identifier: MIT
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 describe("replica: life cycle", function ()
   it("finds after a restart everything that it acknowledged", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     for i = 1, 40 do
       assert.equal(i, client:apply("command " .. i).result)
     end
@@ -14,7 +14,7 @@ describe("replica: life cycle", function ()
     made:start(1)
     made:run(2e6)
     assert.equal("up", (made:state(1)))
-    local commands = desk.applied(made, 1)
+    local commands = harness.applied(made, 1)
     assert.equal(40, #commands)
     for i = 1, 40 do
       assert.equal("command " .. i, commands[i])
@@ -26,19 +26,19 @@ describe("replica: life cycle", function ()
   end)
 
   it("answers nothing before the entry is durable", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     made:hold_disk(1, true)
     assert.is_nil(client:apply "command")
     made:crash(1)
     made:hold_disk(1, false)
     made:start(1)
     made:run(2e6)
-    assert.same({}, desk.applied(made, 1))
+    assert.same({}, harness.applied(made, 1))
   end)
 
   it("refuses to start in a directory without a log", function ()
-    local made = desk.new {}
+    local made = harness.new {}
     made:wipe(1)
     made:start(1)
     local state, code = made:state(1)
@@ -46,7 +46,7 @@ describe("replica: life cycle", function ()
   end)
 
   it("refuses to initialise over an existing log", function ()
-    local made = desk.new {}
+    local made = harness.new {}
     made:kill(1)
     local done, _, code = made:init(1)
     assert.same({ nil, "not_empty" }, { done, code })
@@ -55,8 +55,8 @@ describe("replica: life cycle", function ()
   it("stops with an error when the disk fails, and gives no false answer",
       function ()
     for _, kind in ipairs { "write", "sync" } do
-      local made = desk.new {}
-      local client = desk.client(made, 1)
+      local made = harness.new {}
+      local client = harness.client(made, 1)
       assert.equal(1, client:apply("kept").result)
       made:fail_disk(1, kind, 0)
       local answer = client:apply "at the failure"
@@ -66,14 +66,14 @@ describe("replica: life cycle", function ()
       made:crash(1)
       made:start(1)
       made:run(2e6)
-      assert.equal("kept", desk.applied(made, 1)[1])
+      assert.equal("kept", harness.applied(made, 1)[1])
     end
   end)
 
   it("stops when the machine's memory is out", function ()
-    local made = desk.new {}
+    local made = harness.new {}
     made:fail_machine(1)
-    local answer = desk.client(made, 1):apply "command"
+    local answer = harness.client(made, 1):apply "command"
     assert.equal("unknown", answer.code)
     local state, code = made:state(1)
     assert.same({ "stopped", "no_memory" }, { state, code })
@@ -81,8 +81,8 @@ describe("replica: life cycle", function ()
 
   it("stops at an entry whose payload rotted in memory or on disk",
     function ()
-      local made = desk.new { limits = { segment_bytes = 65536 } }
-      assert.equal(1, desk.client(made, 1):apply(("x"):rep(600)).result)
+      local made = harness.new { limits = { segment_bytes = 65536 } }
+      assert.equal(1, harness.client(made, 1):apply(("x"):rep(600)).result)
       made:close(1)
       made:kill(1)
       assert(made:flip(1, "log-0000000001", 600))
@@ -95,8 +95,8 @@ describe("replica: life cycle", function ()
     end)
 
   it("stops before it applies an entry that rotted in memory", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     made:hold_machine(1, true)
     client:propose "in flight"
     made:settle()
@@ -107,12 +107,12 @@ describe("replica: life cycle", function ()
     made:settle()
     local state, code = made:state(1)
     assert.same({ "stopped", "corrupt" }, { state, code })
-    assert.same({ "in flight" }, desk.applied(made, 1))
+    assert.same({ "in flight" }, harness.applied(made, 1))
   end)
 
   it("holds exactly the cached range of entries", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     for _ = 1, 40 do -- makes the ring buffer fill up and grow
       client:apply "command"
       assert.has_error(function ()
@@ -127,8 +127,8 @@ describe("replica: life cycle", function ()
   end)
 
   it("answers each waiting call once when it closes", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     made:hold_machine(1, true)
     local waiting = client:propose "applied later"
     made:settle()
@@ -139,7 +139,7 @@ describe("replica: life cycle", function ()
     made:hold_machine(1, false)
     made:close(1)
     local codes = {}
-    for _, answer in ipairs(desk.answers(made)) do
+    for _, answer in ipairs(harness.answers(made)) do
       assert.is_nil(codes[answer.id])
       codes[answer.id] = answer.code
     end
@@ -151,10 +151,10 @@ describe("replica: life cycle", function ()
   end)
 
   it("waits for its disk when it closes", function ()
-    local made = desk.new {}
-    desk.client(made, 1):apply "written"
+    local made = harness.new {}
+    harness.client(made, 1):apply "written"
     made:hold_disk(1, true)
-    desk.client(made, 1):propose "under way"
+    harness.client(made, 1):propose "under way"
     made:settle()
     made:close(1)
     assert.equal("up", (made:state(1)))
@@ -165,8 +165,8 @@ describe("replica: life cycle", function ()
 
   it("can be closed after it stopped, whatever is under way", function ()
     for _, kind in ipairs { "write", "sync" } do
-      local made = desk.new {}
-      local client = desk.client(made, 1)
+      local made = harness.new {}
+      local client = harness.client(made, 1)
       made:hold_machine(1, true)
       client:propose "with the machine"
       made:settle()
@@ -180,16 +180,16 @@ describe("replica: life cycle", function ()
       made:hold_machine(1, false)
       made:settle()
       assert.equal("closed", (made:state(1)))
-      assert.equal(3, #desk.answers(made))
+      assert.equal(3, #harness.answers(made))
       made:free(1)
       assert.equal(0, select(2, made:memory(1)))
     end
   end)
 
   it("gives all its memory back", function ()
-    local made = desk.new { members = 3, limits = { cached_bytes = 1000 } }
-    local leader = desk.leader(made, 3)
-    local client = desk.client(made, leader)
+    local made = harness.new { members = 3, limits = { cached_bytes = 1000 } }
+    local leader = harness.leader(made, 3)
+    local client = harness.client(made, leader)
     local session = client:open_session()
     for i = 1, 20 do
       client:apply("big" .. i, session, i, 1)
@@ -204,8 +204,8 @@ describe("replica: life cycle", function ()
   end)
 
   it("refuses a machine that holds more than the log", function ()
-    local made = desk.new {}
-    assert.equal(1, desk.client(made, 1):apply("command").result)
+    local made = harness.new {}
+    assert.equal(1, harness.client(made, 1):apply("command").result)
     made:keep_machine(1, true)
     made:wipe(1)
     assert(made:init(1))
@@ -216,25 +216,25 @@ describe("replica: life cycle", function ()
   end)
 
   it("gives a machine that kept its state only what it lacks", function ()
-    local made = desk.new {}
+    local made = harness.new {}
     made:keep_machine(1, true)
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     for i = 1, 5 do
       assert.equal(i, client:apply("command " .. i).result)
     end
     made:crash(1)
     made:start(1)
     made:run(2e6)
-    assert.equal(5, #desk.applied(made, 1))
+    assert.equal(5, #harness.applied(made, 1))
     assert.equal(6, client:apply("command 6").result)
-    assert.equal("command 6", desk.applied(made, 1)[6])
+    assert.equal("command 6", harness.applied(made, 1)[6])
   end)
 
   it("recovers the same when entries are read back in small pieces",
     function ()
-      local made = desk.new { limits = { cached_bytes = 500,
+      local made = harness.new { limits = { cached_bytes = 500,
         apply_entries = 3, apply_bytes = 700 } }
-      local client = desk.client(made, 1)
+      local client = harness.client(made, 1)
       for i = 1, 60 do
         assert.equal(i, client:apply("command " .. i).result)
       end
@@ -242,7 +242,7 @@ describe("replica: life cycle", function ()
       made:crash(1)
       made:start(1)
       made:run(2e6)
-      assert.equal(60, #desk.applied(made, 1))
+      assert.equal(60, #harness.applied(made, 1))
       assert.equal(before.result_hash, made:status(1).result_hash)
     end)
 end)

@@ -2,15 +2,15 @@
 --
 -- Tests membership changes that are refused and must have no effect.
 
-local desk = require "spec.desk"
-local members_desk = require "spec.members_desk"
+local harness = require "spec.harness"
+local members_harness = require "spec.members_harness"
 
-local members = members_desk.members
-local address = members_desk.address
-local new = members_desk.new
-local configuration = members_desk.configuration
-local await = members_desk.await
-local set = members_desk.set
+local members = members_harness.members
+local address = members_harness.address
+local new = members_harness.new
+local configuration = members_harness.configuration
+local await = members_harness.await
+local set = members_harness.set
 
 describe("replica: set_members refuses", function ()
   local made, leader, operator
@@ -58,8 +58,8 @@ describe("replica: set_members refuses", function ()
   it("a member or an address twice, and one without an address", function ()
     refused({ voters = { 1, 2, 3 }, learners = { 3 } }, "invalid",
       "member 3 is named twice")
-    refused({ voters = { 1, 2, { 3, "desk:1" } } }, "invalid",
-      "members 1 and 3 have the same address, desk:1")
+    refused({ voters = { 1, 2, { 3, "host:1" } } }, "invalid",
+      "members 1 and 3 have the same address, host:1")
     refused({ voters = { 1, 2, 3, 4 } }, "invalid",
       'member 4 is new: expected [4, "host:port"]')
     refused({ voters = { 1, 2, 3, { 4, "nowhere" } } }, "invalid",
@@ -98,7 +98,7 @@ describe("replica: set_members refuses", function ()
     local request = operator:administer("set_members",
       { { voters = members { 1, 2, 3, 4 } } })
     made:run(1e5)
-    local second = desk.client(made, leader, 101)
+    local second = harness.client(made, leader, 101)
     assert.equal("busy", second:order("set_members",
       { { voters = { 1, 2 } } }).code)
     assert.equal("busy", second:order("set_members",
@@ -113,7 +113,7 @@ describe("replica: set_members refuses", function ()
       { { voters = members { 1, 2, 3, 4 } } })
     made:run(1e5)
     made:hang_up(leader, operator.connection)
-    local second = desk.client(made, leader, 101)
+    local second = harness.client(made, leader, 101)
     assert.equal("busy", second:order("set_members",
       { { voters = { 1, 2 } } }).code)
     local request = second:administer("set_members",
@@ -123,7 +123,7 @@ describe("replica: set_members refuses", function ()
   end)
 
   it("a request to a follower, naming the leader's address", function ()
-    local other = desk.client(made, leader % 3 + 1, 102)
+    local other = harness.client(made, leader % 3 + 1, 102)
     other:greet()
     local answer = other:order("set_members", { { voters = { 1 } } })
     assert.equal("not_leader", answer.code)
@@ -132,7 +132,7 @@ describe("replica: set_members refuses", function ()
   end)
 
   it("clients that did not use the local admin socket", function ()
-    local client = desk.client(made, leader, 103)
+    local client = harness.client(made, leader, 103)
     for _, method in ipairs { "members", "set_members", "transfer",
       "step_down" } do
       assert.equal("denied", client:ask(method, {}).code)

@@ -2,18 +2,18 @@
 --
 -- Tests membership changes, in which one admin request causes several steps.
 
-local desk = require "spec.desk"
-local members_desk = require "spec.members_desk"
+local harness = require "spec.harness"
+local members_harness = require "spec.members_harness"
 
 local ELECTION = 250000
-local members = members_desk.members
-local address = members_desk.address
-local new = members_desk.new
-local configuration = members_desk.configuration
-local voters = members_desk.voters
-local await = members_desk.await
-local set = members_desk.set
-local steps = members_desk.steps
+local members = members_harness.members
+local address = members_harness.address
+local new = members_harness.new
+local configuration = members_harness.configuration
+local voters = members_harness.voters
+local await = members_harness.await
+local set = members_harness.set
+local steps = members_harness.steps
 
 describe("replica: set_members", function ()
   it("adds one voter: as a learner, then as a voter", function ()
@@ -29,14 +29,14 @@ describe("replica: set_members", function ()
       assert.is_true(found.committed)
       assert.equal(address(4), found.members[4].address)
     end
-    assert.equal(1, desk.client(made, leader):apply("after").result)
+    assert.equal(1, harness.client(made, leader):apply("after").result)
     made:run(1e6)
-    assert.same({ "after" }, desk.applied(made, 4))
+    assert.same({ "after" }, harness.applied(made, 4))
   end)
 
   it("changes several at once through a joint configuration", function ()
     local made, leader, operator = new(6)
-    assert.equal(1, desk.client(made, leader):apply("before").result)
+    assert.equal(1, harness.client(made, leader):apply("before").result)
     made:traces()
     local answer = set(made, operator, { voters = members { 4, 5, 6 } })
     assert.is_table(answer.result)
@@ -46,11 +46,11 @@ describe("replica: set_members", function ()
       assert.same({ "stopped", "removed" }, { (made:state(id)),
         (select(2, made:state(id))) })
     end
-    local next_one = 3 + desk.leader({
+    local next_one = 3 + harness.leader({
       status = function (_, id) return made:status(id + 3) end,
       state = function (_, id) return made:state(id + 3) end }, 3)
     assert.same({ 4, 5, 6 }, voters(made, next_one))
-    assert.equal(2, desk.client(made, next_one):apply("after").result)
+    assert.equal(2, harness.client(made, next_one):apply("after").result)
   end)
 
   it("removes the leader itself, which answers and then ends", function ()
@@ -125,7 +125,7 @@ describe("replica: set_members", function ()
 
   it("waits until a new voter has caught up, and shows how far", function ()
     local made, leader, operator = new(4)
-    local client = desk.client(made, leader)
+    local client = harness.client(made, leader)
     for i = 1, 20 do
       client:apply(i)
     end
@@ -178,7 +178,7 @@ describe("replica: set_members", function ()
 
   it("gives up after ten rounds that were all too long", function ()
     local made, leader, operator = new(4)
-    local client = desk.client(made, leader)
+    local client = harness.client(made, leader)
     made:hold_disk(4, true)
     local request = operator:administer("set_members",
       { { voters = members { 1, 2, 3, 4 } } })
@@ -189,7 +189,7 @@ describe("replica: set_members", function ()
       client:propose(i) -- the log grows during each catch-up round
       made:finish_disk(4)
       made:settle()
-      for _, one in ipairs(desk.answers(made)) do
+      for _, one in ipairs(harness.answers(made)) do
         answer = one.id == request and one.connection == 100 and one
           or answer
       end
@@ -217,7 +217,7 @@ describe("replica: transfer", function ()
       { to }))
     assert.equal("timeout", answer.code)
     assert.equal("leader", made:status(leader).role)
-    assert.equal(1, desk.client(made, leader):apply("after").result)
+    assert.equal(1, harness.client(made, leader):apply("after").result)
   end)
 end)
 

@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local helper = require "spec.helper"
 local probe = require "raft.probe"
 
 describe("replica: memory", function ()
   it("takes no allocation per entry, session 0", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local function burst(batches)
       for _ = 1, batches do
         for i = 1, 100 do
@@ -27,8 +27,8 @@ describe("replica: memory", function ()
   end)
 
   it("releases the result buffer after a large result", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local function kept_after(command)
       client:propose(command)
       made:settle()
@@ -44,8 +44,8 @@ describe("replica: memory", function ()
   end)
 
   it("takes no allocation per entry in sessions and for reads", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     local sequence = 0
     local function burst(batches)
@@ -77,14 +77,14 @@ Life.__index = Life
 function Life.new(members, seed)
   local self = setmetatable({ members = members, acknowledged = {},
     seen = {} }, Life)
-  self.desk = probe.desk { members = members, seed = seed,
+  self.cluster = probe.cluster { members = members, seed = seed,
     limits = { cached_bytes = 600, segment_bytes = 65536 } }
-  assert(self.desk:init())
+  assert(self.cluster:init())
   return self
 end
 
 function Life:look()
-  for _, answer in ipairs(desk.answers(self.desk)) do
+  for _, answer in ipairs(harness.answers(self.cluster)) do
     if not answer.hang_up then
       local name = answer.from .. ":" .. answer.id
       assert.is_nil(self.seen[name], "answered twice")
@@ -99,14 +99,14 @@ end
 -- Sends requests to member 'to' while 'count' allocations of member 1 fail,
 -- starting with the nth. Returns the number of allocations made.
 function Life:play(to, nth, count)
-  local made = self.desk
+  local made = self.cluster
   made:fail_memory(1, nth, count)
   local before = made:memory(1)
   for id = 1, self.members do
     made:start(id)
   end
   made:run(2e6)
-  local client = desk.client(made, to)
+  local client = harness.client(made, to)
   client:greet()
   for i = 1, 6 do
     client.request = i - 1
@@ -129,7 +129,7 @@ end
 
 -- Checks the cluster after allocations have stopped failing.
 function Life:check()
-  local made = self.desk
+  local made = self.cluster
   local state, code, text = made:state(1)
   assert.is_true(state == "up" or code == "no_memory",
     state .. " " .. code .. " " .. text)
@@ -138,7 +138,7 @@ function Life:check()
   made:run(3e6)
   assert.equal("up", (made:state(1)))
   local found = {}
-  for _, command in ipairs(desk.applied(made, 1)) do
+  for _, command in ipairs(harness.applied(made, 1)) do
     found[command] = (found[command] or 0) + 1
     assert.equal(1, found[command])
   end
@@ -157,7 +157,7 @@ describe("replica: the Nth allocation fails", function ()
     for seed = 1, 50 do
       local life = Life.new(members, seed)
       life:play(1, 0, 0)
-      if (life.desk:status(1).role == "leader") == leads then
+      if (life.cluster:status(1).role == "leader") == leads then
         return seed
       end
     end
@@ -168,7 +168,7 @@ describe("replica: the Nth allocation fails", function ()
     local clean = Life.new(members, seed)
     local to
     clean:play(1, 0, 0)
-    to = desk.leader(clean.desk, members)
+    to = harness.leader(clean.cluster, members)
     clean = Life.new(members, seed)
     local needed = clean:play(to, 0, 0)
     clean:check()
@@ -183,8 +183,8 @@ describe("replica: the Nth allocation fails", function ()
 
   it("for a second: the member waits without spinning, and recovers",
       function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     made:hold_disk(1, true)
     client:propose "command"
     made:settle()

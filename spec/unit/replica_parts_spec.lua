@@ -3,7 +3,7 @@
 -- However much data the sessions hold, each event loop iteration processes only
 -- a bounded part of it.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local probe = require "raft.probe"
 
 -- Creates a session with 'count' results of 'size' bytes.
@@ -114,8 +114,8 @@ describe("replica: large results", function ()
     segment_bytes = 4096, batch_bytes = 1024, snapshot_rate = 2 ^ 30 }
 
   it("of one batch are stored and sent at 1 MiB per loop iteration", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     local before = made:status(1).applied
     made:hold_machine(1, true)
@@ -131,12 +131,12 @@ describe("replica: large results", function ()
     assert.equal(before + 2, made:status(1).applied)
     made:run(1)
     assert.equal(before + 5, made:status(1).applied)
-    assert.equal(5, #desk.answers(made))
+    assert.equal(5, #harness.answers(made))
   end)
 
   it("are sent as they are kept, not copied", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     local before = select(2, made:memory(1))
     local result = client:apply(BIG, session, 1, 1).result
@@ -147,7 +147,7 @@ describe("replica: large results", function ()
   end)
 
   local function keep_results(made, leader, count)
-    local client = desk.client(made, leader, 5)
+    local client = harness.client(made, leader, 5)
     local session = client:open_session()
     for i = 1, count do
       assert.is_nil(client:apply(BIG, session, i, 1).code)
@@ -155,7 +155,7 @@ describe("replica: large results", function ()
   end
 
   it("are shared with a snapshot that is written, not copied", function ()
-    local made = desk.new { limits = LIMITS }
+    local made = harness.new { limits = LIMITS }
     keep_results(made, 1, 12)
     assert.is_true(made:status(1).session_bytes > 12e6)
     local before = select(2, made:memory(1))
@@ -170,17 +170,17 @@ describe("replica: large results", function ()
 
   it("are decoded on arrival, while old results are freed gradually",
     function ()
-      local made = desk.new { members = 3, limits = LIMITS }
-      local leader = desk.leader(made, 3)
+      local made = harness.new { members = 3, limits = LIMITS }
+      local leader = harness.leader(made, 3)
       local away = leader % 3 + 1
       keep_results(made, leader, 12)
       made:run(1e6)
-      desk.cut_off(made, away, true)
-      desk.fill(made, leader, 20)
+      harness.cut_off(made, away, true)
+      harness.fill(made, leader, 20)
       assert.is_true(made:snapshot(leader))
       made:run(1e6)
       local before = select(2, made:memory(away))
-      desk.cut_off(made, away, false)
+      harness.cut_off(made, away, false)
       local most = 0
       for _ = 1, 200 do
         made:run(1e4)

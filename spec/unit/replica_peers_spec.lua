@@ -1,20 +1,20 @@
 -- SPDX-License-Identifier: MIT
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local probe = require "raft.probe"
 
 -- Returns the leader's matchIndex for member 'id'.
 local function match_of(made, leader, id)
-  local client = desk.client(made, leader, 900)
+  local client = harness.client(made, leader, 900)
   return client:ask("status", {}).result.members[id].match
 end
 
 describe("replica: peers", function ()
   it("that return wiped are refused by all members that knew them", function ()
-    local made = desk.new { members = 3 }
-    local leader = desk.leader(made, 3)
+    local made = harness.new { members = 3 }
+    local leader = harness.leader(made, 3)
     local wiped = leader % 3 + 1
-    assert.equal(1, desk.client(made, leader):apply("command").result)
+    assert.equal(1, harness.client(made, leader):apply("command").result)
     made:run(1e6)
     made:wipe(wiped)
     assert(made:init(wiped))
@@ -28,7 +28,7 @@ describe("replica: peers", function ()
   end)
 
   it("are still known as wiped after the others restarted", function ()
-    local made = desk.new { members = 3 }
+    local made = harness.new { members = 3 }
     made:run(1e6)
     made:wipe(3)
     for id = 1, 2 do
@@ -43,13 +43,13 @@ describe("replica: peers", function ()
   end)
 
   it("are ignored until their incarnation is durable", function ()
-    local made = probe.desk { members = 3 }
+    local made = probe.cluster { members = 3 }
     assert(made:init())
     made:start(1)
     made:start(2)
     made:run(2e6)
-    local leader = desk.leader(made, 2)
-    assert.is_truthy(desk.client(made, leader):apply "command")
+    local leader = harness.leader(made, 2)
+    assert.is_truthy(harness.client(made, leader):apply "command")
     made:hold_disk(leader, true)
     made:start(3)
     made:run(4e5)
@@ -60,7 +60,7 @@ describe("replica: peers", function ()
   end)
 
   it("on another VM are refused", function ()
-    local made = probe.desk { members = 2 }
+    local made = probe.cluster { members = 2 }
     assert(made:init())
     made:set_vm(2, "Lua 5.1")
     made:start(1)
@@ -74,13 +74,13 @@ describe("replica: peers", function ()
 
   it("share the tickets of the log with the engine", function ()
     -- Peers connect one by one while terms and entries are being written.
-    local made = probe.desk { members = 5 }
+    local made = probe.cluster { members = 5 }
     assert(made:init())
     for id = 1, 5 do
       made:start(id, true)
       made:run(6e5)
     end
-    local client = desk.client(made, desk.leader(made, 5))
+    local client = harness.client(made, harness.leader(made, 5))
     for i = 1, 10 do
       assert.equal(i, client:apply("command").result)
     end
@@ -89,10 +89,10 @@ end)
 
 describe("replica: results that differ", function ()
   local function skewed(members, skews)
-    local made = desk.new { members = members, hash_interval = 4,
+    local made = harness.new { members = members, hash_interval = 4,
       traces = true }
-    local leader = desk.leader(made, members)
-    local client = desk.client(made, leader)
+    local leader = harness.leader(made, members)
+    local client = harness.client(made, leader)
     assert.is_number(client:apply("before").result)
     skews(made, leader)
     for _ = 1, 12 do
@@ -128,7 +128,7 @@ describe("replica: results that differ", function ()
     local stop = traces:find("replica.stopped", 1, true)
     assert.is_true(down and stop and down < stop)
     made:run(3e6)
-    assert.not_equal(leader, desk.leader(made, 3))
+    assert.not_equal(leader, harness.leader(made, 3))
   end)
 
   it("are only reported if no majority agrees",
@@ -136,7 +136,7 @@ describe("replica: results that differ", function ()
       local made, leader = skewed(2, function (made, leader)
         made:skew(3 - leader, 6)
       end)
-      local client = desk.client(made, leader)
+      local client = harness.client(made, leader)
       assert.equal(14, client:apply("accepted").result)
       assert.equal(14, client:query("question").result)
       local page = client:ask("status", {}).result
@@ -150,7 +150,7 @@ describe("replica: results that differ", function ()
     local made, leader = skewed(2, function (made, leader)
       made:skew(3 - leader, 6)
     end)
-    local client = desk.client(made, leader)
+    local client = harness.client(made, leader)
     local term = made:status(leader).term
     made:kill(3 - leader)
     made:skew(3 - leader, 1000)
@@ -172,13 +172,13 @@ describe("replica: results that differ", function ()
 
   it("are reported again to a new leader",
     function ()
-      local made = desk.new { members = 3, hash_interval = 4 }
-      local old = desk.leader(made, 3)
+      local made = harness.new { members = 3, hash_interval = 4 }
+      local old = harness.leader(made, 3)
       local wrong, new = old % 3 + 1, (old + 1) % 3 + 1
       made:skew(wrong, 4)
       made:hold_machine(wrong, true)
       made:hold_machine(new, true)
-      local client = desk.client(made, old)
+      local client = harness.client(made, old)
       client:propose "3"
       client:propose "4"
       made:run(2e5)
@@ -209,11 +209,11 @@ describe("replica: results that differ", function ()
   end)
 
   it("name that entry even if the leader applies it last", function ()
-    local made = desk.new { members = 3, hash_interval = 4, traces = true }
-    local leader = desk.leader(made, 3)
+    local made = harness.new { members = 3, hash_interval = 4, traces = true }
+    local leader = harness.leader(made, 3)
     made:skew(leader, 6)
     made:hold_machine(leader, true)
-    local client = desk.client(made, leader)
+    local client = harness.client(made, leader)
     for _ = 1, 9 do
       client:propose "after"
     end
@@ -228,11 +228,11 @@ describe("replica: results that differ", function ()
 
   it("are located by a lagging leader even without a majority",
     function ()
-      local made = desk.new { members = 2, hash_interval = 4, traces = true }
-      local leader = desk.leader(made, 2)
+      local made = harness.new { members = 2, hash_interval = 4, traces = true }
+      local leader = harness.leader(made, 2)
       made:skew(leader, 7)
       made:hold_machine(leader, true)
-      local client = desk.client(made, leader)
+      local client = harness.client(made, leader)
       for _ = 1, 9 do
         client:propose "after"
       end

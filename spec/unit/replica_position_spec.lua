@@ -3,13 +3,13 @@
 -- replica_position_spec - detecting a rolled-back directory must be cheap and
 -- must not affect healthy members.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 describe("replica: positions", function ()
   it("are written by an idle cluster for two seconds at most", function ()
-    local made = desk.new { members = 3 }
-    local leader = desk.leader(made, 3)
-    desk.client(made, leader):apply "one"
+    local made = harness.new { members = 3 }
+    local leader = harness.leader(made, 3)
+    harness.client(made, leader):apply "one"
     made:run(2e6)
     local before = {}
     for id = 1, 3 do before[id] = made:status(id).syncs end
@@ -20,10 +20,10 @@ describe("replica: positions", function ()
 
   it("refuse no member that has lost nothing, through 100 restarts",
     function ()
-      local made = desk.new { members = 3 }
+      local made = harness.new { members = 3 }
       for round = 1, 100 do
-        local leader = desk.leader(made, 3)
-        desk.client(made, leader, round):apply "one"
+        local leader = harness.leader(made, 3)
+        harness.client(made, leader, round):apply "one"
         local id = round % 3 + 1
         made:crash(id)
         made:start(id)

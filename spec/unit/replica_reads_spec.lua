@@ -1,13 +1,13 @@
 -- SPDX-License-Identifier: MIT
 
 local core = require "raft.core"
-local desk = require "spec.desk"
-local members_desk = require "spec.members_desk"
+local harness = require "spec.harness"
+local members_harness = require "spec.members_harness"
 
 describe("replica: reads", function ()
   it("§6.4 see everything that was committed before them", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     made:hold_machine(1, true)
     for _ = 1, 5 do
       client:propose "command"
@@ -15,22 +15,22 @@ describe("replica: reads", function ()
     end
     local read = client:send("query", { "question", "linear" })
     made:settle()
-    assert.same({}, desk.answers(made))
+    assert.same({}, harness.answers(made))
     made:hold_machine(1, false)
     made:settle()
-    local answers = desk.answers(made)
+    local answers = harness.answers(made)
     assert.same({ read, 5 }, { answers[6].id, answers[6].result })
   end)
 
   it("are answered in any number", function ()
-    local made = desk.new { members = 3 }
-    local client = desk.client(made, desk.leader(made, 3))
+    local made = harness.new { members = 3 }
+    local client = harness.client(made, harness.leader(made, 3))
     for i = 1, 200 do
       client:send("query", { "question", i % 2 == 0 and "linear" or "stale" })
     end
     made:settle()
     local seen = {}
-    for _, answer in ipairs(desk.answers(made)) do
+    for _, answer in ipairs(harness.answers(made)) do
       assert.is_nil(seen[answer.id])
       seen[answer.id] = answer.result
     end
@@ -38,49 +38,49 @@ describe("replica: reads", function ()
   end)
 
   it("that may be stale are answered by everyone, at once", function ()
-    local made = desk.new { members = 3 }
-    local leader = desk.leader(made, 3)
-    assert.equal(1, desk.client(made, leader):apply("command").result)
+    local made = harness.new { members = 3 }
+    local leader = harness.leader(made, 3)
+    assert.equal(1, harness.client(made, leader):apply("command").result)
     made:run(1e6)
     for id = 1, 3 do
-      desk.cut_off(made, id, true)
+      harness.cut_off(made, id, true)
     end
     for id = 1, 3 do
-      assert.equal(1, desk.client(made, id, 5):query("q", "stale").result)
+      assert.equal(1, harness.client(made, id, 5):query("q", "stale").result)
     end
   end)
 
   it("are not answered by a leader that was replaced", function ()
-    local made = desk.new { members = 3 }
-    local old = desk.leader(made, 3)
-    local client = desk.client(made, old)
-    desk.cut_off(made, old, true)
+    local made = harness.new { members = 3 }
+    local old = harness.leader(made, 3)
+    local client = harness.client(made, old)
+    harness.cut_off(made, old, true)
     local read = client:send("query", { "question", "linear" })
     made:settle()
-    assert.same({}, desk.answers(made))
+    assert.same({}, harness.answers(made))
     made:run(3e6)
-    local answers = desk.answers(made)
+    local answers = harness.answers(made)
     assert.same({ read, "not_leader" }, { answers[1].id, answers[1].code })
   end)
 
   it("confirm leadership unless they request a lease", function ()
-    local made, leader, operator = members_desk.new(3)
-    assert.is_table(members_desk.set(made, operator,
+    local made, leader, operator = members_harness.new(3)
+    assert.is_table(members_harness.set(made, operator,
       { lease_us = 400000 }).result)
     made:run(1e6)
-    desk.cut_off(made, leader, true)
-    local client = desk.client(made, leader, 9)
+    harness.cut_off(made, leader, true)
+    local client = harness.client(made, leader, 9)
     client:greet()
     local read = client:send("query", { "question", "lease" })
     client:send("query", { "question", "linear" })
     made:settle()
-    local answers = desk.answers(made)
+    local answers = harness.answers(made)
     assert.same({ 1, read }, { #answers, answers[1] and answers[1].id })
   end)
 
   it("are bounded in number", function ()
-    local made = desk.new { limits = { reads = 4 } }
-    local client = desk.client(made, 1)
+    local made = harness.new { limits = { reads = 4 } }
+    local client = harness.client(made, 1)
     client:greet()
     made:hold_machine(1, true)
     for _ = 1, 4 do
@@ -91,13 +91,13 @@ describe("replica: reads", function ()
     assert.is_true(refused.detail.retry_ms > 0)
     made:hold_machine(1, false)
     made:settle()
-    assert.equal(4, #desk.answers(made))
+    assert.equal(4, #harness.answers(made))
     assert.equal(0, client:query("question").result)
   end)
 
   it("leave no results behind", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     for _ = 1, 1000 do
       client:query "question"
     end
@@ -106,8 +106,8 @@ describe("replica: reads", function ()
   end)
 
   it("that fail say what the machine said", function ()
-    local made = desk.new {}
-    local answer = desk.client(made, 1):query "fails to read"
+    local made = harness.new {}
+    local answer = harness.client(made, 1):query "fails to read"
     assert.same({ "apply_failed", "fails to read" },
       { answer.code, answer.message })
     assert.equal("up", (made:state(1)))
@@ -116,15 +116,15 @@ end)
 
 describe("replica: status", function ()
   it("is a page that a person can read", function ()
-    local made = desk.new { members = 3 }
-    local leader = desk.leader(made, 3)
-    local client = desk.client(made, leader)
+    local made = harness.new { members = 3 }
+    local leader = harness.leader(made, 3)
+    local client = harness.client(made, leader)
     client:open_session()
     local page = client:ask("status", {}).result
     assert.equal(leader, page.id)
-    assert.equal("desk", page.name)
+    assert.equal("test", page.name)
     assert.equal("leader", page.role)
-    assert.equal("desk:" .. leader, page.leader_address)
+    assert.equal("host:" .. leader, page.leader_address)
     assert.equal(page.last, page.applied)
     assert.equal(1, page.sessions)
     assert.equal(16, #page.cluster)
@@ -136,7 +136,7 @@ describe("replica: status", function ()
     assert.equal(3, #page.members)
     for id, member in ipairs(page.members) do
       assert.equal(id, member.id)
-      assert.equal("desk:" .. id, member.address)
+      assert.equal("host:" .. id, member.address)
       if id ~= leader then
         assert.equal(page.last, member.match)
         assert.is_number(member.heard_ms_ago)
@@ -145,8 +145,8 @@ describe("replica: status", function ()
   end)
 
   it("is one canonical value", function ()
-    local made = desk.new {}
-    desk.client(made, 1):send("status", {})
+    local made = harness.new {}
+    harness.client(made, 1):send("status", {})
     local raw = made:answers()[1].bytes
     local _, response = core.decode(raw)
     assert.equal(1, response[4].id)
@@ -155,12 +155,12 @@ describe("replica: status", function ()
 
   it("has the state hash on request, at an index, equal everywhere",
     function ()
-      local made = desk.new { members = 3 }
-      desk.client(made, desk.leader(made, 3)):apply "command"
+      local made = harness.new { members = 3 }
+      harness.client(made, harness.leader(made, 3)):apply "command"
       made:run(1e6)
       local hashes = {}
       for id = 1, 3 do
-        local page = desk.client(made, id, 4):ask("status",
+        local page = harness.client(made, id, 4):ask("status",
           { "state_hash" }).result
         assert.equal(page.applied, page.state_hash_index)
         hashes[page.state_hash] = true
@@ -171,8 +171,8 @@ describe("replica: status", function ()
 
   it("names the index of the state hash while a batch is applied",
     function ()
-      local made = desk.new {}
-      local client = desk.client(made, 1)
+      local made = harness.new {}
+      local client = harness.client(made, 1)
       made:hold_machine(1, true)
       client:propose "command"
       made:settle()
@@ -180,7 +180,7 @@ describe("replica: status", function ()
       made:settle()
       made:hold_machine(1, false)
       made:settle()
-      local page = desk.answers(made)[2].result
+      local page = harness.answers(made)[2].result
       assert.equal(made:status(1).applied, page.state_hash_index)
       local again = client:ask("status", { "state_hash" }).result
       assert.equal(again.state_hash, page.state_hash)
@@ -189,9 +189,9 @@ end)
 
 describe("replica: stalls", function ()
   it("of the machine are seen, traced and shown", function ()
-    local made = desk.new { traces = true,
+    local made = harness.new { traces = true,
       limits = { apply_stall_us = 1000000 } }
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     made:hold_machine(1, true)
     client:propose "command"
     made:run(9e5)
@@ -206,9 +206,9 @@ describe("replica: stalls", function ()
   end)
 
   it("are measured from the oldest unapplied commit", function ()
-    local made = desk.new { limits = { apply_stall_us = 1000000,
+    local made = harness.new { limits = { apply_stall_us = 1000000,
       apply_entries = 32 } }
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     made:hold_machine(1, true)
     for _ = 1, 150 do
       client:propose "command"
@@ -231,11 +231,11 @@ describe("replica: stalls", function ()
 
   it("of the disk are seen, traced, shown, and told to the leader",
     function ()
-      local made = desk.new { members = 3, traces = true,
+      local made = harness.new { members = 3, traces = true,
         limits = { sync_stall_us = 300000 } }
-      local leader = desk.leader(made, 3)
+      local leader = harness.leader(made, 3)
       local slow = leader % 3 + 1
-      local client = desk.client(made, leader)
+      local client = harness.client(made, leader)
       made:hold_disk(slow, true)
       assert.equal(1, client:apply("command").result)
       made:run(2e5)
@@ -253,10 +253,11 @@ describe("replica: stalls", function ()
     end)
 
   it("of the disk are detected while new writes keep arriving", function ()
-    local made = desk.new { members = 3, limits = { sync_stall_us = 300000 } }
-    local leader = desk.leader(made, 3)
+    local made = harness.new { members = 3,
+      limits = { sync_stall_us = 300000 } }
+    local leader = harness.leader(made, 3)
     local slow = leader % 3 + 1
-    local client = desk.client(made, leader)
+    local client = harness.client(made, leader)
     made:hold_disk(slow, true)
     for _ = 1, 5 do
       client:apply "command"

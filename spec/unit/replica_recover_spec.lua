@@ -4,8 +4,8 @@
 -- into the directory of a new single-member cluster.
 
 local core = require "raft.core"
-local desk = require "spec.desk"
-local members_desk = require "spec.members_desk"
+local harness = require "spec.harness"
+local members_harness = require "spec.members_harness"
 local probe = require "raft.probe"
 
 local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
@@ -13,16 +13,16 @@ local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
 
 -- Creates a cluster, by default of three members, and applies 'count' commands.
 local function new(count, given)
-  local made = desk.new { members = given and given.members or 3,
+  local made = harness.new { members = given and given.members or 3,
     voters = given and given.voters, limits = SMALL, hash_interval = 4,
     traces = true }
-  local client = desk.client(made, desk.leader(made, 3), 77)
+  local client = harness.client(made, harness.leader(made, 3), 77)
   for i = 1, count do
     client:propose("command" .. i)
     made:settle()
   end
   made:run(1e6)
-  desk.answers(made)
+  harness.answers(made)
   return made, client
 end
 
@@ -48,7 +48,7 @@ local function recover(made, id, given)
   local found = probe.recover(made, id, given or {})
   assert.equal("ok", found.status, found.text)
   assert.is_true(found.same)
-  assert.equal(0, found.forgotten)
+  assert.equal(0, found.leaked)
   return found.survivor, configuration(found)
 end
 
@@ -91,7 +91,7 @@ describe("replica: a survivor", function ()
   it("goes on as the only voter, with all that it had", function ()
     local made = new(40)
     local before = made:status(2)
-    local commands = desk.applied(made, 2)
+    local commands = harness.applied(made, 2)
     crash(made, 1, 2, 3)
     local old = recover(made, 2, { look = true })
     local found, value = recover(made, 2)
@@ -109,21 +109,21 @@ describe("replica: a survivor", function ()
     made:start(2)
     made:run(3e6)
     assert.equal("leader", made:status(2).role)
-    assert.same(commands, desk.applied(made, 2))
+    assert.same(commands, harness.applied(made, 2))
     assert.equal(before.result_hash, made:status(2).result_hash)
-    assert.equal(41, desk.client(made, 2):apply("more").result)
+    assert.equal(41, harness.client(made, 2):apply("more").result)
   end)
 
   it("keeps only the part of a batch that follows the snapshot", function ()
-    local made = desk.new { members = 3, limits = { snapshot_bytes = 500,
+    local made = harness.new { members = 3, limits = { snapshot_bytes = 500,
       retained_entries = 1, apply_entries = 2, apply_bytes = 2 ^ 20 } }
-    local client = desk.client(made, desk.leader(made, 3))
+    local client = harness.client(made, harness.leader(made, 3))
     for i = 1, 9 do -- proposed together, so they form one batch
       client:propose("command" .. i)
     end
     made:run(1e6)
     local before = made:status(2)
-    local commands = desk.applied(made, 2)
+    local commands = harness.applied(made, 2)
     assert.is_true(before.snapshot > 3 and before.snapshot < before.last,
       before.snapshot)
     crash(made, 1, 2, 3)
@@ -131,7 +131,7 @@ describe("replica: a survivor", function ()
     assert.equal(before.last + 1, found.last)
     made:start(2)
     made:run(3e6)
-    assert.same(commands, desk.applied(made, 2))
+    assert.same(commands, harness.applied(made, 2))
   end)
 
   it("becomes a new cluster each time, with the newest last entry",
@@ -150,27 +150,27 @@ describe("replica: a survivor", function ()
   it("commits its own unreplicated entries, but none of other members",
       function ()
     local made, client = new(10)
-    local leader = desk.leader(made, 3)
+    local leader = harness.leader(made, 3)
     local other = leader % 3 + 1
-    desk.cut_off(made, leader, true)
+    harness.cut_off(made, leader, true)
     client:propose "only here"
     made:settle()
-    assert.equal(10, #desk.applied(made, leader))
+    assert.equal(10, #harness.applied(made, leader))
     crash(made, 1, 2, 3)
     recover(made, leader)
     made:start(leader)
     made:run(3e6)
-    assert.equal("only here", desk.applied(made, leader)[11])
+    assert.equal("only here", harness.applied(made, leader)[11])
     recover(made, other)
     made:start(other)
     made:run(3e6)
-    assert.equal(10, #desk.applied(made, other))
+    assert.equal(10, #harness.applied(made, other))
   end)
 
   it("§6.3 keeps its sessions", function ()
     local made = new(3)
-    local leader = desk.leader(made, 3)
-    local client = desk.client(made, leader)
+    local leader = harness.leader(made, 3)
+    local client = harness.client(made, leader)
     local session = client:open_session()
     local first = client:apply("once", session, 1, 1).result
     made:run(1e6)
@@ -178,16 +178,16 @@ describe("replica: a survivor", function ()
     recover(made, leader)
     made:start(leader)
     made:run(3e6)
-    client = desk.client(made, leader, 2)
+    client = harness.client(made, leader, 2)
     assert.equal(first, client:apply("once", session, 1, 1).result)
     assert.equal(first + 1, client:apply("next", session, 2, 1).result)
   end)
 
   it("keeps its snapshot and the entries after it", function ()
     local made, client = new(30)
-    local leader = desk.leader(made, 3)
-    local session = desk.client(made, leader):open_session()
-    assert.equal(31, desk.client(made, leader):apply("once", session, 1, 1)
+    local leader = harness.leader(made, 3)
+    local session = harness.client(made, leader):open_session()
+    assert.equal(31, harness.client(made, leader):apply("once", session, 1, 1)
       .result)
     assert.is_true(made:snapshot(leader))
     assert.is_true(made:status(leader).base > 20)
@@ -195,7 +195,7 @@ describe("replica: a survivor", function ()
       client:propose("later" .. i)
       made:settle()
     end
-    local commands = desk.applied(made, leader)
+    local commands = harness.applied(made, leader)
     local snapshot = made:status(leader).snapshot
     crash(made, 1, 2, 3)
     local found = recover(made, leader)
@@ -204,10 +204,10 @@ describe("replica: a survivor", function ()
     made:run(3e6)
     assert.equal(snapshot, made:status(leader).snapshot)
     assert.equal(snapshot, made:status(leader).base)
-    assert.same(commands, desk.applied(made, leader))
-    assert.equal(31, desk.client(made, leader, 2):apply("once", session, 1,
+    assert.same(commands, harness.applied(made, leader))
+    assert.equal(31, harness.client(made, leader, 2):apply("once", session, 1,
       1).result)
-    assert.equal(37, desk.client(made, leader, 2):apply "new".result)
+    assert.equal(37, harness.client(made, leader, 2):apply "new".result)
   end)
 end)
 
@@ -215,9 +215,9 @@ end)
 
 describe("replica: a survivor whose configuration is", function ()
   it("joint replaces both voter sets", function ()
-    local made, leader, operator = members_desk.new(6)
-    local learners = members_desk.members { 4, 5, 6 }
-    assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
+    local made, leader, operator = members_harness.new(6)
+    local learners = members_harness.members { 4, 5, 6 }
+    assert.is_table(members_harness.set(made, operator, { voters = { 1, 2, 3 },
       learners = learners }).result)
     made:run(1e6)
     for id = 1, 3 do -- of the old voters, only the leader stores the change
@@ -236,13 +236,13 @@ describe("replica: a survivor whose configuration is", function ()
     made:run(3e6)
     assert.equal("leader", made:status(leader).role)
     assert.is_true(made:status(leader).commit > found.last)
-    assert.same({ leader }, members_desk.voters(made, leader))
+    assert.same({ leader }, members_harness.voters(made, leader))
   end)
 
   it("uncommitted uses that configuration, whose ids stay reserved", function ()
-    local made, leader, operator = members_desk.new(4)
-    assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
-      learners = { { 4, members_desk.address(4) } } }).result)
+    local made, leader, operator = members_harness.new(4)
+    assert.is_table(members_harness.set(made, operator, { voters = { 1, 2, 3 },
+      learners = { { 4, members_harness.address(4) } } }).result)
     made:run(1e6)
     for id = 1, 4 do
       made:cut(leader, id, true)
@@ -259,20 +259,20 @@ describe("replica: a survivor whose configuration is", function ()
   end)
 
   it("one in which it is a learner becomes a voter", function ()
-    local made, _, operator = members_desk.new(4)
-    assert.is_table(members_desk.set(made, operator, { voters = { 1, 2, 3 },
-      learners = { { 4, members_desk.address(4) } } }).result)
+    local made, _, operator = members_harness.new(4)
+    assert.is_table(members_harness.set(made, operator, { voters = { 1, 2, 3 },
+      learners = { { 4, members_harness.address(4) } } }).result)
     made:run(1e6)
     crash(made, 1, 2, 3, 4)
     local _, value = recover(made, 4)
-    assert.same({ 4, "desk:4", 1 }, value.members[1])
+    assert.same({ 4, "host:4", 1 }, value.members[1])
     made:start(4)
     made:run(3e6)
     assert.equal("leader", made:status(4).role)
   end)
 
   it("one that it is not in: it is refused", function ()
-    local made = desk.new { members = 4, voters = 3 }
+    local made = harness.new { members = 4, voters = 3 }
     crash(made, 1, 2, 3, 4)
     local found = probe.recover(made, 4, {})
     assert.same({ "not_found", true }, { found.status, found.same })
@@ -284,7 +284,7 @@ end)
 describe("replica: members of the old cluster", function ()
   it("are refused by the survivor, and refuse it", function ()
     local made = new(10)
-    local leader = desk.leader(made, 3)
+    local leader = harness.leader(made, 3)
     local other = leader % 3 + 1
     crash(made, 1, 2, 3)
     local found = recover(made, leader)
@@ -300,8 +300,8 @@ describe("replica: members of the old cluster", function ()
     assert.equal(0, made:status(other).leader)
     assert.is_true(made:status(leader).last > found.last)
     -- The survivor still applies commands after the refusal.
-    assert.equal(11, desk.client(made, leader):apply("more").result)
+    assert.equal(11, harness.client(made, leader):apply("more").result)
     -- The member of the old cluster has no leader, so it applies nothing.
-    assert.same({}, desk.applied(made, other))
+    assert.same({}, harness.applied(made, other))
   end)
 end)

@@ -5,7 +5,7 @@
 
 local canonical = require "spec.canonical"
 local core = require "raft.core"
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local probe = require "raft.probe"
 
 local OTHER = "00000000000000ff" -- the id of another cluster
@@ -43,11 +43,11 @@ describe("replica: a refusal", function ()
   local made, own
 
   before_each(function ()
-    made = probe.desk { members = 3, traces = true }
+    made = probe.cluster { members = 3, traces = true }
     assert(made:init())
     made:start(1)
     made:run(1e5)
-    own = desk.client(made, 1):ask("status", {}).result.cluster
+    own = harness.client(made, 1):ask("status", {}).result.cluster
     made:traces()
   end)
 
@@ -66,7 +66,7 @@ describe("replica: a refusal", function ()
       function ()
     assert.equal("wrong_cluster", hear(greeting {}))
     assert.equal(('replica.refused peer=2 code=wrong_cluster why="expected '
-      .. 'cluster %s (desk) group 0, got %s group 0, of member 2 from the '
+      .. 'cluster %s (test) group 0, got %s group 0, of member 2 from the '
       .. 'cluster"\n'):format(own, OTHER), made:traces())
     assert.equal("not_found", hear(greeting { cluster = own, member = 2 }, 3))
     assert.equal('replica.refused peer=3 code=not_found why="expected '
@@ -74,10 +74,10 @@ describe("replica: a refusal", function ()
   end)
 
   it("is the last error of the status page, with its age", function ()
-    assert.is_nil(desk.client(made, 1):ask("status", {}).result.last_error)
+    assert.is_nil(harness.client(made, 1):ask("status", {}).result.last_error)
     hear(greeting {})
     made:run(3e6)
-    local status = desk.client(made, 1):ask("status", {}).result
+    local status = harness.client(made, 1):ask("status", {}).result
     assert.equal(made:traces():match "^[^\n]*", status.last_error)
     assert.is_true(status.last_error_ms_ago >= 3000)
     assert.is_true(status.last_error_ms_ago < 4000)
@@ -96,7 +96,7 @@ describe("replica: a refusal", function ()
       made:run(1e6)
     end
     assert.equal(1, count_of(made:traces(), "replica.refused "))
-    local status = desk.client(made, 1):ask("status", {}).result
+    local status = harness.client(made, 1):ask("status", {}).result
     assert.equal(50, status.greetings_refused)
   end)
 

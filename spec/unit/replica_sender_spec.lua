@@ -7,14 +7,14 @@
 -- each byte of the command, and other commands with the number of commands so
 -- far.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local function keyed(client, command, key)
   return client:ask("propose", { command, { key = key } })
 end
 
 local function status(made, id)
-  return desk.client(made, id or 1, 99):ask("status", {}).result
+  return harness.client(made, id or 1, 99):ask("status", {}).result
 end
 
 -- Restarts member 1. With 'from_snapshot', the member takes a snapshot first,
@@ -31,13 +31,13 @@ local function restart(made, from_snapshot)
 end
 
 local function three_clients(made)
-  return desk.client(made, 1, 1, "ann"), desk.client(made, 1, 2, "bob"),
-    desk.client(made, 1, 3)
+  return harness.client(made, 1, 1, "ann"), harness.client(made, 1, 2, "bob"),
+    harness.client(made, 1, 3)
 end
 
 describe("replica: the name of a client", function ()
   it("reaches the machine, with and without a session", function ()
-    local ann, bob, nameless = three_clients(desk.new({}, 2))
+    local ann, bob, nameless = three_clients(harness.new({}, 2))
     local session, shared = ann:open_session(), nameless:open_session()
     assert.equal("ann", ann:ask("propose", { "who", session, 1, 1 }).result)
     assert.equal("bob", bob:ask("propose", { "who" }).result)
@@ -47,7 +47,7 @@ describe("replica: the name of a client", function ()
   end)
 
   it("owns its session, also after a replay and a snapshot", function ()
-    local made = desk.new({}, 2)
+    local made = harness.new({}, 2)
     local ann, bob, nameless = three_clients(made)
     local session = ann:open_session()
     for round = 1, 3 do
@@ -65,7 +65,7 @@ describe("replica: the name of a client", function ()
   end)
 
   it("owns a session that the leader has not applied yet", function ()
-    local made = desk.new({}, 2)
+    local made = harness.new({}, 2)
     local ann, bob = three_clients(made)
     local session = status(made).last + 1
     made:hold_disk(1, true)
@@ -77,18 +77,18 @@ describe("replica: the name of a client", function ()
     made:hold_disk(1, false)
     made:settle()
     local answers = {}
-    for i, answer in ipairs(desk.answers(made)) do
+    for i, answer in ipairs(harness.answers(made)) do
       answers[i] = answer.code or answer.result
     end
     assert.same({ session, "ann", "denied", "denied" }, answers)
   end)
 
   it("is not dropped by a leader that still replays the agreement", function ()
-    local made = desk.new { members = 3, limits = { apply_entries = 1 } }
-    desk.fill(made, desk.leader(made, 3), 3)
+    local made = harness.new { members = 3, limits = { apply_entries = 1 } }
+    harness.fill(made, harness.leader(made, 3), 3)
     for id = 1, 3 do
       made:crash(id)
-      made:set_version(id, 1, 1, desk.FORMAT_2)
+      made:set_version(id, 1, 1, harness.FORMAT_2)
       made:start(id)
     end
     made:run(3e6)
@@ -101,7 +101,7 @@ describe("replica: the name of a client", function ()
     made:hold_machine(1, true)
     made:hold_machine(2, true)
     made:run(2e6)
-    local ann = desk.client(made, desk.leader(made, 2), 1, "ann")
+    local ann = harness.client(made, harness.leader(made, 2), 1, "ann")
     assert.equal("overloaded", ann:ask("propose", { "who" }).code)
     made:hold_machine(ann.id, false)
     made:run(1e6)
@@ -109,7 +109,7 @@ describe("replica: the name of a client", function ()
   end)
 
   it("is not stored in format 1, which also refuses keys", function ()
-    local ann = three_clients(desk.new {})
+    local ann = three_clients(harness.new {})
     assert.equal("", ann:ask("propose", { "who" }).result)
     local answer = keyed(ann, "a", "k")
     assert.equal("unsupported", answer.code)
@@ -119,7 +119,7 @@ end)
 
 describe("replica: an idempotency key", function ()
   it("returns the first result, after a replay and a snapshot", function ()
-    local made = desk.new({}, 2)
+    local made = harness.new({}, 2)
     local ann, bob, nameless = three_clients(made)
     for round = 1, 3 do
       assert.equal(1, keyed(ann, "a", "k").result)
@@ -136,20 +136,20 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("counts once within a batch, and at the next leader", function ()
-    local made = desk.new({ members = 3 }, 2)
-    local first = desk.leader(made, 3)
-    local client = desk.client(made, first)
+    local made = harness.new({ members = 3 }, 2)
+    local first = harness.leader(made, 3)
+    local client = harness.client(made, first)
     client:send("propose", { "a", { key = "k" } })
     assert.equal(1, keyed(client, "a", "k").result)
     made:crash(first)
     made:run(3e6)
-    local second = desk.leader(made, 3)
-    assert.equal(1, keyed(desk.client(made, second), "a", "k").result)
-    assert.same({ "a" }, desk.applied(made, second))
+    local second = harness.leader(made, 3)
+    assert.equal(1, keyed(harness.client(made, second), "a", "k").result)
+    assert.same({ "a" }, harness.applied(made, second))
   end)
 
   it("is kept for its time, while new keys are refused", function ()
-    local made = desk.new({ limits = { key_bytes = 300,
+    local made = harness.new({ limits = { key_bytes = 300,
       key_expire_us = 10e6 } }, 2)
     local ann = three_clients(made)
     assert.equal(1, keyed(ann, "a", "1").result)
@@ -168,7 +168,7 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("loses only its result far beyond the limit, and says so", function ()
-    local made = desk.new({ limits = { key_bytes = 1000 } }, 2)
+    local made = harness.new({ limits = { key_bytes = 1000 } }, 2)
     local ann = three_clients(made)
     ann:send("propose", { "big", { key = "1" } })
     assert.equal(3000, #keyed(ann, "big", "2").result)
@@ -179,7 +179,7 @@ describe("replica: an idempotency key", function ()
   end)
 
   it("is refused unless it is a string of 1 to 255 bytes", function ()
-    local ann = three_clients(desk.new({}, 2))
+    local ann = three_clients(harness.new({}, 2))
     for _, option in ipairs { { key = "" }, { key = ("k"):rep(256) }, 7,
       { key = 7 }, { id = "k" }, { key = "k", other = 1 } } do
       assert.equal("malformed", ann:ask("propose", { "a", option }).code)
@@ -188,7 +188,7 @@ describe("replica: an idempotency key", function ()
 
   it("counts once whichever allocation fails", function ()
     for nth = 1, 25 do
-      local made = desk.new({}, 2)
+      local made = harness.new({}, 2)
       local ann = three_clients(made)
       made:fail_memory(1, nth)
       ann:send_quietly("propose", { "a", { key = "1" } })
@@ -206,7 +206,7 @@ describe("replica: an idempotency key", function ()
 
   for _, row in ipairs { { 5000, "" }, { 70000, " #full" } } do
     it(("is one of %d in a snapshot%s"):format(row[1], row[2]), function ()
-      local made = desk.new({}, 2)
+      local made = harness.new({}, 2)
       local ann = three_clients(made)
       for i = 1, row[1] do
         ann:send("propose", { "a", { key = "key " .. i } })

@@ -1,51 +1,51 @@
 -- SPDX-License-Identifier: MIT
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local helper = require "spec.helper"
 local probe = require "raft.probe"
 
 describe("replica: sessions", function ()
   it("§6.3 answer a repeated command with its first result", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
     assert.equal(2, client:apply("other", session, 2, 1).result)
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    assert.same({ "once", "other" }, desk.applied(made, 1))
+    assert.same({ "once", "other" }, harness.applied(made, 1))
   end)
 
   it("recognise a repetition within one batch", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     for _ = 1, 3 do
       client:propose("once", session, 1, 1)
     end
     made:settle()
-    local answers = desk.answers(made)
+    local answers = harness.answers(made)
     assert.equal(3, #answers)
     for _, answer in ipairs(answers) do
       assert.equal(1, answer.result)
     end
-    assert.same({ "once" }, desk.applied(made, 1))
+    assert.same({ "once" }, harness.applied(made, 1))
   end)
 
   it("are found again after a restart", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
     made:crash(1)
     made:start(1)
     made:run(2e6)
     assert.equal(1, client:apply("once", session, 1, 1).result)
-    assert.same({ "once" }, desk.applied(made, 1))
+    assert.same({ "once" }, harness.applied(made, 1))
   end)
 
   it("keep failures and large results as well", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     for _ = 1, 2 do
       local failed = client:apply("fails", session, 1, 1)
@@ -53,36 +53,36 @@ describe("replica: sessions", function ()
         failed.message })
       assert.equal(4000, #client:apply("big!", session, 2, 1).result)
     end
-    assert.same({ "fails", "big!" }, desk.applied(made, 1))
+    assert.same({ "fails", "big!" }, harness.applied(made, 1))
   end)
 
   it("say result_lost for what the client acknowledged", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     local session = client:open_session()
     client:apply("one", session, 1, 1)
     client:apply("two", session, 2, 2)
     assert.equal("result_lost", client:apply("one", session, 1, 1).code)
-    assert.same({ "one", "two" }, desk.applied(made, 1))
+    assert.same({ "one", "two" }, harness.applied(made, 1))
   end)
 
   it("are unknown before they are opened and after they are closed",
     function ()
-      local made = desk.new {}
-      local client = desk.client(made, 1)
+      local made = harness.new {}
+      local client = harness.client(made, 1)
       assert.equal("session_expired", client:apply("x", 77, 1, 1).code)
       local session = client:open_session()
       assert.is_nil(client:ask("close_session", { session }).code)
       assert.equal("session_expired", client:apply("x", session, 1, 1).code)
       assert.equal("session_expired",
         client:ask("close_session", { session }).code)
-      assert.same({}, desk.applied(made, 1))
+      assert.same({}, harness.applied(made, 1))
     end)
 
   it("expire least recently used first when there are too many",
     function ()
-      local made = desk.new { limits = { sessions = 2 } }
-      local client = desk.client(made, 1)
+      local made = harness.new { limits = { sessions = 2 } }
+      local client = harness.client(made, 1)
       local first, second = client:open_session(), client:open_session()
       client:apply("x", first, 1, 1)
       local third = client:open_session()
@@ -93,9 +93,9 @@ describe("replica: sessions", function ()
     end)
 
   it("expire when idle, according to the times in the log", function ()
-    local made = desk.new { members = 3,
+    local made = harness.new { members = 3,
       limits = { session_expire_us = 1000000 } }
-    local client = desk.client(made, desk.leader(made, 3))
+    local client = harness.client(made, harness.leader(made, 3))
     local idle, busy = client:open_session(), client:open_session()
     for round = 1, 4 do
       made:run(4e5)
@@ -109,7 +109,7 @@ describe("replica: sessions", function ()
     made:run(2e6) -- sessions expire only when an entry is appended
     assert.equal(1, made:status(1).sessions)
     assert.equal("session_expired", client:apply("x", busy, 9, 9).code)
-    assert.equal(4, #desk.applied(made, 1))
+    assert.equal(4, #harness.applied(made, 1))
   end)
 
   it("free their slots when closed", function ()
@@ -129,9 +129,9 @@ describe("replica: sessions", function ()
 
   it("expire at the byte limit, at the same index on all members",
     function ()
-      local made = desk.new { members = 3,
+      local made = harness.new { members = 3,
         limits = { session_bytes = 5000 } }
-      local client = desk.client(made, desk.leader(made, 3))
+      local client = harness.client(made, harness.leader(made, 3))
       local session = client:open_session()
       for i = 1, 3 do
         assert.equal(3000, #client:apply("big", session, i, 1).result)
@@ -147,33 +147,33 @@ describe("replica: sessions", function ()
     end)
 
   it("a result too large to keep is given once", function ()
-    local made = desk.new { limits = { entry_bytes = 2000 } }
-    local client = desk.client(made, 1)
+    local made = harness.new { limits = { entry_bytes = 2000 } }
+    local client = harness.client(made, 1)
     local session = client:open_session()
     assert.equal(5000, #client:apply("big!!", session, 1, 1).result)
     assert.equal("result_lost", client:apply("big!!", session, 1, 1).code)
-    assert.equal(1, #desk.applied(made, 1))
+    assert.equal(1, #harness.applied(made, 1))
   end)
 
   it("have no earlier results if the machine kept its own state", function ()
-    local made = desk.new {}
+    local made = harness.new {}
     made:keep_machine(1, true)
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     local session = client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
     made:crash(1)
     made:start(1)
     made:run(2e6)
     assert.equal("result_lost", client:apply("once", session, 1, 1).code)
-    assert.same({ "once" }, desk.applied(made, 1))
+    assert.same({ "once" }, harness.applied(made, 1))
   end)
 
   it("session 0 is applied as often as it is proposed", function ()
-    local made = desk.new {}
-    local client = desk.client(made, 1)
+    local made = harness.new {}
+    local client = harness.client(made, 1)
     client:apply "again"
     client:apply "again"
-    assert.same({ "again", "again" }, desk.applied(made, 1))
+    assert.same({ "again", "again" }, harness.applied(made, 1))
   end)
 end)
 

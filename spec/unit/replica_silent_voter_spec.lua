@@ -3,21 +3,22 @@
 -- Tests what a leader reports about a voter that has never answered it.
 
 local cli_status = require "raft.cli.status"
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 describe("replica: a voter that was gone before the election", function ()
   it("has a time of silence, and is not said to have answered", function ()
-    local made = desk.new { members = 3 }
-    local gone = desk.leader(made, 3)
-    desk.cut_off(made, gone, true)
+    local made = harness.new { members = 3 }
+    local gone = harness.leader(made, 3)
+    harness.cut_off(made, gone, true)
     made:run(5e6)
-    local row = desk.client(made, desk.leader(made, 3)):ask("status", {}).result
+    local client = harness.client(made, harness.leader(made, 3))
+    local row = client:ask("status", {}).result
     assert.is_true(row.members[gone].heard_age_us > 1e6)
     local page
     cli_status.status({ out = function (text) page = text end },
       { status = function () return true, row end },
       { to = { "a:1" }, long = true }, error)
-    assert.matches("desk:" .. gone .. ",[^\n]*, no answer for ", page)
+    assert.matches("host:" .. gone .. ",[^\n]*, no answer for ", page)
     assert.matches(", answered [^\n]* ago", page)
   end)
 end)

@@ -3,20 +3,20 @@
 -- Tests two requests: an operator's request for a snapshot, and a joining
 -- member's request for entry 1, which must work even after compaction.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local LIMITS = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
   segment_bytes = 4096, batch_bytes = 1024 }
 
 local function new(members)
-  return desk.new { members = members, limits = LIMITS, hash_interval = 4 }
+  return harness.new { members = members, limits = LIMITS, hash_interval = 4 }
 end
 
-local fill = desk.fill
+local fill = harness.fill
 
 describe("replica: an operator who asks for a snapshot", function ()
   local function ask(made)
-    local answer = desk.client(made, 1, 9):order("snapshot", {})
+    local answer = harness.client(made, 1, 9):order("snapshot", {})
     return answer and (answer.code or answer.result.index), answer
   end
 
@@ -24,14 +24,14 @@ describe("replica: an operator who asks for a snapshot", function ()
     local made = new()
     fill(made, 1, 5)
     made:hold_disk(1, true)
-    local client = desk.client(made, 1, 9)
+    local client = harness.client(made, 1, 9)
     client:administer("snapshot", {})
     made:run(1e5)
-    assert.same({}, desk.answers(made))
+    assert.same({}, harness.answers(made))
     made:hold_disk(1, false)
     made:settle()
     assert.equal(made:status(1).applied,
-      desk.answers(made)[1].result.index)
+      harness.answers(made)[1].result.index)
     assert.equal(made:status(1).applied, made:status(1).snapshot)
   end)
 
@@ -46,14 +46,14 @@ describe("replica: an operator who asks for a snapshot", function ()
         .. index, answer.message)
       fill(made, 1, 1)
       made:hold_disk(1, true)
-      local other = desk.client(made, 1, 10)
+      local other = harness.client(made, 1, 10)
       other:administer("snapshot", {})
       code, answer = ask(made)
       assert.equal("busy", code)
       assert.equal("a snapshot is being taken already", answer.message)
       made:hold_disk(1, false)
       made:settle()
-      assert.equal(index + 1, desk.answers(made)[1].result.index)
+      assert.equal(index + 1, harness.answers(made)[1].result.index)
     end)
 
   it("always gets an error for a machine without snapshots",
@@ -82,7 +82,7 @@ describe("replica: an operator who asks for a snapshot", function ()
   it("must use the admin interface, without extra parameters", function ()
     local made = new()
     fill(made, 1, 5)
-    local client = desk.client(made, 1, 9)
+    local client = harness.client(made, 1, 9)
     assert.equal("malformed", client:order("snapshot", { 1 }).code)
     assert.equal("denied", client:ask("snapshot", {}).code)
     assert.equal(0, made:status(1).snapshot)
@@ -92,8 +92,8 @@ end)
 describe("replica: large sessions", function ()
   it("are encoded in steps, during which nothing is applied",
     function ()
-      local made = desk.new { limits = { snapshot_bytes = 2 ^ 30 } }
-      local client = desk.client(made, 1)
+      local made = harness.new { limits = { snapshot_bytes = 2 ^ 30 } }
+      local client = harness.client(made, 1)
       local session = client:open_session()
       for i = 1, 300 do -- each result is 1000 times as long as its command
         assert.is_nil(client:apply("big!", session, i, 1).code)
@@ -117,7 +117,7 @@ end)
 
 describe("replica: a joining member", function ()
   local function first(made, id)
-    return desk.client(made, id, 8):ask("first_entry", {})
+    return harness.client(made, id, 8):ask("first_entry", {})
   end
 
   it("gets entry 1 from a compacted log, also after a restart", function ()
@@ -141,13 +141,13 @@ describe("replica: a joining member", function ()
 
   it("gets entry 1 from a member that started from a snapshot", function ()
     local made = new(3)
-    local leader = desk.leader(made, 3)
+    local leader = harness.leader(made, 3)
     local away = leader % 3 + 1
     local before = first(made, leader).result
-    desk.cut_off(made, away, true)
+    harness.cut_off(made, away, true)
     fill(made, leader, 20)
     made:snapshot(leader)
-    desk.cut_off(made, away, false)
+    harness.cut_off(made, away, false)
     made:run(3e6)
     assert.is_true(made:status(away).base > 10)
     assert.equal(before, first(made, away).result)
@@ -158,7 +158,7 @@ describe("replica: a joining member", function ()
   end)
 
   it("must retry if nothing is applied yet", function ()
-    local made = desk.new { members = 3, limits = LIMITS }
+    local made = harness.new { members = 3, limits = LIMITS }
     for id = 1, 3 do
       made:crash(id)
     end

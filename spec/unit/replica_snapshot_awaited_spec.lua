@@ -3,20 +3,20 @@
 -- A member whose snapshots are all damaged, but whose log is intact, keeps
 -- participating and gets a new snapshot from the leader (Paper 7).
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
   segment_bytes = 4096, batch_bytes = 1024 }
 local MS = 1000
 
-local cut, fill, snapshots = desk.cut_off, desk.fill, desk.snapshots
+local cut, fill, snapshots = harness.cut_off, harness.fill, harness.snapshots
 
 -- Creates a cluster in which member 'broken' has a snapshot and a compacted
 -- log.
 local function new(members)
-  local made = desk.new { members = members or 3, limits = SMALL,
+  local made = harness.new { members = members or 3, limits = SMALL,
     traces = true }
-  local leader = desk.leader(made, members or 3)
+  local leader = harness.leader(made, members or 3)
   local broken = leader % 3 + 1
   fill(made, leader, 40)
   made:run(1e6)
@@ -45,20 +45,20 @@ describe("replica: a member whose snapshots are damaged", function ()
   for _, place in ipairs { 40, 520 } do
     it("recovers from damage at offset " .. place, function ()
       local made, leader, broken = new()
-      local before = desk.applied(made, leader)
+      local before = harness.applied(made, leader)
       damage(made, broken, place)
       made:run(2e6)
       local status = made:status(broken)
       assert.is_false(status.awaits_snapshot)
       assert.equal(made:status(leader).applied, status.applied)
-      assert.same(before, desk.applied(made, broken))
+      assert.same(before, harness.applied(made, broken))
       assert.equal(1, #snapshots(made, broken), "the damaged one has gone")
       assert.matches("replica%.snapshot_awaited from=%d+ last=%d+",
         made:traces())
       made:crash(broken)
       made:start(broken)
       made:run(2e6)
-      assert.same(before, desk.applied(made, broken))
+      assert.same(before, harness.applied(made, broken))
     end)
   end
 
@@ -75,15 +75,15 @@ describe("replica: a member whose snapshots are damaged", function ()
       made:cut(leader, broken, false)
       made:run(300 * MS)
       local last = made:status(leader).last
-      desk.client(made, leader):propose "more"
+      harness.client(made, leader):propose "more"
       made:run(300 * MS)
       assert.equal(last + 1, made:status(leader).commit)
       local status = made:status(broken)
       assert.is_true(status.awaits_snapshot)
       assert.equal(last + 1, status.commit)
       assert.is_true(status.applied < last)
-      desk.answers(made)
-      local client = desk.client(made, broken, 5)
+      harness.answers(made)
+      local client = harness.client(made, broken, 5)
       for _, read in ipairs { "linear", "follower", "stale" } do
         local answer = client:query("count", read)
         assert.equal("not_leader", answer.code, read)
@@ -91,7 +91,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       assert.equal("busy", client:order("snapshot", {}).code)
       made:hold_machine(leader, false)
       made:run(2e6)
-      assert.same(desk.applied(made, leader), desk.applied(made, broken))
+      assert.same(harness.applied(made, leader), harness.applied(made, broken))
     end)
 
   it("replicates its entries to another member, which then leads", function ()
@@ -112,15 +112,15 @@ describe("replica: a member whose snapshots are damaged", function ()
       made:run(10 * MS)
     end
     assert.is_true(made:status(broken).awaits_snapshot)
-    desk.answers(made)
+    harness.answers(made)
     assert.equal("overloaded",
-      desk.client(made, broken, 6):query("count").code)
+      harness.client(made, broken, 6):query("count").code)
     made:run(10e6)
     assert.equal("leader", made:status(other).role)
-    assert.equal(48, #desk.applied(made, other))
+    assert.equal(48, #harness.applied(made, other))
     assert.is_false(made:status(broken).awaits_snapshot)
-    assert.same(desk.applied(made, other), desk.applied(made, broken))
-    assert.is_nil(desk.client(made, other, 5):apply("more").code)
+    assert.same(harness.applied(made, other), harness.applied(made, broken))
+    assert.is_nil(harness.client(made, other, 5):apply("more").code)
   end)
 
   it("keeps the entries that follow the leader's snapshot", function ()
@@ -139,7 +139,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     made:start(other)
     made:run(4e6)
     assert.equal("leader", made:status(broken).role)
-    assert.equal(51, #desk.applied(made, other))
+    assert.equal(51, #harness.applied(made, other))
   end)
 
   -- The machine's own stored state is newer than, equal to, or older than the
@@ -148,9 +148,9 @@ describe("replica: a member whose snapshots are damaged", function ()
                              before = { 5, 20 } } do
     it("has a machine that keeps its own state, " .. place .. " the snapshot",
       function ()
-        local made = desk.new { members = 3, limits = SMALL,
+        local made = harness.new { members = 3, limits = SMALL,
           hash_interval = 4 }
-        local leader = desk.leader(made, 3)
+        local leader = harness.leader(made, 3)
         local broken = leader % 3 + 1
         made:keep_machine(broken, true)
         fill(made, leader, 40)
@@ -176,7 +176,8 @@ describe("replica: a member whose snapshots are damaged", function ()
         fill(made, leader, 8) -- passes an index at which results are compared
         made:run(1e6)
         assert.equal("up", (made:state(broken)))
-        assert.same(desk.applied(made, leader), desk.applied(made, broken))
+        assert.same(harness.applied(made, leader),
+          harness.applied(made, broken))
       end)
   end
 
@@ -203,7 +204,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       damage(made, broken)
       made:run(2e6)
       assert.equal("up", (made:state(broken)))
-      assert.same(desk.applied(made, leader), desk.applied(made, broken))
+      assert.same(harness.applied(made, leader), harness.applied(made, broken))
       -- Repeat the test after the log has started further segments.
       cut(made, broken, true)
       fill(made, leader, 20)
@@ -220,7 +221,7 @@ describe("replica: a member whose snapshots are damaged", function ()
       damage(made, broken)
       made:run(2e6)
       assert.equal("up", (made:state(broken)))
-      assert.same(desk.applied(made, leader), desk.applied(made, broken))
+      assert.same(harness.applied(made, leader), harness.applied(made, broken))
     end)
 
   it("waits for a leader that supports snapshot requests", function ()
@@ -249,7 +250,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     made:hold_machine(leader, true) -- so that no snapshot is taken
     damage(made, broken)
     made:run(300 * MS)
-    desk.client(made, leader, 9):administer("set_members", { {
+    harness.client(made, leader, 9):administer("set_members", { {
       voters = { leader, 6 - leader - broken }, learners = learners } })
     made:run(1e6)
   end
@@ -266,7 +267,7 @@ describe("replica: a member whose snapshots are damaged", function ()
     made:hold_machine(leader, false)
     made:run(3e6)
     assert.is_false(made:status(broken).awaits_snapshot)
-    assert.same(desk.applied(made, leader), desk.applied(made, broken))
+    assert.same(harness.applied(made, leader), harness.applied(made, broken))
   end)
 
   it("may be removed meanwhile", function ()
@@ -322,13 +323,14 @@ describe("replica: a member whose snapshots are damaged", function ()
         end
         made:run(3e6)
         assert.is_false(made:status(broken).awaits_snapshot)
-        assert.same(desk.applied(made, leader), desk.applied(made, broken))
+        assert.same(harness.applied(made, leader),
+          harness.applied(made, broken))
       end
     end)
   end
 
   it("does not start if no member could send a snapshot", function ()
-    local made = desk.new { limits = SMALL }
+    local made = harness.new { limits = SMALL }
     fill(made, 1, 40)
     made:snapshot(1)
     damage(made, 1)

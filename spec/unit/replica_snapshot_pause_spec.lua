@@ -3,7 +3,7 @@
 -- A leader whose snapshot would pause its machine skips one snapshot, and
 -- transfers leadership before the next (core/replica/snapshot/pause.c).
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local MS, SECOND = 1000, 1e6
 local INTERVAL = 8 -- commands between two snapshots
@@ -14,7 +14,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   local made, count, first
 
   local function leader()
-    return desk.leader(made, count)
+    return harness.leader(made, count)
   end
 
   local function taken(id)
@@ -27,7 +27,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
 
   local function write(commands)
     for _ = 1, commands do
-      assert.is_nil(desk.client(made, leader()):apply(COMMAND).code)
+      assert.is_nil(harness.client(made, leader()):apply(COMMAND).code)
       made:run(60 * MS)
     end
   end
@@ -38,14 +38,14 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   local function open(given)
     given = given or {}
     count = given.members or 3
-    made = desk.new({ members = count, traces = true, limits = {
+    made = harness.new({ members = count, traces = true, limits = {
       snapshot_bytes = 7800, retained_entries = 2, segment_bytes = 8192,
       batch_bytes = 2048, snapshot_pause_us = given.limit,
       transfer_interval_us = given.interval or 100 * MS } }, 2)
     if given.probes then
       for id = 1, count do
         made:crash(id)
-        made:set_version(id, 1, 1, desk.FORMAT_2 + PROBES)
+        made:set_version(id, 1, 1, harness.FORMAT_2 + PROBES)
         made:start(id)
       end
       made:run(2 * SECOND)
@@ -75,7 +75,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
         for id = 1, 3 do
           assert.equal(id == leader() and 0 or 1, taken(id) - before[id])
         end
-        local status = desk.client(made, old):ask("status", {}).result
+        local status = harness.client(made, old):ask("status", {}).result
         assert.equal(hash > 0 and status.snapshot_index or 0,
           status.state_compared_index)
       end
@@ -99,7 +99,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   it("takes one that an operator asks for", function ()
     open()
     write(1)
-    assert.is_nil(desk.client(made, first):order("snapshot", {}).code)
+    assert.is_nil(harness.client(made, first):order("snapshot", {}).code)
     assert_paused()
   end)
 
@@ -122,16 +122,16 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     write(INTERVAL)
     made:set_capacity(first, 1)
     for _ = 1, 3 * INTERVAL do -- these fill the log, but are not applied
-      desk.client(made, first):propose(COMMAND)
+      harness.client(made, first):propose(COMMAND)
     end
-    desk.cut_off(made, first, true)
+    harness.cut_off(made, first, true)
     made:run(100 * MS)
     assert.matches("snapshot_failed", made:traces())
   end)
 
   it("does not transfer to members of priority 0", function ()
     local second, third = open()
-    assert.is_nil(desk.client(made, first):order("set_members",
+    assert.is_nil(harness.client(made, first):order("set_members",
       { { priorities = { { second, 0 }, { third, 0 } } } }).code)
     write(2.5 * INTERVAL)
     assert_paused()
@@ -146,7 +146,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
 
   it("holds calls until it can name the new leader", function ()
     local second, third = open()
-    local client = desk.client(made, first, 2)
+    local client = harness.client(made, first, 2)
     client:greet()
     write(2 * INTERVAL - 1)
     made:hold_machine(first, true)
@@ -160,7 +160,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     assert.is_nil(client:query "held")
     made:hold_disk(first, false)
     made:run(MS)
-    local answers = desk.answers(made)
+    local answers = harness.answers(made)
     assert.equal(2, #answers)
     for _, answer in ipairs(answers) do
       assert.equal("not_leader", answer.code)
@@ -173,7 +173,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   local function begin_election(successor, other, meanwhile)
     write(2 * INTERVAL - 1)
     made:hold_machine(first, true)
-    desk.client(made, first):apply(COMMAND)
+    harness.client(made, first):apply(COMMAND)
     made:hold_disk(first, true)
     made:hold_disk(other, true)
     if meanwhile then
@@ -191,14 +191,14 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     end
     made:run(100 * MS)
     local answers = {}
-    for _, answer in ipairs(desk.answers(made)) do
+    for _, answer in ipairs(harness.answers(made)) do
       answers[answer.connection] = answer
     end
     return answers
   end
 
   local function greeted(id, connection)
-    local client = desk.client(made, id, connection)
+    local client = harness.client(made, id, connection)
     client:greet()
     return client
   end
@@ -206,9 +206,9 @@ describe("replica: a leader whose snapshots pause its machine", function ()
   it("holds a read that was in progress when it stepped down", function ()
     local successor, other = open()
     begin_election(successor, other, function ()
-      desk.cut_off(made, first, true)
+      harness.cut_off(made, first, true)
       assert.is_nil(greeted(first, 2):query "in progress")
-      desk.cut_off(made, first, false)
+      harness.cut_off(made, first, false)
     end)
     assert.equal(successor, end_election()[2].detail.leader)
   end)
@@ -232,7 +232,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     begin_election(successor, other)
     assert.is_nil(greeted(successor, 2):apply "held")
     made:run(3 * SECOND)
-    assert.equal("not_leader", desk.answers(made)[1].code)
+    assert.equal("not_leader", harness.answers(made)[1].code)
   end)
 
   it("has no voter hold calls whose own snapshots are quick", function ()
@@ -250,7 +250,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
         made:hold_disk(successor, role == "leader")
       end)
       assert.equal(role, made:status(first).role)
-      assert.is_nil(desk.client(made, first, 2):order("transfer", {}))
+      assert.is_nil(harness.client(made, first, 2):order("transfer", {}))
       assert.same({ leader = successor }, end_election()[2].result)
     end)
   end
@@ -271,7 +271,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
 
   it("serves held calls and takes the snapshot if a transfer fails", function ()
     local second, third = open()
-    local client = desk.client(made, first, 2)
+    local client = harness.client(made, first, 2)
     write(2 * INTERVAL - 1)
     made:hold_machine(first, true)
     client:apply(COMMAND)
@@ -280,7 +280,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     made:settle()
     assert.is_nil(client:apply "held")
     made:run(SECOND)
-    assert.equal(2 * INTERVAL + 1, desk.answers(made)[1].result)
+    assert.equal(2 * INTERVAL + 1, harness.answers(made)[1].result)
     assert_paused()
     assert.equal(1, transfers())
   end)

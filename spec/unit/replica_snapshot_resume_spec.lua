@@ -2,7 +2,7 @@
 --
 -- An interrupted snapshot transfer resumes with the missing blocks.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local BLOCKS = 20
 
@@ -10,19 +10,19 @@ describe("replica: an interrupted snapshot transfer", function ()
   local made, leader, away
 
   before_each(function ()
-    made = desk.new { members = 3, hash_interval = 4, limits = {
+    made = harness.new { members = 3, hash_interval = 4, limits = {
       snapshot_bytes = 2 ^ 30, retained_entries = 2, segment_bytes = 4096,
       batch_bytes = 1024, snapshot_window = 2, snapshot_rate = 2 ^ 21 } }
-    leader = desk.leader(made, 3)
+    leader = harness.leader(made, 3)
     away = leader % 3 + 1
-    desk.cut_off(made, away, true)
-    local client = desk.client(made, leader)
+    harness.cut_off(made, away, true)
+    local client = harness.client(made, leader)
     for i = 1, 80 do
       client:apply(("x"):rep(16000) .. i)
     end
     made:snapshot(leader)
     made:run(3e6)
-    desk.cut_off(made, away, false)
+    harness.cut_off(made, away, false)
   end)
 
   local function run_until(blocks)
@@ -37,12 +37,12 @@ describe("replica: an interrupted snapshot transfer", function ()
 
   it("resumes where it stopped", function ()
     run_until(12)
-    desk.cut_off(made, away, true)
+    harness.cut_off(made, away, true)
     made:run(2e6)
-    desk.cut_off(made, away, false)
+    harness.cut_off(made, away, false)
     made:run(9e6)
     assert.equal(made:status(leader).snapshot, made:status(away).base)
-    assert.same(desk.applied(made, leader), desk.applied(made, away))
+    assert.same(harness.applied(made, leader), harness.applied(made, away))
     local sent = made:status(leader).blocks_sent
     assert.is_true(sent >= BLOCKS and sent <= BLOCKS + 6, sent)
   end)

@@ -3,7 +3,7 @@
 -- Tests sending a snapshot to a member that has fallen too far behind (Paper
 -- 7).
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 local SMALL = { snapshot_bytes = 2 ^ 30, retained_entries = 2,
   segment_bytes = 4096, batch_bytes = 1024 }
@@ -21,14 +21,14 @@ local function lagging(count, size, more)
       limits[name] = value
     end
   end
-  local made = desk.new { members = 3, limits = limits, hash_interval = 4,
+  local made = harness.new { members = 3, limits = limits, hash_interval = 4,
     traces = true }
-  local leader = desk.leader(made, 3)
+  local leader = harness.leader(made, 3)
   local away = leader % 3 + 1
-  local client = desk.client(made, leader)
+  local client = harness.client(made, leader)
   local session = client:open_session()
   client:apply("first", session, 1, 1)
-  desk.cut_off(made, away, true)
+  harness.cut_off(made, away, true)
   for i = 1, count do
     client:apply(("x"):rep(size) .. i, session, i + 1, 1)
   end
@@ -41,29 +41,29 @@ describe("replica: a member that needs compacted entries", function ()
     function ()
       local made, leader, away, session = lagging(20, 10)
       assert.is_true(made:status(leader).base > made:status(away).last)
-      desk.cut_off(made, away, false)
+      harness.cut_off(made, away, false)
       made:run(3e6)
       assert.equal(made:status(leader).snapshot, made:status(away).base)
-      assert.same(desk.applied(made, leader), desk.applied(made, away))
+      assert.same(harness.applied(made, leader), harness.applied(made, away))
       assert.equal(made:status(leader).result_hash,
         made:status(away).result_hash)
       assert.equal(made:status(leader).session_bytes,
         made:status(away).session_bytes)
-      local client = desk.client(made, leader)
+      local client = harness.client(made, leader)
       client:apply("more", session, 50, 1)
       made:run(1e6)
-      assert.equal(#desk.applied(made, leader), #desk.applied(made, away))
+      assert.equal(#harness.applied(made, leader), #harness.applied(made, away))
       made:crash(away)
       made:start(away)
       made:run(2e6)
-      assert.same(desk.applied(made, leader), desk.applied(made, away))
+      assert.same(harness.applied(made, leader), harness.applied(made, away))
       assert.equal(0, made:refused())
     end)
 
   it("resumes a transfer of many blocks after reconnecting",
     function ()
       local made, leader, away = lagging(60, 9000)
-      desk.cut_off(made, away, false)
+      harness.cut_off(made, away, false)
       made:hold_disk(away, true) -- no block is answered from now on
       made:run(3e5)
       made:hold_disk(away, false)
@@ -73,7 +73,7 @@ describe("replica: a member that needs compacted entries", function ()
       made:cut(leader, away, false)
       made:run(5e6)
       assert.equal(made:status(leader).snapshot, made:status(away).base)
-      assert.same(desk.applied(made, leader), desk.applied(made, away))
+      assert.same(harness.applied(made, leader), harness.applied(made, away))
       assert.is_false(contains(made, away, "snapshot-new"))
     end)
 
@@ -81,7 +81,7 @@ describe("replica: a member that needs compacted entries", function ()
     function ()
       local made, leader, away = lagging(60, 9000)
       for mask = 0, 3 do
-        desk.cut_off(made, away, false)
+        harness.cut_off(made, away, false)
         made:hold_disk(away, true)
         made:run(2e5)
         made:crash(away, mask)
@@ -90,20 +90,20 @@ describe("replica: a member that needs compacted entries", function ()
       end
       made:run(5e6)
       assert.equal(made:status(leader).snapshot, made:status(away).base)
-      assert.same(desk.applied(made, leader), desk.applied(made, away))
+      assert.same(harness.applied(made, leader), harness.applied(made, away))
     end)
 
   it("is unchanged by a failed write, and gets the snapshot again",
     function ()
       local made, leader, away = lagging(20, 10)
-      local before = desk.applied(made, away)
+      local before = harness.applied(made, away)
       made:fail_disk(away, "write", 1)
-      desk.cut_off(made, away, false)
+      harness.cut_off(made, away, false)
       made:settle()
-      assert.same(before, desk.applied(made, away))
+      assert.same(before, harness.applied(made, away))
       made:run(5e6)
       assert.equal("up", (made:state(away)))
-      assert.same(desk.applied(made, leader), desk.applied(made, away))
+      assert.same(harness.applied(made, leader), harness.applied(made, away))
     end)
 
   for _, more in ipairs { 0, 1 } do
@@ -113,12 +113,12 @@ describe("replica: a member that needs compacted entries", function ()
         local old = made:status(leader).snapshot
         assert(made:flip(leader, ("snapshot-%016d"):format(old), 530))
         for _ = 1, more do
-          desk.client(made, leader):apply "later"
+          harness.client(made, leader):apply "later"
         end
-        desk.cut_off(made, away, false)
+        harness.cut_off(made, away, false)
         made:run(5e6)
         assert.equal(old + more, made:status(away).base)
-        assert.same(desk.applied(made, leader), desk.applied(made, away))
+        assert.same(harness.applied(made, leader), harness.applied(made, away))
         local _, count = made:traces():gsub("is damaged", "")
         assert.equal(1, count)
       end)
@@ -131,7 +131,7 @@ describe("replica: the blocks of a snapshot", function ()
     local made, leader, away = lagging(80, 16000, { snapshot_window = window,
       snapshot_rate = 4 * 1024 * 1024 })
     made:run(2e6)
-    desk.cut_off(made, away, false)
+    harness.cut_off(made, away, false)
     local before
     for _ = 1, 1000 do
       made:run(1000)
@@ -146,7 +146,7 @@ describe("replica: the blocks of a snapshot", function ()
     made:hold_disk(away, false)
     made:run(9e6)
     assert.equal(made:status(leader).snapshot, made:status(away).base)
-    assert.same(desk.applied(made, leader), desk.applied(made, away))
+    assert.same(harness.applied(made, leader), harness.applied(made, away))
     return sent, made:status(leader).blocks_sent
   end
 
@@ -165,7 +165,7 @@ describe("replica: the rate limit of a snapshot", function ()
   it("applies to sending", function ()
     local made, leader, away = lagging(80, 16000, { snapshot_rate = RATE })
     made:run(9e6)
-    desk.cut_off(made, away, false)
+    harness.cut_off(made, away, false)
     local seconds = 0
     while made:status(away).base < made:status(leader).snapshot do
       made:run(1e5)
@@ -179,9 +179,9 @@ describe("replica: the rate limit of a snapshot", function ()
   end)
 
   it("applies to writing, while commands continue", function ()
-    local made = desk.new { limits = { snapshot_bytes = 2 ^ 30,
+    local made = harness.new { limits = { snapshot_bytes = 2 ^ 30,
       snapshot_rate = RATE } }
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     for i = 1, 80 do
       client:apply(("x"):rep(16000) .. i)
     end

@@ -3,18 +3,18 @@
 -- Snapshots of one member: when they are taken, what is in them, and what a
 -- member does with them when it starts (Paper 7).
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
 -- With these limits, a few commands trigger a snapshot and fill a segment.
 local SMALL = { snapshot_bytes = 1000, retained_entries = 2,
   segment_bytes = 4096, batch_bytes = 1024 }
 
 local function new(limits)
-  return desk.new { limits = limits or SMALL, hash_interval = 4,
+  return harness.new { limits = limits or SMALL, hash_interval = 4,
     traces = true }
 end
 
-local fill, snapshots = desk.fill, desk.snapshots
+local fill, snapshots = harness.fill, harness.snapshots
 
 local function restart(made)
   made:crash(1)
@@ -47,8 +47,8 @@ describe("replica: a snapshot", function ()
   end)
 
   it("is compared again if the others lack the newest hash", function ()
-    local made = desk.new({ members = 3, limits = SMALL }, 2)
-    local leader = desk.leader(made, 3)
+    local made = harness.new({ members = 3, limits = SMALL }, 2)
+    local leader = harness.leader(made, 3)
     local odd = leader % 3 + 1
     local function set_hashes(own, others)
       for id = 1, 3 do
@@ -57,7 +57,7 @@ describe("replica: a snapshot", function ()
     end
     local function differing_after(time)
       made:run(time)
-      return desk.client(made, leader):ask("status", {}).result
+      return harness.client(made, leader):ask("status", {}).result
         .state_differs_from
     end
     set_hashes(2, 1)
@@ -77,8 +77,8 @@ describe("replica: a snapshot", function ()
     -- machine, the hashes 10 to 19 stand for equivalent states. Returns how
     -- many more snapshots the leader takes until that follower stops.
     local function snapshots_until_stop(earlier, count)
-      local made = desk.new({ members = 3, limits = SMALL }, 2)
-      local leader = desk.leader(made, 3)
+      local made = harness.new({ members = 3, limits = SMALL }, 2)
+      local leader = harness.leader(made, 3)
       local odd = leader % 3 + 1
       for id = 1, 3 do
         made:set_image_hash(id, id == odd and earlier or 10)
@@ -122,7 +122,7 @@ describe("replica: a snapshot", function ()
     local made = new { snapshot_bytes = 2 ^ 30 }
     fill(made, 1, 3)
     made:hold_machine(1, true)
-    desk.client(made, 1):propose "held"
+    harness.client(made, 1):propose "held"
     made:settle()
     made:snapshot(1)
     local applied = made:status(1).applied
@@ -164,7 +164,7 @@ describe("replica: a snapshot", function ()
     made:fail_disk(1, "write", 1)
     made:snapshot(1)
     assert.same({}, snapshots(made, 1))
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     assert.equal(21, client:apply("more").result)
     made:snapshot(1)
     assert.equal(1, #snapshots(made, 1))
@@ -175,18 +175,18 @@ describe("replica: a member that starts from a snapshot", function ()
   it("has the state, and applies what follows", function ()
     local made = new()
     fill(made, 1, 50)
-    local before, hash = desk.applied(made, 1), made:status(1).result_hash
+    local before, hash = harness.applied(made, 1), made:status(1).result_hash
     restart(made)
     local status = made:status(1)
     assert.is_true(status.base > 0)
-    assert.same(before, desk.applied(made, 1))
+    assert.same(before, harness.applied(made, 1))
     assert.equal(hash, status.result_hash)
-    assert.equal(51, desk.client(made, 1):apply("more").result)
+    assert.equal(51, harness.client(made, 1):apply("more").result)
   end)
 
   it("§6.3 restores its sessions", function ()
     local made = new { snapshot_bytes = 2 ^ 30 }
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     local session, other = client:open_session(), client:open_session()
     assert.equal(1, client:apply("once", session, 1, 1).result)
     client:apply("fails", session, 2, 1)
@@ -202,13 +202,13 @@ describe("replica: a member that starts from a snapshot", function ()
     assert.equal("apply_failed", client:apply("fails", session, 2, 1).code)
     assert.equal(4000, #client:apply("big!", session, 3, 1).result)
     assert.equal("result_lost", client:apply("gone", other, 1, 1).code)
-    assert.equal(5, #desk.applied(made, 1))
+    assert.equal(5, #harness.applied(made, 1))
     assert.equal(6, client:apply("new", session, 4, 1).result)
   end)
 
   it("expires sessions in the same order as without a restart", function ()
     local made = new { snapshot_bytes = 2 ^ 30, sessions = 2 }
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     local first, second = client:open_session(), client:open_session()
     client:apply("x", first, 1, 1)
     made:snapshot(1)
@@ -220,7 +220,7 @@ describe("replica: a member that starts from a snapshot", function ()
 
   it("§6.3 expires sessions by the times that it knew before", function ()
     local made = new { snapshot_bytes = 2 ^ 30, session_expire_us = 60e6 }
-    local client = desk.client(made, 1)
+    local client = harness.client(made, 1)
     local first, second = client:open_session(), client:open_session()
     made:run(40e6)
     client:apply("x", second, 1, 1)
@@ -239,8 +239,8 @@ describe("replica: a member that starts from a snapshot", function ()
     made:snapshot(1)
     fill(made, 1, 5, "later")
     restart(made)
-    assert.equal(10, #desk.applied(made, 1))
-    assert.equal(11, desk.client(made, 1):apply("more").result)
+    assert.equal(10, #harness.applied(made, 1))
+    assert.equal(11, harness.client(made, 1):apply("more").result)
   end)
 
   it("takes the older one when the newest is damaged, and says so",
@@ -251,14 +251,14 @@ describe("replica: a member that starts from a snapshot", function ()
         made:snapshot(1)
         fill(made, 1, 20)
         made:snapshot(1)
-        local before = desk.applied(made, 1)
+        local before = harness.applied(made, 1)
         local found = snapshots(made, 1)
         assert(made:flip(1, found[2], offset))
         made:traces()
         restart(made)
         assert.equal(tonumber(found[1]:match "%d+$"),
           made:status(1).snapshot)
-        assert.same(before, desk.applied(made, 1))
+        assert.same(before, harness.applied(made, 1))
         assert.truthy(made:traces():find(found[2]:gsub("-", "%%-")
           .. ": the %l+ at offset %d+ is damaged"))
       end
@@ -291,7 +291,7 @@ describe("replica: a member that starts from a snapshot", function ()
     assert(made:flip(1, found[2], 50))
     made:start(1)
     made:run(2e6)
-    assert.equal(60, #desk.applied(made, 1))
+    assert.equal(60, #harness.applied(made, 1))
   end)
 
   it("applies a whole log when its only snapshot is damaged", function ()
@@ -299,15 +299,15 @@ describe("replica: a member that starts from a snapshot", function ()
     fill(made, 1, 20)
     made:snapshot(1)
     assert(made:flip(1, snapshots(made, 1)[1], 900))
-    local before = desk.applied(made, 1)
+    local before = harness.applied(made, 1)
     restart(made)
     assert.equal(0, made:status(1).snapshot)
-    assert.same(before, desk.applied(made, 1))
+    assert.same(before, harness.applied(made, 1))
   end)
 
   it("refuses a snapshot from another directory", function ()
-    local made = desk.new { members = 2, traces = true }
-    fill(made, desk.leader(made, 2), 9)
+    local made = harness.new { members = 2, traces = true }
+    fill(made, harness.leader(made, 2), 9)
     made:run(2e6)
     made:snapshot(2)
     assert(made:bring(1, 2, snapshots(made, 2)[1]))

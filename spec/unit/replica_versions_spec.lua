@@ -3,7 +3,7 @@
 -- Tests members of different builds: which protocol they use, and when the
 -- cluster enables a feature that only some builds support.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 local probe = require "raft.probe"
 
 -- Feature bits. This build supports AGREE and READ; NEW stands for a future
@@ -13,7 +13,7 @@ local AGREE, READ, NEW = 1, 2, 32
 -- Starts three members. builds[id] lists the newest and the oldest protocol
 -- version that member 'id' supports, and its feature bits.
 local function cluster(builds)
-  local made = probe.desk { members = 3, traces = true }
+  local made = probe.cluster { members = 3, traces = true }
   assert(made:init())
   for id, build in pairs(builds) do
     made:set_version(id, build[1], build[2], build[3])
@@ -26,7 +26,7 @@ local function cluster(builds)
 end
 
 local function page(made, id)
-  return desk.client(made, id):ask("status", {}).result
+  return harness.client(made, id):ask("status", {}).result
 end
 
 local function agreed(made)
@@ -49,8 +49,8 @@ describe("replica: versions", function ()
 
   it("members of three builds use their common protocol", function ()
     local made = cluster { NEWER, OWN, { 4, 1, AGREE } }
-    desk.leader(made, 3)
-    local client = desk.client(made, desk.leader(made, 3), 77)
+    harness.leader(made, 3)
+    local client = harness.client(made, harness.leader(made, 3), 77)
     client:propose "one"
     made:settle()
     assert.same({ 0, 0, 0 }, agreed(made))
@@ -71,7 +71,7 @@ describe("replica: versions", function ()
       local made = cluster { [3] = { 3, 2, AGREE } }
       assert.matches('replica.refused peer=3 code=unsupported why="expected a '
         .. "protocol from 1 to 1, got 2 to 3", made:traces(), 1, true)
-      assert.is_true(desk.leader(made, 3) ~= 3)
+      assert.is_true(harness.leader(made, 3) ~= 3)
     end)
 
   it("a feature is off until all announced it, and then on everywhere, at one"
@@ -89,7 +89,7 @@ describe("replica: versions", function ()
     end)
 
   it("an unreachable member counts as announcing no features", function ()
-    local made = probe.desk { members = 3, traces = true }
+    local made = probe.cluster { members = 3, traces = true }
     assert(made:init())
     for id = 1, 2 do
       made:set_version(id, NEWER[1], NEWER[2], NEWER[3])
@@ -146,9 +146,9 @@ describe("replica: versions", function ()
         local builds = { now, now, now }
         builds[older] = OLDER
         local made = cluster(builds)
-        local leader = desk.leader(made, 3)
+        local leader = harness.leader(made, 3)
         for id = 1, 3 do
-          local client = desk.client(made, id, 20 + id)
+          local client = harness.client(made, id, 20 + id)
           local follower = client:query("question", "follower")
           local bounded = client:ask("query", { "question", "stale", 1e6, 0 })
           local mixed = id ~= leader and (id == older or leader == older)
@@ -160,8 +160,8 @@ describe("replica: versions", function ()
     end)
 
   it("a follower that was downgraded meanwhile gets no read answer", function ()
-    local made = desk.new { members = 5 }
-    local leader = desk.leader(made, 5)
+    local made = harness.new { members = 5 }
+    local leader = harness.leader(made, 5)
     local one = leader % 5 + 1
     local function cut_off(is_cut)
       for id = 1, 5 do
@@ -171,7 +171,7 @@ describe("replica: versions", function ()
       end
     end
     cut_off(true)
-    desk.client(made, one, 30):send("query", { "question", "follower" })
+    harness.client(made, one, 30):send("query", { "question", "follower" })
     -- The read is pending, because only two of five members confirmed the
     -- leader.
     made:settle()
@@ -181,7 +181,7 @@ describe("replica: versions", function ()
     made:settle()
     cut_off(false)
     made:run(2e5)
-    assert.equal(leader, desk.leader(made, 5))
+    assert.equal(leader, harness.leader(made, 5))
     assert.equal(0, page(made, one).messages_refused)
   end)
 
@@ -189,7 +189,7 @@ describe("replica: versions", function ()
     .. ": run a newer one"
 
   it("a build stops with a reason at an unknown feature in its log", function ()
-    local made = probe.desk { members = 1 }
+    local made = probe.cluster { members = 1 }
     assert(made:init())
     made:set_version(1, NEWER[1], NEWER[2], NEWER[3])
     made:start(1)
@@ -203,14 +203,14 @@ describe("replica: versions", function ()
   end)
 
   it("snapshots store the enabled features", function ()
-    local made = probe.desk { members = 1, traces = true,
+    local made = probe.cluster { members = 1, traces = true,
       limits = { snapshot_bytes = 1000, retained_entries = 2,
         segment_bytes = 4096, batch_bytes = 1024 } }
     assert(made:init())
     made:set_version(1, NEWER[1], NEWER[2], NEWER[3])
     made:start(1)
     made:run(2e6)
-    desk.fill(made, 1, 80)
+    harness.fill(made, 1, 80)
     assert.is_true(page(made, 1).log_base > 5)
     made:crash(1)
     made:start(1)

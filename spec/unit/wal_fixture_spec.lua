@@ -2,7 +2,7 @@
 --
 -- wal_fixture_spec - a log in the first released format must always open.
 
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 local fixture = require "spec.fixture.log"
 local probe = require "raft.probe"
 
@@ -27,7 +27,7 @@ end
 
 describe("wal: a log in format version 1", function ()
   it("opens with its original contents", function ()
-    local log = desk.opened(disk_of_fixture())
+    local log = harness.opened(disk_of_fixture())
     local told = log:told()
     assert.equal(5, told.last)
     assert.equal(3, told.term)
@@ -38,23 +38,24 @@ describe("wal: a log in format version 1", function ()
       { first = 3, term = 3 } }, told.runs)
     local status, read = log:read(1, 5)
     assert.equal("ok", status)
-    assert.same({ desk.first_entry(), desk.entry(2, 2, 40),
-      desk.entry(3, 3, 10), desk.entry(4, 3, 60, desk.CONFIGURATION),
-      desk.entry(5, 3, 1500) }, read)
+    assert.same({ harness.first_entry(), harness.entry(2, 2, 40),
+      harness.entry(3, 3, 10), harness.entry(4, 3, 60, harness.CONFIGURATION),
+      harness.entry(5, 3, 1500) }, read)
   end)
 
   it("is what is written today, byte for byte", function ()
-    local log, disk = desk.fresh()
+    local log, disk = harness.fresh()
     log:persist { ticket = 1, term = 2, vote = 1, first = 2,
-      entries = { desk.entry(2, 2, 40), desk.entry(3, 2, 700) } }
+      entries = { harness.entry(2, 2, 40), harness.entry(3, 2, 700) } }
     disk:drain()
     log:persist_peer(2, 2, 1002)
     disk:drain()
     log:persist { ticket = 3, term = 3, vote = 3, first = 3, entries = {
-      desk.entry(3, 3, 10), desk.entry(4, 3, 60, desk.CONFIGURATION) } }
+      harness.entry(3, 3, 10),
+      harness.entry(4, 3, 60, harness.CONFIGURATION) } }
     disk:drain()
-    desk.write(log, disk, 4, 3, { 5, 5, 1500 })
-    desk.close(log, disk)
+    harness.write(log, disk, 4, 3, { 5, 5, 1500 })
+    harness.close(log, disk)
     for _, segment in ipairs(fixture) do
       assert.equal(bytes_of(segment), disk:contents(segment.name))
     end

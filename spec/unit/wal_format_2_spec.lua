@@ -3,8 +3,8 @@
 -- wal_format_2_spec - tests the compact encoding of entries, and the log record
 -- that holds consecutive compact entries.
 
-local desk = require "spec.wal_desk"
-local members = require "spec.desk"
+local harness = require "spec.wal_harness"
+local members = require "spec.harness"
 local probe = require "raft.probe"
 
 local function compact(index, term, payload)
@@ -54,9 +54,9 @@ end)
 describe("wal: entries of both formats in one batch", function ()
   it("are read back from any index, without those truncated", function ()
     local options = { segment_bytes = 65536, batch_bytes = 32768 }
-    local log, disk = desk.fresh(options)
-    local final = { desk.first_entry(), desk.entry(2, 2), compact(3, 2),
-      compact(4, 2), compact(5, 3), desk.entry(6, 3), compact(7, 3),
+    local log, disk = harness.fresh(options)
+    local final = { harness.first_entry(), harness.entry(2, 2), compact(3, 2),
+      compact(4, 2), compact(5, 3), harness.entry(6, 3), compact(7, 3),
       compact(8, 3) }
     -- The next three writes wait for this write's sync.
     log:persist { ticket = 1, term = 2 }
@@ -66,14 +66,14 @@ describe("wal: entries of both formats in one batch", function ()
       entries = { final[5], final[6], final[7] } }
     log:persist { ticket = 4, term = 3, first = 8, entries = { final[8] } }
     disk:drain()
-    desk.close(log, disk)
+    harness.close(log, disk)
     local runs = {}
-    local batch = probe.wal_scan(disk:contents(desk.segment(1))).batches[3]
+    local batch = probe.wal_scan(disk:contents(harness.segment(1))).batches[3]
     for _, record in ipairs(batch.records) do
       runs[#runs + 1] = record.kind == 8 and { record.a, record.b } or nil
     end
     assert.same({ { 3, 3 }, { 5, 1 }, { 7, 2 } }, runs)
-    log = desk.opened(disk, options)
+    log = harness.opened(disk, options)
     assert.same({ "ok", final }, { log:read(1, 8) })
     for index, entry in ipairs(final) do
       assert.same({ "ok", { entry } }, { log:read(index, 1) })

@@ -3,14 +3,14 @@
 -- wal_position_spec - a log position (the id of a process start and a batch
 -- number) reveals that a directory was replaced by an older copy.
 
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 
 -- Opens the log. 'start' is the random number that identifies this process
 -- start.
 local function started(disk, start, options)
   local all = { start = start }
   for key, value in pairs(options or {}) do all[key] = value end
-  local log = desk.opened(disk, all)
+  local log = harness.opened(disk, all)
   disk:drain()
   return log
 end
@@ -21,27 +21,27 @@ end
 
 describe("wal: positions", function ()
   it("begin with the batch that stores the start", function ()
-    local disk = desk.made()
-    local log = desk.log(disk, { start = 70 })
+    local disk = harness.made()
+    local log = harness.log(disk, { start = 70 })
     log:begin_open()
     while not log:told() do disk:step() end
     assert.same({ 70, 0 }, position(log), "before it is durable")
     disk:drain()
     assert.same({ 70, 2 }, position(log))
-    desk.write(log, disk, 1, 1, { 2, 2 })
+    harness.write(log, disk, 1, 1, { 2, 2 })
     assert.same({ 70, 3 }, position(log))
     log:pass(200000)
     assert.same({ 70, 3 }, position(log), "a mark is no position")
   end)
 
   it("stay in the log through crashes, truncations and segments", function ()
-    local disk, told = desk.made(), {}
+    local disk, told = harness.made(), {}
     local last = 1
     for start = 1, 70 do
       local log = started(disk, start)
       told[start] = position(log)
-      desk.write(log, disk, 1, 1, { last + 1, last + 2, 300 })
-      desk.write(log, disk, 2, 1, { last + 1, last + 1, 300 })
+      harness.write(log, disk, 1, 1, { last + 1, last + 2, 300 })
+      harness.write(log, disk, 2, 1, { last + 1, last + 1, 300 })
       last = last + 1
       told[start + 100] = position(log)
       for _, before in pairs(told) do
@@ -51,32 +51,32 @@ describe("wal: positions", function ()
         log:free()
         disk:crash(start)
       else
-        desk.close(log, disk)
+        harness.close(log, disk)
       end
     end
   end)
 
   it("are missing in an older copy, also after further starts", function ()
-    local disk = desk.made()
+    local disk = harness.made()
     local log = started(disk, 1)
-    desk.write(log, disk, 1, 1, { 2, 2 })
-    desk.close(log, disk)
+    harness.write(log, disk, 1, 1, { 2, 2 })
+    harness.close(log, disk)
     local copy = disk:copy()
     log = started(disk, 2)
-    desk.write(log, disk, 1, 1, { 3, 3 })
+    harness.write(log, disk, 1, 1, { 3, 3 })
     local lost = position(log)
-    desk.close(log, disk)
+    harness.close(log, disk)
     for start = 3, 12 do
       log = started(copy, start)
       assert.is_false(log:has_position(lost[1], lost[2]))
       assert.is_true(log:has_position(1, 2))
       assert.is_false(log:has_position(1, 20))
-      desk.close(log, copy)
+      harness.close(log, copy)
     end
   end)
 
   it("of peers are stored with the next batch", function ()
-    local disk = desk.made()
+    local disk = harness.made()
     local log = started(disk, 1)
     log:persist_peer(1, 2, 1002)
     log:persist_peer(2, 3, 1003)
@@ -88,7 +88,7 @@ describe("wal: positions", function ()
     log:note(4, 92, 7)
     assert.same({ 90, 5 }, { log:noted(2) })
     assert.same({ 0, 0 }, { log:noted(4) }, "it has no incarnation here")
-    desk.write(log, disk, 3, 1, { 2, 2 })
+    harness.write(log, disk, 3, 1, { 2, 2 })
     assert.equal(syncs + 1, log:status().syncs)
     log:free()
     disk:crash(0)
@@ -97,7 +97,7 @@ describe("wal: positions", function ()
   end)
 
   it("of peers are written once when the log is idle", function ()
-    local disk = desk.made()
+    local disk = harness.made()
     local log = started(disk, 1)
     log:persist_peer(1, 2, 1002)
     disk:drain()
@@ -110,23 +110,23 @@ describe("wal: positions", function ()
     assert.equal(syncs + 1, log:status().syncs)
     assert.is_nil(log:deadline())
     log:note(2, 90, 6)
-    desk.close(log, disk)
+    harness.close(log, disk)
     assert.same({ 90, 6 }, { started(disk, 2):noted(2) })
   end)
 
   it("of peers are repeated in each segment", function ()
-    local disk = desk.made()
+    local disk = harness.made()
     local log = started(disk, 1)
     log:persist_peer(1, 2, 1002)
     disk:drain()
     log:note(2, 90, 5)
     for i = 1, 20 do
-      desk.write(log, disk, 1 + i, 1, { 1 + i, 1 + i, 900 })
+      harness.write(log, disk, 1 + i, 1, { 1 + i, 1 + i, 900 })
     end
     assert.truthy(log:status().segments > 3)
     log:compact(20)
     disk:drain()
-    desk.close(log, disk)
+    harness.close(log, disk)
     log = started(disk, 2, { covered = 20 })
     assert.same({ 90, 5 }, { log:noted(2) })
     assert.is_true(log:has_position(1, 3))
@@ -134,12 +134,12 @@ describe("wal: positions", function ()
   end)
 
   it("that are missing keep the log from opening again", function ()
-    local disk = desk.made()
+    local disk = harness.made()
     local log = started(disk, 1)
     assert.equal("ok", log:retire(3, 7, 812))
-    desk.close(log, disk)
+    harness.close(log, disk)
     for _ = 1, 2 do
-      local status, text = desk.refused(disk, { start = 2 })
+      local status, text = harness.refused(disk, { start = 2 })
       assert.equal("rolled_back", status)
       assert.matches("member 3 knows batch 812", text)
     end
@@ -147,8 +147,8 @@ describe("wal: positions", function ()
 
   it("need no more than the memory that is reserved", function ()
     for nth = 1, 40 do
-      local disk = desk.made()
-      local log = desk.log(disk, { start = 1 })
+      local disk = harness.made()
+      local log = harness.log(disk, { start = 1 })
       log:fail_allocation(nth)
       local status = log:open()
       assert(status == "ok" or status == "no_memory", status)

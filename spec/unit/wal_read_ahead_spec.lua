@@ -2,18 +2,18 @@
 --
 -- Tests the log with read-ahead enabled, as it is on a real disk.
 
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 local helper = require "spec.helper"
 local probe = require "raft.probe"
 
 describe("wal: reading ahead", function ()
   -- Writes entries 2 to 40 to one segment, with one batch per entry.
   local function filled(read_ahead)
-    local log, disk = desk.fresh {
+    local log, disk = harness.fresh {
       read_ahead = read_ahead or 65536, segment_bytes = 131072,
     }
     for i = 2, 40 do
-      desk.write(log, disk, i, 2, { i, i, 300 })
+      harness.write(log, disk, i, 2, { i, i, 300 })
     end
     return log, disk
   end
@@ -30,7 +30,7 @@ describe("wal: reading ahead", function ()
   -- Flips a bit in the batch that holds entry 'index', and returns the offset
   -- of that batch.
   local function damage(disk, index)
-    local name = desk.segment(1)
+    local name = harness.segment(1)
     for _, batch in ipairs(probe.wal_scan(disk:contents(name)).batches) do
       if batch.records[1] and batch.records[1].a == index then
         disk:flip(name, batch.offset + 200, 5)
@@ -53,7 +53,7 @@ describe("wal: reading ahead", function ()
     begin_reading(log, disk)
     disk:drain()
     assert(damage(disk, 13))
-    assert.equal(desk.entry(13, 2, 300), select(2, log:read(12, 5))[2])
+    assert.equal(harness.entry(13, 2, 300), select(2, log:read(12, 5))[2])
     assert.equal("corrupt", (log:read(12, 5)))
   end)
 
@@ -70,7 +70,7 @@ describe("wal: reading ahead", function ()
     local log, disk = filled()
     begin_reading(log, disk)
     disk:fail("any", 0)
-    assert.equal(desk.entry(12, 2, 300), select(2, log:read(12, 5))[1])
+    assert.equal(harness.entry(12, 2, 300), select(2, log:read(12, 5))[1])
     assert.equal(1, disk:counts().failed)
   end)
 
@@ -83,25 +83,25 @@ describe("wal: reading ahead", function ()
   end)
 
   it("removes old segments once it has read ahead", function ()
-    local log, disk = desk.fresh { read_ahead = 4096, segment_bytes = 16384 }
+    local log, disk = harness.fresh { read_ahead = 4096, segment_bytes = 16384 }
     for i = 2, 40 do
-      desk.write(log, disk, i, 2, { i, i, 300 })
+      harness.write(log, disk, i, 2, { i, i, 300 })
     end
     begin_reading(log, disk)
     log:compact(40)
-    assert.is_string(disk:contents(desk.segment(1)))
+    assert.is_string(disk:contents(harness.segment(1)))
     disk:drain()
-    assert.is_nil((disk:contents(desk.segment(1))))
+    assert.is_nil((disk:contents(harness.segment(1))))
   end)
 
   it("returns no entry that was replaced since it was read", function ()
     helper.check(10, function (random)
-      local log, disk = desk.fresh { read_ahead = random:integer(512, 8192) }
+      local log, disk = harness.fresh { read_ahead = random:integer(512, 8192) }
       local terms, last, wanted = {}, 1, 2
       for term = 2, 60 do
         local first = math.max(2, last + 1 - random:integer(0, 3))
         last = first + random:integer(0, 5)
-        desk.write(log, disk, term, term, { first, last, 30 })
+        harness.write(log, disk, term, term, { first, last, 30 })
         for index = first, last do
           terms[index] = term
         end
@@ -111,7 +111,7 @@ describe("wal: reading ahead", function ()
         local status, read = log:read(wanted, random:integer(1, 8))
         assert(status == "ok", read)
         for _, bytes in ipairs(read) do
-          assert(bytes == desk.entry(wanted, terms[wanted], 30), wanted)
+          assert(bytes == harness.entry(wanted, terms[wanted], 30), wanted)
           wanted = wanted + 1
         end
       end

@@ -3,13 +3,13 @@
 -- Tests reading old entries back from a log, and closing a log.
 
 local probe = require "raft.probe"
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 
 describe("wal: read", function ()
   local function filled()
-    local log, disk = desk.fresh()
+    local log, disk = harness.fresh()
     for i = 2, 30 do
-      desk.write(log, disk, i, 2, { i, i, 300 })
+      harness.write(log, disk, i, 2, { i, i, 300 })
     end
     return log, disk
   end
@@ -23,8 +23,8 @@ describe("wal: read", function ()
       assert.equal(range[2], #read)
       for i, bytes in ipairs(read) do
         local index = range[1] + i - 1
-        assert.equal(index == 1 and desk.first_entry()
-          or desk.entry(index, 2, 300), bytes)
+        assert.equal(index == 1 and harness.first_entry()
+          or harness.entry(index, 2, 300), bytes)
       end
     end
   end)
@@ -50,7 +50,7 @@ describe("wal: read", function ()
 
   it("reports a bit that flips after the log was opened", function ()
     local log, disk = filled()
-    local name = desk.segment(2)
+    local name = harness.segment(2)
     local batch = probe.wal_scan(disk:contents(name)).batches[2]
     disk:flip(name, batch.offset + 200, 5)
     local index = batch.records[1].a
@@ -68,8 +68,8 @@ describe("wal: read", function ()
       disk:fail("any", nth)
       assert.equal("io", (log:read(2, 1)))
       local status, read = log:read(2, 1)
-      assert.same({ "ok", { desk.entry(2, 2, 300) } }, { status, read })
-      desk.close(log, disk)
+      assert.same({ "ok", { harness.entry(2, 2, 300) } }, { status, read })
+      harness.close(log, disk)
     end
   end)
 
@@ -81,43 +81,43 @@ describe("wal: read", function ()
 
   it("returns the surviving entries of a batch that truncates itself",
       function ()
-    local log, disk = desk.fresh()
+    local log, disk = harness.fresh()
     log:persist { ticket = 1, term = 2 }
     log:persist { ticket = 2, term = 2, first = 2, entries = {
-      desk.entry(2, 2), desk.entry(3, 2), desk.entry(4, 2) } }
+      harness.entry(2, 2), harness.entry(3, 2), harness.entry(4, 2) } }
     log:persist { ticket = 3, term = 3, first = 3,
-      entries = { desk.entry(3, 3) } }
+      entries = { harness.entry(3, 3) } }
     disk:drain()
     local status, read = log:read(2, 2)
     assert.equal("ok", status)
-    assert.same({ desk.entry(2, 2), desk.entry(3, 3) }, read)
+    assert.same({ harness.entry(2, 2), harness.entry(3, 3) }, read)
     assert.equal("invalid", (log:read(4, 1)))
   end)
 end)
 
 describe("wal: close", function ()
   it("waits for queued writes, and then writes a mark", function ()
-    local log, disk = desk.fresh()
+    local log, disk = harness.fresh()
     for i = 2, 9 do
       log:persist { ticket = i, term = 2, first = i,
-        entries = { desk.entry(i, 2, 800) } }
+        entries = { harness.entry(i, 2, 800) } }
     end
     log:close()
     assert.is_true(log:events().closed)
     assert.equal(9, log:events().durable)
     assert.equal(0, log:free())
     disk:kill()
-    assert.equal(9, desk.opened(disk, { seed = 2 }):told().last)
+    assert.equal(9, harness.opened(disk, { seed = 2 }):told().last)
   end)
 
   it("during opening completes after the opening, at any step", function ()
     local steps, ended = 0, false
     while not ended do
-      local log, disk = desk.fresh()
-      desk.write(log, disk, 1, 2, { 2, 5, 700 })
+      local log, disk = harness.fresh()
+      harness.write(log, disk, 1, 2, { 2, 5, 700 })
       log:free()
       disk:kill()
-      log = desk.log(disk, { seed = 3 })
+      log = harness.log(disk, { seed = 3 })
       log:begin_open()
       for _ = 1, steps do
         ended = not disk:step() or ended
@@ -127,7 +127,7 @@ describe("wal: close", function ()
       assert.equal("ok", log:told().status)
       assert.equal(0, log:free())
       disk:kill()
-      assert.equal(5, desk.opened(disk, { seed = 4 }):told().last)
+      assert.equal(5, harness.opened(disk, { seed = 4 }):told().last)
       steps = steps + 1
     end
     assert.is_true(steps > 10)
@@ -135,9 +135,9 @@ describe("wal: close", function ()
 
   -- Creates a log whose reader must switch segments for the next read.
   local function read_before()
-    local log, disk = desk.fresh()
+    local log, disk = harness.fresh()
     for i = 2, 30 do
-      desk.write(log, disk, i, 2, { i, i, 300 })
+      harness.write(log, disk, i, 2, { i, i, 300 })
     end
     log:read(12, 1)
     log:rest() -- nothing is left to write
@@ -173,8 +173,8 @@ describe("wal: close", function ()
 
   it("of a directory that cannot be opened ends, too", function ()
     local disk = probe.disk {}
-    disk:put(desk.segment(1), "no log")
-    local log = desk.log(disk)
+    disk:put(harness.segment(1), "no log")
+    local log = harness.log(disk)
     log:begin_open()
     log:close()
     assert.equal("corrupt", log:told().status)
@@ -183,7 +183,7 @@ describe("wal: close", function ()
   end)
 
   it("ends although the last sync fails", function ()
-    local log, disk = desk.fresh()
+    local log, disk = harness.fresh()
     log:persist { ticket = 1, term = 2 }
     disk:fail("sync", 0)
     log:close()

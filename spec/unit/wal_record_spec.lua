@@ -1,20 +1,20 @@
 -- SPDX-License-Identifier: MIT
 local helper = require "spec.helper"
 local probe = require "raft.probe"
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 
 local format = probe.wal_format
 
 -- Makes three writes to a new log. Returns the bytes of its first segment, and
 -- the disk.
 local function sample()
-  local log, disk = desk.fresh()
-  desk.write(log, disk, 1, 2, { 2, 3, 100 })
+  local log, disk = harness.fresh()
+  harness.write(log, disk, 1, 2, { 2, 3, 100 })
   log:persist { ticket = 2, term = 3, vote = 2 }
   log:persist_peer(3, 2, 77)
   disk:drain()
-  desk.close(log, disk)
-  return disk:contents(desk.segment(1)), disk
+  harness.close(log, disk)
+  return disk:contents(harness.segment(1)), disk
 end
 
 local function u32(bytes, offset)
@@ -95,19 +95,19 @@ describe("wal_record: a segment", function ()
   end)
 
   it("has other checksums under another salt", function ()
-    local one = desk.made { seed = 1 }:contents(desk.segment(1))
-    local two = desk.made { seed = 2 }:contents(desk.segment(1))
+    local one = harness.made { seed = 1 }:contents(harness.segment(1))
+    local two = harness.made { seed = 2 }:contents(harness.segment(1))
     assert.is_not.equal(one:sub(513, 1024), two:sub(513, 1024))
     assert.equal(one:sub(513 + 8, 513 + 8 + 31), two:sub(521, 521 + 31))
   end)
 
   it("reads back what was written, 200 random logs", function ()
     helper.check(200, function (random)
-      local log, disk = desk.fresh { segment_bytes = 8192 }
+      local log, disk = harness.fresh { segment_bytes = 8192 }
       local sizes, entries = {}, {}
       for i = 1, random:integer(1, 6) do
         sizes[i] = random:integer(0, 700)
-        entries[i] = desk.entry(i + 1, 2, sizes[i])
+        entries[i] = harness.entry(i + 1, 2, sizes[i])
       end
       log:persist { ticket = 1, term = 2, first = 2, entries = entries }
       disk:drain()
@@ -122,8 +122,8 @@ end)
 describe("wal_record: an unexpected header", function ()
   local function open_with(offset, new)
     local bytes, disk = sample()
-    disk:put(desk.segment(1), probe.wal_seal_head(put(bytes, offset, new)))
-    return desk.refused(disk)
+    disk:put(harness.segment(1), probe.wal_seal_head(put(bytes, offset, new)))
+    return harness.refused(disk)
   end
 
   it("with an unknown version is refused, saying which was expected",
@@ -143,8 +143,8 @@ describe("wal_record: an unexpected header", function ()
   it("with a flipped version bit counts as damage, not as a new version",
   function ()
     local _, disk = sample()
-    disk:flip(desk.segment(1), 8, 1)
-    assert.equal("corrupt", (desk.refused(disk)))
+    disk:flip(harness.segment(1), 8, 1)
+    assert.equal("corrupt", (harness.refused(disk)))
   end)
 
   it("of another number or size is refused", function ()

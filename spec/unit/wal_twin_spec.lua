@@ -4,14 +4,15 @@
 -- writes, truncations, idle periods, kills and reopenings.
 
 local helper = require "spec.helper"
-local desk = require "spec.wal_desk"
+local harness = require "spec.wal_harness"
 
 local Twin = {}
 Twin.__index = Twin
 
 local function new_twin()
   return setmetatable({ term = 1, vote = 0, peers = {}, last = 1,
-    entries = { desk.first_entry() }, kinds = { desk.CONFIGURATION } }, Twin)
+    entries = { harness.first_entry() },
+    kinds = { harness.CONFIGURATION } }, Twin)
 end
 
 function Twin:cut(first)
@@ -29,7 +30,7 @@ end
 
 function Twin:configuration()
   for index = self.last, 1, -1 do
-    if self.kinds[index] == desk.CONFIGURATION then
+    if self.kinds[index] == harness.CONFIGURATION then
       return index
     end
   end
@@ -51,10 +52,10 @@ local function random_write(random, twin, ticket)
   write.first, write.entries = first, {}
   twin:cut(first)
   for i = 1, random:integer(first > 1 and 0 or 1, 4) do
-    local kind = random:one_in(9) and desk.CONFIGURATION or 3
+    local kind = random:one_in(9) and harness.CONFIGURATION or 3
     local size = random:one_in(12) and random:integer(0, 3000)
       or random:integer(0, 200)
-    write.entries[i] = desk.entry(twin.last + 1, write.term, size, kind)
+    write.entries[i] = harness.entry(twin.last + 1, write.term, size, kind)
     twin:append(write.entries[i], kind)
   end
   return write
@@ -91,7 +92,7 @@ function Run:reopen()
   self.log:free()
   self.disk:kill()
   self.lives = self.lives + 1
-  self.log = desk.opened(self.disk, { seed = self.lives })
+  self.log = harness.opened(self.disk, { seed = self.lives })
   self.twin.seen = {}
   compare_told(self.log:told(), self.twin)
   compare_range(self.log, self.twin, 1, self.twin.last)
@@ -146,14 +147,14 @@ end
 function Run:reopen_after_crash()
   self.log:free()
   self.disk:crash(0)
-  self.log = desk.opened(self.disk, { seed = self.lives + 100 })
+  self.log = harness.opened(self.disk, { seed = self.lives + 100 })
   self:reopen()
 end
 
 describe("wal compared with a simple model", function ()
   local function agree(count, steps)
     helper.check(count, function (random)
-      local log, disk = desk.fresh()
+      local log, disk = harness.fresh()
       local run = setmetatable({ log = log, disk = disk, lives = 1,
         ticket = 0, twin = new_twin() }, Run)
       for _ = 1, steps do

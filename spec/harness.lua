@@ -1,18 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- desk.lua - a test harness ("desk") that runs members of core/replica in the
+-- harness.lua - a test harness that runs members of core/replica in the
 -- spec's process, under the spec's control.
 --
--- This module wraps probe.desk (spec/probe/replica.c). It encodes requests from
--- Lua values, and decodes the answers.
+-- This module wraps probe.cluster (spec/probe/replica.c). It encodes requests
+-- from Lua values, and decodes the answers.
 
 local core = require "raft.core"
 local probe = require "raft.probe"
 
-local desk = {}
+local harness = {}
 
 -- The feature bits of a build that supports disk format 2.
-desk.FORMAT_2 = 31
+harness.FORMAT_2 = 31
 
 local function encode(value)
   return select(2, assert(core.encode(value)))
@@ -26,14 +26,14 @@ local Client = {}
 Client.__index = Client
 
 --- Creates and starts members, and gives them time to elect a leader.
--- @param options as for probe.desk, for example { members = 3 }
+-- @param options as for probe.cluster, for example { members = 3 }
 -- @param format if 2, the members announce stored format 2
-function desk.new(options, format)
-  local made = probe.desk(options)
+function harness.new(options, format)
+  local made = probe.cluster(options)
   assert(made:init())
   for id = 1, options.members or 1 do
     if format == 2 then
-      made:set_version(id, 1, 1, desk.FORMAT_2)
+      made:set_version(id, 1, 1, harness.FORMAT_2)
     end
     made:start(id)
   end
@@ -42,7 +42,7 @@ function desk.new(options, format)
 end
 
 --- Returns the id of the leader.
-function desk.leader(made, members)
+function harness.leader(made, members)
   for id = 1, members or 1 do
     local status = made:status(id)
     if made:state(id) == "up" and status.role == "leader" then
@@ -83,7 +83,7 @@ local function read_answer(raw)
 end
 
 --- Returns the answers sent since the last call, oldest first.
-function desk.answers(made)
+function harness.answers(made)
   local answers = {}
   for i, raw in ipairs(made:answers()) do
     answers[i] = read_answer(raw)
@@ -93,8 +93,8 @@ end
 
 --- Creates a client of member 'id'. The optional 'name' is the client name that
 -- the member sees on requests made with Client:send or Client:ask.
-function desk.client(made, id, connection, name)
-  return setmetatable({ desk = made, id = id, connection = connection or 1,
+function harness.client(made, id, connection, name)
+  return setmetatable({ cluster = made, id = id, connection = connection or 1,
     name = name, request = 0 }, Client)
 end
 
@@ -110,7 +110,7 @@ function Client:greet(more)
   for key, value in pairs(more or {}) do
     greeting[key] = value
   end
-  return self.desk:send(self.id, self.connection, encode { 2, "hello",
+  return self.cluster:send(self.id, self.connection, encode { 2, "hello",
     { greeting } })
 end
 
@@ -118,7 +118,7 @@ end
 -- number, or nil, message, code if the member refuses the connection.
 function Client:send(method, params)
   local request = self:next_request()
-  local sent, message, code = self.desk:send(self.id, self.connection,
+  local sent, message, code = self.cluster:send(self.id, self.connection,
     encode { 0, request, method, params }, self.name)
   if not sent then
     return nil, message, code
@@ -129,7 +129,7 @@ end
 --- Sends an admin request without waiting, and returns the request's number.
 function Client:administer(method, params)
   local request = self:next_request()
-  assert(self.desk:administer(self.id, self.connection,
+  assert(self.cluster:administer(self.id, self.connection,
     encode { 0, request, method, params }))
   return request
 end
@@ -139,13 +139,13 @@ end
 function Client:send_quietly(method, params)
   local sent = self:send(method, params)
   if not sent then
-    self.desk:hang_up(self.id, self.connection)
+    self.cluster:hang_up(self.id, self.connection)
   end
 end
 
 function Client:propose(command, session, sequence, first)
   local request = self:next_request()
-  assert(self.desk:propose(self.id, self.connection, request,
+  assert(self.cluster:propose(self.id, self.connection, request,
     encode(command), session, sequence, first))
   return request
 end
@@ -153,9 +153,9 @@ end
 -- Runs all pending work of the cluster, then returns the request's answer, or
 -- nil. Answers to other requests are discarded.
 local function await(client, request)
-  client.desk:settle()
+  client.cluster:settle()
   local found
-  for _, answer in ipairs(desk.answers(client.desk)) do
+  for _, answer in ipairs(harness.answers(client.cluster)) do
     if answer.id == request and answer.connection == client.connection then
       assert(not found, "answered twice")
       found = answer
@@ -188,7 +188,7 @@ function Client:open_session()
 end
 
 --- Cuts or restores all links of member 'id' in a cluster of three.
-function desk.cut_off(made, id, is_cut)
+function harness.cut_off(made, id, is_cut)
   for other = 1, 3 do
     made:cut(id, other, is_cut)
   end
@@ -196,15 +196,15 @@ end
 
 --- Has member 'id' apply 'count' commands: "command1", "command2", and so on.
 -- If 'word' is given, it replaces the prefix "command".
-function desk.fill(made, id, count, word)
-  local client = desk.client(made, id, 77)
+function harness.fill(made, id, count, word)
+  local client = harness.client(made, id, 77)
   for i = 1, count do
     client:apply((word or "command") .. i)
   end
 end
 
 --- Lists a member's snapshot files, oldest first, including incomplete files.
-function desk.snapshots(made, id)
+function harness.snapshots(made, id)
   local names = {}
   for name in made:files(id):gmatch "snapshot%-%w+" do
     names[#names + 1] = name
@@ -213,7 +213,7 @@ function desk.snapshots(made, id)
 end
 
 --- Returns the decoded commands that a member's state machine has applied.
-function desk.applied(made, id)
+function harness.applied(made, id)
   local commands = {}
   for i, applied in ipairs(made:applied(id)) do
     commands[i] = decode(applied.command)
@@ -221,4 +221,4 @@ function desk.applied(made, id)
   return commands
 end
 
-return desk
+return harness

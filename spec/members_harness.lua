@@ -1,40 +1,40 @@
 -- SPDX-License-Identifier: MIT
 --
--- members_desk.lua - helpers for membership changes in the test cluster of
--- desk.lua. They send admin requests and read the resulting configuration.
+-- members_harness.lua - helpers for membership changes in the test cluster of
+-- harness.lua. They send admin requests and read the resulting configuration.
 
-local desk = require "spec.desk"
+local harness = require "spec.harness"
 
-local members_desk = {}
+local members_harness = {}
 
-function members_desk.address(id)
-  return "desk:" .. id
+function members_harness.address(id)
+  return "host:" .. id
 end
 
 -- Converts ids to the member list of an admin request. Ids above 'known' are
 -- new members, so they get an address.
-function members_desk.members(ids, known)
+function members_harness.members(ids, known)
   local list = {}
   for i, id in ipairs(ids) do
-    list[i] = id <= (known or 3) and id or { id, members_desk.address(id) }
+    list[i] = id <= (known or 3) and id or { id, members_harness.address(id) }
   end
   return list
 end
 
 -- Starts 'count' servers. The first 'voters' of them form a cluster and elect a
 -- leader. The rest have joined but are not in the configuration yet.
-function members_desk.new(count, voters, limits)
-  local made = desk.new { members = count, voters = voters or 3,
+function members_harness.new(count, voters, limits)
+  local made = harness.new { members = count, voters = voters or 3,
     traces = true, limits = limits }
-  local leader = desk.leader(made, voters or 3)
-  return made, leader, desk.client(made, leader, 100)
+  local leader = harness.leader(made, voters or 3)
+  return made, leader, harness.client(made, leader, 100)
 end
 
 -- Returns a member's configuration: its log 'index', and the ids of its
 -- 'voters', 'learners' and 'outgoing' voters. Also returns the raw result of
 -- the "members" request.
-function members_desk.configuration(made, id)
-  local found = desk.client(made, id, 500):order("members", {}).result
+function members_harness.configuration(made, id)
+  local found = harness.client(made, id, 500):order("members", {}).result
   local sets = { index = found.index, voters = {}, learners = {},
     outgoing = {} }
   for _, member in ipairs(found.members) do
@@ -46,15 +46,15 @@ function members_desk.configuration(made, id)
   return sets, found
 end
 
-function members_desk.voters(made, id)
-  return (members_desk.configuration(made, id)).voters
+function members_harness.voters(made, id)
+  return (members_harness.configuration(made, id)).voters
 end
 
 -- Runs the cluster until an admin request is answered. Returns the answer, or
 -- nil after 'time' microseconds (default: 5 s).
-function members_desk.await(made, operator, request, time)
+function members_harness.await(made, operator, request, time)
   for _ = 1, (time or 5e6) / 50000 do
-    for _, answer in ipairs(desk.answers(made)) do
+    for _, answer in ipairs(harness.answers(made)) do
       if answer.id == request and answer.connection == operator.connection
       then
         return answer
@@ -64,14 +64,14 @@ function members_desk.await(made, operator, request, time)
   end
 end
 
-function members_desk.set(made, operator, wanted, time)
-  return members_desk.await(made, operator, operator:administer("set_members",
-    { wanted }), time)
+function members_harness.set(made, operator, wanted, time)
+  return members_harness.await(made, operator,
+    operator:administer("set_members", { wanted }), time)
 end
 
 -- Lists the configurations that leaders appended, each as the counts
 -- "voters/outgoing/learners".
-function members_desk.steps(made)
+function members_harness.steps(made)
   local list = {}
   for v, o, l in made:traces():gmatch(
     "raft.configure index=%d+ voters=(%d+) outgoing=(%d+) learners=(%d+)")
@@ -81,4 +81,4 @@ function members_desk.steps(made)
   return list
 end
 
-return members_desk
+return members_harness
