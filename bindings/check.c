@@ -45,7 +45,7 @@ struct handle {
   char why[200];  /* the failed assertion */
 };
 
-/* ---- calls under a guard ----------------------------------------------- */
+/* ---- calls that catch panics ------------------------------------------- */
 
 struct call {
   struct check_limits limits;

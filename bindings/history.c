@@ -55,7 +55,7 @@ const struct history *binding_history_get (lua_State *L, int index) {
   return &history_handle (L, index)->history;
 }
 
-/* ---- reading ----------------------------------------------------------- */
+/* ---- reading a history ------------------------------------------------- */
 
 static int feed (struct handle *handle, const char *data, size_t size,
                  struct raft_detail *detail) {
@@ -280,7 +280,7 @@ static int method_counts (lua_State *L) {
   return 1;
 }
 
-/* ---- single values ----------------------------------------------------- */
+/* ---- parsing a single value -------------------------------------------- */
 
 /* Parses exactly one value, with optional white space around it. */
 static int parse_one (struct parse *parse, bool is_json) {

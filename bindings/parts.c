@@ -86,7 +86,7 @@ static uint32_t check_number (lua_State *L, int index, size_t most) {
   return (uint32_t)number - 1;
 }
 
-/* ---- adding ------------------------------------------------------------ */
+/* ---- adding operations ------------------------------------------------- */
 
 static int body_add (struct handle *handle, struct call *call) {
   uint32_t *numbers[] = { &call->operation.first, &call->operation.second };
@@ -186,7 +186,7 @@ static int method_finish (lua_State *L) {
   return 1;
 }
 
-/* ---- parts ------------------------------------------------------------- */
+/* ---- accessing the parts of a history ---------------------------------- */
 
 static const struct parts_range *check_part (lua_State *L,
                                              const struct handle *handle,

@@ -27,7 +27,7 @@ struct engine {
   char why[200];       /* the failed assertion */
 };
 
-/* ---- calls under a guard ----------------------------------------------- */
+/* ---- calls that catch panics ------------------------------------------- */
 
 struct call {
   const struct raft_options *options;

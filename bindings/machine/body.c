@@ -105,7 +105,7 @@ static void set_number (lua_State *L, const char *name, uint64_t value) {
   lua_setfield (L, -2, name);
 }
 
-/* ---- the protected functions ------------------------------------------- */
+/* ---- functions that run inside a protected Lua call -------------------- */
 
 /* Appends the message of the last error as an encoded string. */
 void machine_body_message (lua_State *L, struct machine_job *job) {

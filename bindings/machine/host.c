@@ -254,7 +254,7 @@ int machine_hash_text (lua_State *L) {
   return 1;
 }
 
-/* ---- the table --------------------------------------------------------- */
+/* ---- the table of host functions --------------------------------------- */
 
 /* Sets host[name] to a function with the upvalues self, error and assert. */
 static void set_function (lua_State *L, struct lua_machine *self,

@@ -34,7 +34,7 @@ static bool call (struct machine_upgrade *upgrade, struct lua_machine *state,
   return request->status == RAFT_OK;
 }
 
-/* ---- the old state ----------------------------------------------------- */
+/* ---- reading the state before the upgrade ------------------------------ */
 
 /* Runs 'body' in the old version's Lua state. 'body' only reads the machine's
 ** state, so the old version can keep running even if the call ran out of memory
@@ -123,7 +123,7 @@ bool machine_upgrade_hash (struct machine_upgrade *upgrade) {
          || upgrade->request->status == RAFT_EAPPLY_FAILED;
 }
 
-/* ---- the new state ----------------------------------------------------- */
+/* ---- building the upgraded state --------------------------------------- */
 
 /* Pushes the table that describes the old version to migrate(). It holds the
 ** version's number, the hash of its code, and the field 'version' of the old

@@ -65,7 +65,7 @@ static struct turn *get_turn (lua_State *L) {
   return turn;
 }
 
-/* ---- instructions ------------------------------------------------------ */
+/* ---- limiting instructions --------------------------------------------- */
 
 /* Raises the error for exceeding the instruction limit. Later calls reuse the
 ** first message, so that it keeps pointing at the runaway code and not at the
@@ -115,7 +115,7 @@ static void on_hook (lua_State *L, lua_Debug *debug) {
   }
 }
 
-/* ---- memory ------------------------------------------------------------ */
+/* ---- limiting memory --------------------------------------------------- */
 
 static void *allocate (void *context, void *block, size_t old_size,
                        size_t size) {
@@ -133,7 +133,7 @@ static void *allocate (void *context, void *block, size_t old_size,
   return moved;
 }
 
-/* ---- turns ------------------------------------------------------------- */
+/* ---- running a coroutine under the limits ------------------------------ */
 
 static lua_Number limit_of (lua_State *L, const char *name) {
   lua_Number value;

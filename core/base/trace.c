@@ -78,7 +78,7 @@ static const char *message_name (uint64_t kind) {
   return kind < sizeof names / sizeof names[0] ? names[kind] : "unknown";
 }
 
-/* ---- one field ---------------------------------------------------------- */
+/* ---- formatting one field ----------------------------------------------- */
 
 /* One field of a record, with the name and type that RAFT_TRACES gives it. */
 struct trace_field {

@@ -27,7 +27,7 @@ size_t configuration_words (const struct configuration *configuration) {
   return configuration_key_words (configuration) + configuration->open_words;
 }
 
-/* ---- access ------------------------------------------------------------ */
+/* ---- reading and updating a search configuration ----------------------- */
 
 uint32_t configuration_state (const struct configuration *configuration,
                               uint32_t component) {

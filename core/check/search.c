@@ -242,7 +242,7 @@ static uint32_t candidate (struct check *check, struct frame *frame) {
            : CHECK_NONE;
 }
 
-/* ---- steps ------------------------------------------------------------- */
+/* ---- running the search ------------------------------------------------ */
 
 static void copy_words (struct check *check, const struct memo_entry *entry) {
   memcpy (check->now.words, entry->words,
@@ -372,7 +372,7 @@ enum check_verdict check_run (struct check *check, uint64_t budget) {
   return check->verdict;
 }
 
-/* ---- questions and results --------------------------------------------- */
+/* ---- questions to the model, and search results ------------------------ */
 
 void check_question (const struct check *check, uint32_t *state,
                      uint32_t *operation) {

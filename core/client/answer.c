@@ -260,7 +260,7 @@ static void on_error (struct client *client, struct client_call *request,
   }
 }
 
-/* ---- successes -------------------------------------------------------- */
+/* ---- successful answers ----------------------------------------------- */
 
 static void on_opened (struct client *client, struct client_call *request,
                        struct wire_view result) {

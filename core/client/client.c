@@ -371,7 +371,7 @@ void client_on_message (struct client *client, unsigned endpoint,
   client_leave (client);
 }
 
-/* ---- time ------------------------------------------------------------- */
+/* ---- deadlines and timeouts ------------------------------------------- */
 
 raft_time client_silence_end (const struct client *client,
                               const struct client_call *request) {

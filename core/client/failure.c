@@ -16,7 +16,7 @@ bool client_outcome_is_unknown (const struct client_call *request) {
   return request->kind == CLIENT_PROPOSE && request->unresolved_tries > 0;
 }
 
-/* ---- endpoints --------------------------------------------------------- */
+/* ---- describing why endpoints failed ----------------------------------- */
 
 static const char *reason_of (const struct client_endpoint *at) {
   if (at->reason != NULL) {
@@ -66,7 +66,7 @@ static void finish (struct client *client, struct client_call *request,
   client_finish (client, request, status, detail.text);
 }
 
-/* ---- calls ------------------------------------------------------------- */
+/* ---- failing calls ----------------------------------------------------- */
 
 static bool is_anyone_reached (const struct client *client) {
   unsigned i;

@@ -26,7 +26,7 @@ void client_retry (struct client *client, struct client_call *request,
   client_request_move (client, request, CLIENT_WAITING);
 }
 
-/* ---- one request -------------------------------------------------------- */
+/* ---- sending one request ------------------------------------------------ */
 
 /* Assigns the session and the next sequence number, and appends the request to
 ** client->ordered, which is therefore sorted by sequence number. */
@@ -68,7 +68,7 @@ static void send_one (struct client *client, struct client_call *request,
   client->options.dial->send (client->options.dial, endpoint, bytes);
 }
 
-/* ---- all requests ------------------------------------------------------- */
+/* ---- sending the waiting requests --------------------------------------- */
 
 static bool waits_for_session (const struct client *client,
                                const struct client_call *request) {

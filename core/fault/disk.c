@@ -175,7 +175,7 @@ static void on_done (struct fs_request *request) {
   above->done (above);
 }
 
-/* ---- the queue --------------------------------------------------------- */
+/* ---- queueing disk requests -------------------------------------------- */
 
 static void send (struct fault_disk *fault, struct fault_task *task) {
   task->status = next_failure (fault, &task->request);
@@ -295,7 +295,7 @@ void fault_disk_on_sync_failed (struct fault_disk *fault,
   fault->owner = owner;
 }
 
-/* ---- time -------------------------------------------------------------- */
+/* ---- timers ------------------------------------------------------------ */
 
 raft_time fault_disk_deadline (const struct fault_disk *fault) {
   return fault->is_holding ? fault->until : RAFT_TIME_MAX;

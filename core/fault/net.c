@@ -324,7 +324,7 @@ int fault_net_set (struct fault_net *fault, const char *name,
   return RAFT_ENOT_FOUND;
 }
 
-/* ---- time -------------------------------------------------------------- */
+/* ---- timers ------------------------------------------------------------ */
 
 raft_time fault_net_deadline (const struct fault_net *fault) {
   return fault->late != NULL ? fault->late->at : RAFT_TIME_MAX;

@@ -25,7 +25,7 @@ void reader_free (struct reader *reader) {
   raft_buffer_free (&reader->values);
 }
 
-/* ---- lines ----------------------------------------------------------- */
+/* ---- counting lines -------------------------------------------------- */
 
 /* Counts the lines before a position of the text. */
 static void count_lines (struct reader *reader, size_t at) {
@@ -42,7 +42,7 @@ static void count_lines (struct reader *reader, size_t at) {
   }
 }
 
-/* ---- the form ---------------------------------------------------------- */
+/* ---- detecting the file format ----------------------------------------- */
 
 static bool starts_with (const struct parse *parse, const char *text) {
   size_t size = strlen (text);
@@ -208,7 +208,7 @@ static int read_line (struct reader *reader) {
   return status;
 }
 
-/* ---- the text ---------------------------------------------------------- */
+/* ---- consuming the input text ------------------------------------------ */
 
 /* Reads one event or line. */
 static int read_next (struct reader *reader) {

@@ -56,9 +56,9 @@ struct machine_state_request {
   /* SNAPSHOT: members have seen different hashes, so 'restored_hash' is needed
   ** even if commands have to wait while it is computed. */
   bool must_normalise;
-  /* SNAPSHOT: if this limit is not 0 and the machine expects to pause commands
-  ** for longer, it may decline the snapshot with RAFT_EBUSY. It then sets
-  ** 'evidence' as the last PULL would. */
+  /* Input of SNAPSHOT: if this limit is not 0 and the machine expects to pause
+  ** commands for longer, it may decline the snapshot with RAFT_EBUSY. It still
+  ** sets 'evidence', which tells the member whether to expect state hashes. */
   raft_time pause_limit_us;
   raft_time pause_us; /* set by SNAPSHOT, declined or not: the expected pause */
   enum machine_view view;         /* input of DIGEST */

@@ -24,7 +24,7 @@
 
 #include "raft/state.h"
 
-/* ---- results ------------------------------------------------------------ */
+/* ---- acknowledging or rejecting entries --------------------------------- */
 
 static raft_index append_acknowledgeable (const struct raft *raft) {
   return raft->verified < raft->log.stable ? raft->verified
@@ -193,7 +193,7 @@ static raft_index append_new (struct raft *raft,
   return append->previous_index + count;
 }
 
-/* ---- the message -------------------------------------------------------- */
+/* ---- handling the leader's APPEND message ------------------------------- */
 
 static bool append_matches (const struct raft *raft,
                             const struct raft_message_append *append) {

@@ -44,7 +44,7 @@ uint64_t raft_majority_value (const struct raft *raft,
   return a < b ? a : b;
 }
 
-/* ---- commit ----------------------------------------------------------- */
+/* ---- advancing the commit index --------------------------------------- */
 
 void raft_commit_to (struct raft *raft, raft_index index) {
   struct raft_effect *effect;
@@ -81,7 +81,7 @@ void raft_maybe_commit (struct raft *raft) {
   raft_on_change_committed (raft, before);
 }
 
-/* ---- apply ------------------------------------------------------------ */
+/* ---- applying committed entries --------------------------------------- */
 
 static void apply_send (struct raft *raft, raft_index first, uint32_t count,
                         uint64_t load_ticket) {

@@ -72,7 +72,7 @@ int raft_term_of (const struct raft *raft, raft_index index,
   return raft_log_term (&raft->log, index, term);
 }
 
-/* ---- copy ------------------------------------------------------------- */
+/* ---- copying the engine's state --------------------------------------- */
 
 static void *copy_array (struct raft_memory *memory, const void *from,
                          size_t capacity, size_t used, size_t element) {
@@ -123,7 +123,7 @@ int raft_copy (const struct raft *raft, struct raft_memory *memory,
   return RAFT_OK;
 }
 
-/* ---- hash ------------------------------------------------------------- */
+/* ---- hashing the engine's state --------------------------------------- */
 
 /* The engine is hashed field by field, so that padding and unused capacity do
 ** not affect the hash. */

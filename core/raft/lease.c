@@ -91,9 +91,9 @@ static uint64_t progress_leased (const struct raft_progress *progress) {
   return progress->leased;
 }
 
-/* Returns the duration that every follower with a lease has promised. After a
-** configuration with a longer lease is appended, their promises remain the
-** shorter ones until the next heartbeat round. */
+/* Returns the shortest lease that a follower has promised, at most the
+** configured one. After a new configuration lengthens the lease, followers are
+** bound only by the old duration until the next heartbeat round. */
 static raft_time lease_promised (const struct raft *raft) {
   raft_time shortest = raft->membership.latest.lease_us;
   for (uint32_t i = 0; i < raft->progress_count; i++) {

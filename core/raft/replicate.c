@@ -271,7 +271,7 @@ void raft_broadcast_heartbeat (struct raft *raft) {
   }
 }
 
-/* ---- results ------------------------------------------------------------ */
+/* ---- handling the responses of followers -------------------------------- */
 
 static void on_reject (struct raft *raft, struct raft_progress *progress,
                        const struct raft_message_append_result *result) {

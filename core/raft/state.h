@@ -203,11 +203,11 @@ void raft_on_change_committed (struct raft *raft, raft_index before);
 bool raft_is_changing (const struct raft *raft);
 
 /* ---- snapshot.c ------------------------------------------------------- */
-/* Returns whether the state machine has a state: no snapshot is awaited or
-** being installed. */
+/* Returns whether the machine's state is usable. It is not while a snapshot is
+** being installed, or while a member that restarted without a usable snapshot
+** waits for one from the leader. */
 bool raft_has_state (const struct raft *raft);
-/* Returns whether the entries after the snapshot that is being installed stay
-** in the log. */
+/* Returns whether installing the snapshot keeps the log entries after it. */
 bool raft_install_keeps_log (const struct raft *raft);
 void raft_on_snapshot (struct raft *raft, raft_index index);
 /* Sends a snapshot because the next entry for this follower is compacted. */

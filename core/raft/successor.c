@@ -57,7 +57,7 @@ static bool is_better (const struct raft *raft, raft_id one, raft_id other) {
   return a != b ? a > b : serves_sooner (raft, one, other);
 }
 
-/* ---- transfers ---------------------------------------------------------- */
+/* ---- choosing the target of a leadership transfer ----------------------- */
 
 bool raft_is_preferred (const struct raft *raft,
                         const struct raft_progress *one,
@@ -109,7 +109,7 @@ raft_id raft_ready_successor (const struct raft *raft,
   return best == NULL ? RAFT_ID_NONE : best->id;
 }
 
-/* ---- elections ---------------------------------------------------------- */
+/* ---- yielding to a better candidate ------------------------------------- */
 
 bool raft_knows_better_candidate (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;

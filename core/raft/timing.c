@@ -94,7 +94,7 @@ const struct raft_report *raft_report_of (const struct raft *raft,
   return responds (raft, other) && other->reported != 0 ? &other->report : NULL;
 }
 
-/* ---- what a majority achieves ------------------------------------------- */
+/* ---- combining the measurements of a majority --------------------------- */
 
 /* Durations in ascending order. */
 struct ranking {

@@ -14,7 +14,7 @@
 
 static void next_block (struct rescue *rescue);
 
-/* ---- finishing --------------------------------------------------------- */
+/* ---- finishing the copy ------------------------------------------------ */
 
 static void end (struct rescue *rescue) {
   wal_snapshot_reader_free (&rescue->reader);
@@ -107,7 +107,7 @@ static int take_meta (struct rescue *rescue, struct wire_view *data) {
                                                  : status;
 }
 
-/* ---- blocks ------------------------------------------------------------ */
+/* ---- copying blocks ---------------------------------------------------- */
 
 static void on_written (struct wal_snapshot_writer *writer, int status) {
   struct rescue *rescue = writer->owner;
@@ -160,7 +160,7 @@ static void next_block (struct rescue *rescue) {
   }
 }
 
-/* ---- beginning --------------------------------------------------------- */
+/* ---- starting the copy ------------------------------------------------- */
 
 static void begin_writing (struct rescue *rescue) {
   struct wal_snapshot_writer *writer = &rescue->writer;

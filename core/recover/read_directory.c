@@ -53,7 +53,7 @@ static bool is_good (struct rescue *rescue, const char *what) {
   return false;
 }
 
-/* ---- a segment --------------------------------------------------------- */
+/* ---- reading one segment file ------------------------------------------ */
 
 static void on_closed (struct fs_request *request) {
   struct rescue *rescue = request->owner;
@@ -93,7 +93,7 @@ void rescue_read_segment (struct rescue *rescue, uint64_t number,
   submit (rescue, on_opened);
 }
 
-/* ---- the result -------------------------------------------------------- */
+/* ---- summarizing the directory's contents ------------------------------ */
 
 static raft_term term_at (const struct wal_contents *log, raft_index index) {
   raft_term term = log->base_term;
@@ -236,7 +236,7 @@ static void next_snapshot (struct rescue *rescue) {
   }
 }
 
-/* ---- the log ----------------------------------------------------------- */
+/* ---- scanning the log -------------------------------------------------- */
 
 static void on_segment (struct rescue *rescue) {
   struct wal_segment_summary stretch;
@@ -260,7 +260,7 @@ static void on_segment (struct rescue *rescue) {
   }
 }
 
-/* ---- names ------------------------------------------------------------- */
+/* ---- locking and listing the directory --------------------------------- */
 
 static void list_snapshot (struct rescue *rescue, raft_index index) {
   if (rescue->listed_count == WAL_SNAPSHOTS_LISTED) {

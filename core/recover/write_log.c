@@ -64,7 +64,7 @@ static void close_log (struct rescue *rescue) {
   wal_close (rescue->wal, on_wal_closed);
 }
 
-/* ---- the new log ------------------------------------------------------- */
+/* ---- writing to the new log -------------------------------------------- */
 
 static void on_durable (void *owner, uint64_t ticket) {
   struct rescue *rescue = owner;
@@ -193,7 +193,7 @@ static int carry_batch (struct rescue *rescue, const struct wal_place *place,
   return status;
 }
 
-/* ---- the last entry ---------------------------------------------------- */
+/* ---- writing the last entry of the new log ----------------------------- */
 
 static void complete_survivor (struct rescue *rescue,
                                const struct wire_entry *entry) {

@@ -29,7 +29,7 @@ void replica_fill_entry (const struct replica *replica,
   entry->random = raft_mix (effect->as.append.random + i);
 }
 
-/* ---- SEND ------------------------------------------------------------- */
+/* ---- SEND: messages to other members ---------------------------------- */
 
 /* If memory runs out, the message is dropped, as if the network had lost it. */
 static void perform_send (struct replica *replica,

@@ -160,7 +160,7 @@ int replica_step (struct replica *replica, struct raft_event *event);
 ** again later. Any other error stops the member. */
 bool replica_step_or_retry (struct replica *replica, struct raft_event *event);
 
-/* ---- pending.c: work that events leave -------------------------------- */
+/* ---- pending.c: deferred work ----------------------------------------- */
 /* Makes the next replica_process_pending check every module for work. */
 static inline void replica_unsettle (struct replica *replica) {
   replica->settled_until = 0;

@@ -44,7 +44,7 @@ static raft_time parts_deadline (const struct replica *replica) {
   return earlier (deadline, replica_upgrade_deadline (replica));
 }
 
-/* ---- cross-checks ----------------------------------------------------- */
+/* ---- asserting that no work was overlooked ---------------------------- */
 
 /* Runs a module whose may_work function has returned false, and asserts that
 ** the module really had nothing to do. */
@@ -66,7 +66,7 @@ static void assert_settled (const struct replica *replica) {
   raft_assert (replica->settled_until == parts_deadline (replica));
 }
 
-/* ---- processing ------------------------------------------------------- */
+/* ---- processing pending work ------------------------------------------ */
 
 /* Runs each module that may have work, and returns early if one of them stops
 ** the member. Returns true if another pass is needed. */

@@ -146,7 +146,7 @@ void replica_on_probe (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- time --------------------------------------------------------------- */
+/* ---- clock warnings, timers and status ---------------------------------- */
 
 static void maybe_warn_of_clock (struct replica *replica) {
   unsigned *count = &replica->probes.wrong_clocks;

@@ -12,7 +12,7 @@
 
 #include "replica/inside.h"
 
-/* ---- entering and leaving --------------------------------------------- */
+/* ---- start and end of each call into the member ----------------------- */
 
 void replica_enter (struct replica *replica) {
   replica_enter_routine (replica);

@@ -50,7 +50,7 @@ static struct session_key *find (const struct session_keys *keys,
   return NULL;
 }
 
-/* ---- reserving --------------------------------------------------------- */
+/* ---- reserving memory for keys ----------------------------------------- */
 
 static struct session_key *take_spare (struct session_keys *keys) {
   struct session_key *key = keys->spare;

@@ -169,7 +169,7 @@ static void heap_remove (struct sim_queue *queue, struct sim_event *event) {
   }
 }
 
-/* ---- the wheel --------------------------------------------------------- */
+/* ---- the timing wheel -------------------------------------------------- */
 
 /* Returns false if the event must go into the heap. */
 static bool wheel_add (struct sim_queue *queue, struct sim_event *event) {
@@ -223,7 +223,7 @@ static inline struct sim_event *wheel_first (const struct sim_queue *queue) {
                       + (unsigned)__builtin_ctzll (queue->used_slots[word])];
 }
 
-/* ---- the queue --------------------------------------------------------- */
+/* ---- the queue, which combines heap and wheel -------------------------- */
 
 void sim_queue_push (struct sim_queue *queue, struct sim_event *event,
                      raft_time time) {

@@ -126,7 +126,7 @@ static bool converge (struct simulation *sim) {
   return !simulation_has_ended (sim);
 }
 
-/* ---- the quiet phase --------------------------------------------------- */
+/* ---- the quiet phase, after all faults have ended ---------------------- */
 
 struct activity {
   raft_id leader;

@@ -144,7 +144,7 @@ static void begin (struct directory_maker *maker) {
   }
 }
 
-/* ---- creating ----------------------------------------------------------- */
+/* ---- creating a data directory ------------------------------------------ */
 
 static int run (struct directory_maker *maker, struct raft_detail *detail) {
   struct raft_guard guard;
@@ -208,7 +208,7 @@ int real_directory_join (const char *path, raft_id id,
   return make_at (&maker, path, detail);
 }
 
-/* ---- recovering --------------------------------------------------------- */
+/* ---- recovering from a lost majority ------------------------------------ */
 
 int real_directory_inspect (const char *from, const struct raft_limits *limits,
                             bool (*is_interrupted) (void),

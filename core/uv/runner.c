@@ -12,7 +12,7 @@
 
 #include "base/error.h"
 
-/* ---- both threads ------------------------------------------------------- */
+/* ---- code shared by the runner and standby threads ---------------------- */
 
 /* Returns a worker (disk or state machine) that has short jobs to be performed
 ** between loop iterations, or NULL. The workers take turns, so that a worker

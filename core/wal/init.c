@@ -76,7 +76,7 @@ static void submit (struct wal_init *init, enum fs_operation operation,
   init->options.fs->submit (init->options.fs, request);
 }
 
-/* ---- the segment -------------------------------------------------------- */
+/* ---- creating the first segment ----------------------------------------- */
 
 static void on_closed (struct fs_request *request) {
   struct wal_init *init = request->owner;
@@ -149,7 +149,7 @@ static void make_mark (struct wal_init *init) {
   }
 }
 
-/* ---- the directory ------------------------------------------------------ */
+/* ---- preparing the directory -------------------------------------------- */
 
 static void on_leftover_removed (struct fs_request *request) {
   struct wal_init *init = request->owner;

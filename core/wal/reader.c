@@ -56,7 +56,7 @@ void wal_reader_free (struct wal *wal) {
   raft_buffer_free (&reader->bytes);
 }
 
-/* ---- end of a load ------------------------------------------------------ */
+/* ---- finishing a request for entries ------------------------------------ */
 
 static void finish (struct wal *wal, int status) {
   struct wal_reader *reader = &wal->reader;
@@ -269,7 +269,7 @@ static void take_batches (struct wal *wal) {
   }
 }
 
-/* ---- requests ---------------------------------------------------------- */
+/* ---- disk requests ----------------------------------------------------- */
 
 static void submit (struct wal *wal, enum fs_operation operation,
                     void (*done) (struct fs_request *request)) {
@@ -453,7 +453,7 @@ static void maybe_read_ahead (struct wal *wal, uint32_t count) {
   }
 }
 
-/* ---- loads ------------------------------------------------------------- */
+/* ---- serving requests for entries -------------------------------------- */
 
 static void on_nothing (struct fs_request *request) {
   struct wal *wal = request->owner;

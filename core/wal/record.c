@@ -10,7 +10,7 @@
 #include "base/checksum.h"
 #include "base/panic.h"
 
-/* ---- names ------------------------------------------------------------- */
+/* ---- segment file names ------------------------------------------------ */
 
 void wal_segment_name (uint64_t number, char *name) {
   char *digits = name + sizeof WAL_NAME_PREFIX - 1;
@@ -37,7 +37,7 @@ uint64_t wal_segment_number (const char *name) {
   return number;
 }
 
-/* ---- segment heads ------------------------------------------------------ */
+/* ---- segment headers ---------------------------------------------------- */
 
 /* offset of the checksum in the header */
 #define HEAD_CHECKSUM (WAL_SECTOR - 8)

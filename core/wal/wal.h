@@ -49,7 +49,8 @@ struct wal_peer {
   raft_id member;
   uint64_t incarnation;
   struct wal_position noted;
-  /* The value of 'noted' that was last written to this log. */
+  /* The peer's position as last written to this log. 'noted' is the position
+  ** known in memory, and may be newer. */
   struct wal_position stored;
 };
 

@@ -21,7 +21,7 @@
 static void on_written (struct fs_request *request);
 static void on_synced (struct fs_request *request);
 
-/* ---- the queue --------------------------------------------------------- */
+/* ---- queueing records -------------------------------------------------- */
 
 static void recycle (struct wal *wal, struct wal_batch *batch) {
   wal_batch_clear (batch);
@@ -376,7 +376,7 @@ static void on_written (struct fs_request *request) {
   (void)request;
 }
 
-/* ---- writes that do not fit --------------------------------------------- */
+/* ---- writes on a full disk ---------------------------------------------- */
 
 /* A segment is preallocated, so writing to it normally succeeds even on a full
 ** disk. But copy-on-write file systems need new blocks to overwrite old ones,
@@ -553,7 +553,7 @@ void wal_writer_continue (struct wal *wal) {
   wal_maybe_close (wal);
 }
 
-/* ---- time -------------------------------------------------------------- */
+/* ---- timers ------------------------------------------------------------ */
 
 /* Returns whether an idle log may spend space on a mark. On a full disk, queued
 ** entries can wait indefinitely, so they do not hold back the mark. */

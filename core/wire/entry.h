@@ -81,7 +81,7 @@ struct wire_entry {
   struct wire_view client;
   /* Idempotency key of a command without a session; empty: none. */
   struct wire_view key;
-  raft_time keep_us;       /* for how long the key is kept */
+  raft_time keep_us;       /* how long members remember the key */
   size_t size;             /* after decoding: bytes of header and payload */
 };
 

@@ -101,7 +101,7 @@ bool wire_switch_is_yes (struct wire_view payload) {
   return payload.size == 1 && payload.data[0] == WIRE_SWITCH_YES;
 }
 
-/* ---- in snapshots ------------------------------------------------------ */
+/* ---- the versions stored in a snapshot --------------------------------- */
 
 static int put_earlier (struct raft_buffer *out, struct wire_view kept,
                         const struct wire_earlier_version *replaced) {

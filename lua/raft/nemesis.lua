@@ -272,7 +272,7 @@ function nemesis.limit(count, one)
   return made
 end
 
--- ---- everything ------------------------------------------------------------
+-- ---- the nemesis that combines all faults ----------------------------------
 
 -- The faults of nemesis.everything, as { name, weight, options }.
 local EVERYTHING = {

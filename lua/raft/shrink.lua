@@ -120,7 +120,7 @@ function Shrinker:try_seeds(candidate, seeds, is_smaller)
   return false
 end
 
--- ---- rows -----------------------------------------------------------------
+-- ---- removing rows from the schedule --------------------------------------
 
 local function has_fewer_rows(made, best)
   return #made.schedule < #best.schedule

@@ -160,7 +160,7 @@ function workload.parts(whole)
   return parts[1] and parts
 end
 
--- ---- several at once -------------------------------------------------------
+-- ---- combining workloads ---------------------------------------------------
 
 --- Runs several workloads on one cluster, whose machine must be
 --- "raft.machines.rooms". In the history, each operation name is prefixed with

@@ -115,7 +115,7 @@ function diff.read(path, text)
   return patch
 end
 
--- ---- placing ----------------------------------------------------------------
+-- ---- locating hunks in the source -------------------------------------------
 
 -- Returns the lines that a hunk expects in the source, and the hunk's edits
 -- with positions relative to those lines.
@@ -232,7 +232,7 @@ function diff.search(lines, hunk)
   return edits
 end
 
--- ---- using and writing ------------------------------------------------------
+-- ---- applying and writing patches -------------------------------------------
 
 --- Returns the lines with all edits applied. The edits must be sorted by line.
 function diff.apply(lines, edits)

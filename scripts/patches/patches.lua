@@ -63,7 +63,7 @@ function patches.list(root)
   return list
 end
 
--- ---- placing --------------------------------------------------------------
+-- ---- locating patches in the sources --------------------------------------
 
 -- Calls use(lines, edits, file) for each file of a patch, and adds a complaint
 -- to 'found' if a hunk does not apply.
@@ -140,7 +140,7 @@ function patches.check(root, list)
   return found
 end
 
--- ---- the copy ---------------------------------------------------------------
+-- ---- the patched copy of the sources ----------------------------------------
 
 local function rows_of(list)
   local rows = { "/* Written by scripts/bugs. */", "#define RAFT_BUGS(X) \\" }

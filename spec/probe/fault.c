@@ -35,7 +35,7 @@ struct probe_net {
   struct raft_buffer out; /* "2:bytes", each with a terminating zero */
 };
 
-/* ---- the network below ------------------------------------------------- */
+/* ---- the wrapped network ----------------------------------------------- */
 
 static void add_output (struct probe_net *net, uint64_t to,
                         struct raft_slice *message) {

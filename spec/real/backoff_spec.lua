@@ -4,7 +4,7 @@
 -- is real, and the spec plays member 2.
 --
 -- The specs first raise the pause to at least 500 ms. A slow computer can only
--- delay a connection further, so one earlier connection proves that the member
+-- delay a connection further, so one early connection proves that the member
 -- skipped the pause. The specs wait until they see such a connection.
 
 local Cluster = require "spec.real.cluster"

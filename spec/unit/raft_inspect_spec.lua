@@ -83,7 +83,7 @@ describe("raft_hash #once", function()
   end)
 end)
 
--- ---- what is always true ------------------------------------------------
+-- ---- invariants ---------------------------------------------------------
 
 local FOLLOWER, PRE_CANDIDATE, PROBE = 1, 2, 0
 

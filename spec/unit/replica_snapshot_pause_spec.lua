@@ -184,7 +184,7 @@ describe("replica: a leader whose snapshots pause its machine", function ()
     assert.equal("candidate", made:status(successor).role)
   end
 
-  -- Returns the answers to held calls by the number of their connection.
+  -- Returns the answers to calls that waited for the transfer, by connection.
   local function end_election()
     for id = 1, count do
       made:hold_disk(id, false)

@@ -30,7 +30,7 @@ static int64_t integer_of (const struct tree_record *record) {
   return (int64_t)(bits ^ SIGN_BIT);
 }
 
-/* ---- the hash ---------------------------------------------------------- */
+/* ---- hashing the contents of a map ------------------------------------- */
 
 static uint64_t hash_integer (int64_t integer) {
   /* large enough that the buffer never allocates */

@@ -4,7 +4,7 @@
 
 #include "bindings/machine/compact/node.h"
 
-/* ---- references -------------------------------------------------------- */
+/* ---- allocation and reference counting --------------------------------- */
 
 struct tree_node *tree_node_new (struct raft_memory *memory,
                                  struct tree_node *first) {
@@ -63,7 +63,7 @@ bool tree_node_unshare (struct raft_memory *memory, struct tree_node **place) {
   return true;
 }
 
-/* ---- hints ------------------------------------------------------------- */
+/* ---- searching within a node ------------------------------------------- */
 
 /* Returns the key's hint: the four bytes after the node's common key prefix, as
 ** a big-endian number. A short key is padded with zeros, so that a smaller key
@@ -170,7 +170,7 @@ bool tree_node_search (const struct tree_node *node, struct wire_view key,
   return false;
 }
 
-/* ---- changes ----------------------------------------------------------- */
+/* ---- modifying a node -------------------------------------------------- */
 
 /* Shifts the records that start at position 'from' to position 'to'. Each
 ** record's child on the given side moves with it. */

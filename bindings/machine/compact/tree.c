@@ -76,7 +76,7 @@ const struct tree_record *tree_after (const struct tree *tree,
   return found;
 }
 
-/* ---- changing the shape ------------------------------------------------ */
+/* ---- rebalancing the tree ---------------------------------------------- */
 
 static struct tree_node *add_node (struct tree *tree, struct tree_node *first) {
   struct tree_node *node = tree_node_new (tree->memory, first);

@@ -38,7 +38,7 @@ struct copy_encoder {
   struct level levels[WIRE_VALUE_DEPTH];
 };
 
-/* ---- the heap ---------------------------------------------------------- */
+/* ---- a binary heap for sorting ----------------------------------------- */
 
 static bool is_before (const struct pair *a, const struct pair *b) {
   if (a->text != NULL && b->text != NULL) {

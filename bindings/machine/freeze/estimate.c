@@ -2,14 +2,16 @@
 **
 ** estimate.c - scales the duration of the last copy by the size of the heap.
 **
-** The size alone says little, because long strings are not copied. Processor
-** time is measured, so that a busy computer does not inflate the estimate. */
+** The heap size alone predicts the time for copying a state poorly, because
+** long strings are not copied. Processor time is measured, so that a busy
+** computer does not inflate the estimate. */
 
 #include "bindings/machine/freeze/estimate.h"
 
 #include <time.h>
 
-/* A smaller heap is copied quickly, and says nothing about larger ones. */
+/* A heap below this size is copied so quickly that the pause is ignored. Its
+** copy time is not used to predict the time for larger heaps. */
 #define SMALL_BYTES ((uint64_t)1024 * 1024)
 /* The speed that is assumed before the first copy. It is typical of a table
 ** with short keys and values. */

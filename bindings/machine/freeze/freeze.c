@@ -163,7 +163,7 @@ static void body_piece (lua_State *L, struct machine_job *job) {
   }
 }
 
-/* ---- in this process --------------------------------------------------- */
+/* ---- snapshots without a fork ------------------------------------------ */
 
 static int freeze_here (struct machine_job *job) {
   struct lua_machine *self = job->self;
@@ -256,7 +256,7 @@ static int pull_here (struct machine_job *job) {
   return RAFT_OK;
 }
 
-/* ---- in a child process ------------------------------------------------ */
+/* ---- snapshots in a child process -------------------------------------- */
 
 /* Sends all pieces of the snapshot to the parent. If the child will test
 ** restoring the snapshot, the pieces are also kept in self->image. */

@@ -178,7 +178,7 @@ void replica_log_restart (struct replica *replica, raft_index last) {
   replica->log->last = last;
 }
 
-/* ---- running, closing -------------------------------------------------- */
+/* ---- timers, and closing the log --------------------------------------- */
 
 static bool is_running (const struct replica_log *log) {
   return log->is_usable && !log->is_closing;

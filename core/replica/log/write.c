@@ -42,7 +42,7 @@ void replica_log_compact (struct replica *replica, raft_index index) {
   wal_compact (replica->log->wal, index);
 }
 
-/* ---- positions --------------------------------------------------------- */
+/* ---- write positions, which reveal outdated directories ---------------- */
 
 struct wal_position replica_log_position (const struct replica *replica) {
   return wal_position (replica->log->wal);
@@ -68,7 +68,7 @@ int replica_log_retire (struct replica *replica, raft_id member,
   return wal_retire (replica->log->wal, member, missing);
 }
 
-/* ---- reported by the log ----------------------------------------------- */
+/* ---- callbacks from the write-ahead log -------------------------------- */
 
 void replica_log_on_durable (void *owner, uint64_t ticket) {
   struct replica *replica = owner;
@@ -105,7 +105,7 @@ void replica_log_on_full (void *owner, bool yes) {
   replica_leave (replica);
 }
 
-/* ---- reported to the engine -------------------------------------------- */
+/* ---- reporting completed writes to the engine -------------------------- */
 
 static bool process_durable (struct replica *replica) {
   struct raft_event event;

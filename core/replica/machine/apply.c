@@ -201,7 +201,7 @@ static bool apply_start (struct replica *replica) {
   return true;
 }
 
-/* ---- second pass: the results ----------------------------------------- */
+/* ---- second pass: handling the machine's results ---------------------- */
 
 struct apply_outcome {
   int status;

@@ -171,7 +171,7 @@ bool replica_machine_close (struct replica *replica) {
   return machine->is_closed;
 }
 
-/* ---- its state --------------------------------------------------------- */
+/* ---- inspecting the machine's state ------------------------------------ */
 
 raft_index replica_applied (const struct replica *replica) {
   return replica->machine->applied;
@@ -199,7 +199,7 @@ const char *replica_machine_vm (const struct replica *replica) {
   return replica->machine->vm;
 }
 
-/* ---- versions ---------------------------------------------------------- */
+/* ---- support for upgrades ---------------------------------------------- */
 
 raft_index replica_last_command (const struct replica *replica) {
   return replica->machine->last_command;

@@ -21,8 +21,8 @@ struct status_map;
 RAFT_HIDDEN_BEGIN
 
 /* ---- machine.c -------------------------------------------------------- */
-/* Clears the output of 'request' and passes it to the machine. When 'done' is
-** called, the request's owner is the member. */
+/* Clears the output of 'request' and passes the request to the machine. The
+** callback 'done' finds 'replica' in request->owner. */
 void replica_machine_submit (struct replica *replica,
                              struct machine_request *request,
                              enum machine_operation operation,

@@ -168,7 +168,7 @@ static void digest_poll_note (struct digest_poll *poll, raft_id member,
   poll->count++;
 }
 
-/* A member that has lost its vote since it reported still receives the verdict,
+/* A member that is no longer a voter still learns the result of the comparison,
 ** but its hash does not count. Former voters could otherwise outvote the
 ** remaining ones, whose majority is smaller. */
 static void digest_poll_decide (struct digest_poll *poll,

@@ -46,7 +46,7 @@ void replica_admin_members (struct replica *replica,
   replica_answer_end (replica, caller, status);
 }
 
-/* ---- set: reading the request ------------------------------------------- */
+/* ---- parsing a "set" request -------------------------------------------- */
 
 struct set_reader {
   const struct replica *replica;
@@ -275,7 +275,7 @@ static int read_set (struct set_reader *reader) {
   return status;
 }
 
-/* ---- set: checking the request ------------------------------------------- */
+/* ---- validating a "set" request ------------------------------------------ */
 
 static int check_pair (const struct wire_member *a,
                        const struct wire_member *b, struct raft_detail *why) {

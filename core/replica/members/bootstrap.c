@@ -65,7 +65,7 @@ int replica_init (const struct wal_options *options, raft_id id,
   return status;
 }
 
-/* ---- join ---------------------------------------------------------------- */
+/* ---- joining a cluster --------------------------------------------------- */
 
 static int join_identity (raft_id id, struct raft_slice first,
                           struct wal_identity *identity,

@@ -25,7 +25,7 @@
 #include "replica/inside.h"
 #include "replica/members/inside.h"
 
-/* ---- one step ----------------------------------------------------------- */
+/* ---- appending one configuration ---------------------------------------- */
 
 void replica_append_configuration (struct replica *replica,
                                    struct wire_entry *entry) {
@@ -315,7 +315,7 @@ static bool await_voters (struct replica *replica) {
   return is_ready;
 }
 
-/* ---- driving ------------------------------------------------------------- */
+/* ---- advancing the membership change ------------------------------------- */
 
 static bool take_step (struct replica *replica,
                        const struct wire_configuration *next) {

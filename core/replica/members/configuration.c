@@ -95,7 +95,7 @@ void replica_configuration_prepend (struct replica *replica,
   }
 }
 
-/* ---- reading it -------------------------------------------------------- */
+/* ---- reading the configuration ----------------------------------------- */
 
 const struct wire_configuration *replica_configuration (
   const struct replica *replica) {

@@ -246,7 +246,7 @@ int replica_check_greeting (struct replica *replica,
   return status;
 }
 
-/* ---- being refused ---------------------------------------------------- */
+/* ---- handling a refusal by a peer ------------------------------------- */
 
 static bool has_accepted (struct replica *replica, raft_id member) {
   const struct replica_peer *peer
@@ -343,7 +343,7 @@ void replica_on_refused (struct replica *replica,
   replica_leave (replica);
 }
 
-/* ---- links ------------------------------------------------------------ */
+/* ---- changes in the connections to peers ------------------------------ */
 
 void replica_on_link_up (struct replica *replica, raft_id member,
                          uint64_t incarnation) {

@@ -19,7 +19,7 @@ void replica_members_free (struct replica *replica) {
   raft_release (replica->memory, replica->members, sizeof *replica->members);
 }
 
-/* ---- from the log ------------------------------------------------------ */
+/* ---- restoring membership from the log --------------------------------- */
 
 /* Loads the last two configurations of the recovered log. The older one is
 ** needed if the latest is truncated. A compacted log may contain neither. */

@@ -30,7 +30,7 @@ static bool has_feature (const struct wire_version *version) {
   return (version->features & WIRE_FEATURE_POSITION) != 0;
 }
 
-/* ---- after a start ------------------------------------------------------ */
+/* ---- waiting to hear from peers after a start --------------------------- */
 
 void replica_positions_start (struct replica *replica) {
   struct replica_positions *positions = &replica->members->positions;

@@ -162,7 +162,7 @@ bool replica_process_transfer (struct replica *replica) {
   return true;
 }
 
-/* ---- step_down ----------------------------------------------------------- */
+/* ---- the "step_down" request --------------------------------------------- */
 
 void replica_admin_step_down (struct replica *replica,
                               const struct replica_caller *caller,

@@ -254,7 +254,7 @@ void replica_append_proposals (struct replica *replica,
   }
 }
 
-/* ---- waiting for their entries ----------------------------------------- */
+/* ---- proposals that wait for their log entries ------------------------- */
 
 bool replica_take_call (struct replica *replica, raft_index index,
                         raft_term term, struct replica_caller *caller) {

@@ -14,7 +14,7 @@
 #include "replica/inside.h"
 #include "replica/requests/inside.h"
 
-/* ---- to the engine ---------------------------------------------------- */
+/* ---- asking the engine to confirm reads ------------------------------- */
 
 static int reserve_ids (struct replica *replica, size_t count) {
   void *array = replica->requests->ids;
@@ -141,7 +141,7 @@ void replica_read_confirmed (struct replica *replica,
                                                       : READ_APPLYING);
 }
 
-/* ---- to the machine --------------------------------------------------- */
+/* ---- running queries on the machine ----------------------------------- */
 
 static void answer_digest (struct replica *replica,
                            const struct replica_read *read,

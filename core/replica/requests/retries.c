@@ -29,7 +29,7 @@ void replica_commands_free (struct replica_commands *commands) {
   replica_commands_init (commands, commands->memory);
 }
 
-/* ---- the table --------------------------------------------------------- */
+/* ---- the hash table of commands in progress ---------------------------- */
 
 static size_t home_of (size_t slot_count, uint64_t session,
                        uint64_t sequence) {
@@ -123,7 +123,7 @@ void replica_commands_remove (struct replica_commands *commands,
   }
 }
 
-/* ---- requests that wait ------------------------------------------------- */
+/* ---- retries that wait for the original command ------------------------- */
 
 int replica_command_join (struct replica_commands *commands,
                           struct replica_command *command,

@@ -169,7 +169,7 @@ void replica_backups_fail (struct replica *replica, int status,
   }
 }
 
-/* ---- step by step ------------------------------------------------------ */
+/* ---- advancing the backups in progress --------------------------------- */
 
 /* Opens the newest snapshot if it is recent enough for this backup, and
 ** otherwise requests a new one. If a snapshot that was already in progress

@@ -57,7 +57,7 @@ const char *replica_opening_error (const struct replica *replica) {
   return replica->snapshots->opening.refused.text;
 }
 
-/* ---- after the choice -------------------------------------------------- */
+/* ---- continuing startup after choosing a snapshot ---------------------- */
 
 static void open_log (struct replica *replica) {
   int status = replica_log_open (replica);
@@ -331,7 +331,7 @@ void replica_opening_free (struct replica *replica) {
   wal_snapshot_reader_free (&replica->snapshots->opening.reader);
 }
 
-/* ---- restoring --------------------------------------------------------- */
+/* ---- restoring the chosen snapshot ------------------------------------- */
 
 /* Empties the log, so that it continues after the chosen snapshot. Call this
 ** after replica_log_begin_after, which may raise the term. */

@@ -90,7 +90,7 @@ static const struct wire_state_hash *hash_at (
   return NULL;
 }
 
-/* ---- deciding ---------------------------------------------------------- */
+/* ---- deciding whether states differ ------------------------------------ */
 
 /* Returns the hash that can prove a difference between states. Unless the
 ** machine declares MACHINE_EVIDENCE_STRONG, equal live states may hash
@@ -292,7 +292,7 @@ void replica_on_state_hash (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- this member ------------------------------------------------------- */
+/* ---- handling this member's own hash ----------------------------------- */
 
 void replica_compare_own (struct replica *replica, raft_index index,
                           uint64_t hash,

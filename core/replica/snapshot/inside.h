@@ -27,7 +27,7 @@
 
 struct replica;
 
-/* ---- from a file to the machine ---------------------------------------- */
+/* ---- restoring the machine from a snapshot file ------------------------ */
 
 struct replica_restore {
   struct wal_snapshot_reader reader;
@@ -51,7 +51,7 @@ struct replica_restore {
   void (*restored) (struct replica *replica); /* callback after restoring */
 };
 
-/* ---- opening ----------------------------------------------------------- */
+/* ---- choosing a snapshot at startup ------------------------------------ */
 
 struct replica_opening {
   raft_index listed[WAL_SNAPSHOTS_LISTED]; /* snapshot indexes, ascending */
@@ -68,7 +68,7 @@ struct replica_opening {
   struct raft_detail refused; /* why the newest snapshot cannot be used */
 };
 
-/* ---- to a follower ----------------------------------------------------- */
+/* ---- sending a snapshot to a follower ---------------------------------- */
 
 #define SNAPSHOT_SILENT 20 /* unanswered resends before a transfer fails */
 /* Interval at which a member asks the leader for a snapshot that it needs. */
@@ -104,7 +104,7 @@ struct replica_send {
   struct wal_snapshot_reader reader;
 };
 
-/* ---- from a leader ----------------------------------------------------- */
+/* ---- receiving a snapshot from the leader ------------------------------ */
 
 /* Maximum number of received blocks that wait to be written. Further
 ** blocks are dropped, even if the leader has a larger snapshot_window. */

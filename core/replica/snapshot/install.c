@@ -40,7 +40,7 @@ void replica_install_start (struct replica *replica) {
   wal_snapshot_end (&receive->writer);
 }
 
-/* ---- the answer to the engine ------------------------------------------ */
+/* ---- reporting the installation's result to the engine ----------------- */
 
 static bool tell (struct replica *replica, int status) {
   struct raft_event event;
@@ -54,7 +54,7 @@ static bool tell (struct replica *replica, int status) {
   return true;
 }
 
-/* ---- step by step ------------------------------------------------------ */
+/* ---- the phases of an installation ------------------------------------- */
 
 static bool process_naming (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;
@@ -124,7 +124,8 @@ static bool reset_log (struct replica *replica) {
   return true;
 }
 
-/* If the log is kept, waits until it is durable up to the snapshot's index. */
+/* Used when the installation does not discard the log. Waits until the log is
+** durable up to the snapshot's index. */
 static bool process_kept (struct replica *replica) {
   struct raft_status status;
   raft_get_status (replica->raft, &status);

@@ -38,7 +38,7 @@ uint64_t replica_marks_threshold (const struct replica *replica) {
            : limit;
 }
 
-/* ---- the leader -------------------------------------------------------- */
+/* ---- proposing SNAPSHOT entries on the leader -------------------------- */
 
 static bool has_to_propose (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
@@ -64,7 +64,7 @@ raft_time replica_marks_deadline (const struct replica *replica) {
                                   : RAFT_TIME_MAX;
 }
 
-/* ---- all members ------------------------------------------------------- */
+/* ---- handling SNAPSHOT entries on every member ------------------------- */
 
 void replica_on_mark (struct replica *replica, raft_index index) {
   struct replica_marks *marks = &replica->snapshots->marks;

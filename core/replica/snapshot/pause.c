@@ -22,7 +22,8 @@
 #include "replica/members/work.h"
 #include "replica/snapshot/inside.h"
 
-/* A mark is postponed for at most this long to find a successor. */
+/* The leader postpones a SNAPSHOT entry for at most this long while it looks
+** for a successor. */
 #define SEARCH_US (10 * RAFT_SECOND)
 /* With fewer voters, the followers alone are not a majority. */
 #define VOTERS_MIN 3
@@ -41,7 +42,7 @@ static void hold_requests (struct replica *replica) {
   replica->snapshots->pause.hold_until = replica->now + 2 * timing.vote_us;
 }
 
-/* ---- skipping a mark --------------------------------------------------- */
+/* ---- skipping the leader's snapshot ------------------------------------ */
 
 raft_time replica_pause_limit (const struct replica *replica) {
   const struct replica_snapshots *snapshots = replica->snapshots;
@@ -107,8 +108,9 @@ static void transfer (struct replica *replica, raft_id successor) {
                  pause->expected_us, 0);
 }
 
-/* The mark has to arrive before the followers take snapshots by themselves, at
-** 1.75 times snapshot_bytes, because those snapshots are not compared. */
+/* Returns whether the leader must stop looking for a successor and propose the
+** SNAPSHOT entry. At 1.75 times snapshot_bytes, followers take snapshots
+** without such an entry, and those snapshots are not compared. */
 static bool is_overdue (const struct replica *replica) {
   uint64_t limit = replica->options.limits.snapshot_bytes;
   return replica->now >= replica->snapshots->pause.search_until
@@ -134,8 +136,10 @@ bool replica_pause_avoid (struct replica *replica) {
 
 /* ---- requests during the transfer -------------------------------------- */
 
-/* Messages do not give the reason for a transfer, so a member judges by its own
-** machine. Half the limit suffices, because the members' estimates differ. */
+/* Returns whether a leadership transfer is likely to be due to a snapshot.
+** Messages do not give the reason, so the member assumes that the leader's
+** snapshot pause is similar to its own. It compares with half the limit,
+** because the leader's estimate may be higher. */
 static bool expects_transfers (const struct replica *replica) {
   return replica->snapshots->pause.expected_us
          > replica->options.limits.snapshot_pause_us / 2;

@@ -21,7 +21,7 @@
 #include "replica/inside.h"
 #include "replica/snapshot/inside.h"
 
-/* ---- answers ----------------------------------------------------------- */
+/* ---- answering the leader ---------------------------------------------- */
 
 static void answer (struct replica *replica, raft_id to,
                     const struct wire_snapshot *what, uint64_t next,
@@ -51,7 +51,7 @@ static void ask (struct replica *replica) {
   replica_message_send (replica, replica->leader, NET_NORMAL, status);
 }
 
-/* ---- the file ---------------------------------------------------------- */
+/* ---- writing the snapshot file ----------------------------------------- */
 
 static uint64_t blocks_of (const struct wire_snapshot *what) {
   return (what->size + WIRE_SNAPSHOT_BLOCK - 1) / WIRE_SNAPSHOT_BLOCK;
@@ -138,7 +138,7 @@ static void begin (struct replica *replica, raft_id from,
   wal_snapshot_begin (writer);
 }
 
-/* ---- blocks ------------------------------------------------------------ */
+/* ---- receiving blocks -------------------------------------------------- */
 
 static void refuse (struct replica *replica, const char *why, int status) {
   replica_trace_text (replica, RAFT_TRACE_SNAPSHOT_FAILED,
@@ -275,7 +275,7 @@ void replica_on_snapshot (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- the complete snapshot --------------------------------------------- */
+/* ---- offering the complete snapshot to the engine ---------------------- */
 
 static int step_install (struct replica *replica) {
   struct replica_receive *receive = &replica->snapshots->receive;

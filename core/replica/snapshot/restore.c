@@ -13,7 +13,7 @@
 
 static void next_block (struct replica *replica);
 
-/* ---- finishing --------------------------------------------------------- */
+/* ---- finishing the restore --------------------------------------------- */
 
 static void end (struct replica *replica) {
   struct replica_restore *restore = &replica->snapshots->restore;
@@ -59,7 +59,7 @@ static void fail (struct replica *replica, int status) {
   }
 }
 
-/* ---- the machine ------------------------------------------------------- */
+/* ---- passing the state to the machine ---------------------------------- */
 
 static void push_rest (struct replica *replica) {
   struct replica_restore *restore = &replica->snapshots->restore;
@@ -124,7 +124,7 @@ static void submit (struct replica *replica,
   replica_machine_submit (replica, request, operation, on_machine);
 }
 
-/* ---- blocks ------------------------------------------------------------ */
+/* ---- reading the blocks of the snapshot file --------------------------- */
 
 static int damaged_meta (struct replica *replica) {
   struct replica_restore *restore = &replica->snapshots->restore;

@@ -97,7 +97,7 @@ static void offer (struct replica *replica, struct replica_send *send) {
   transmit (replica, send, 0, nothing);
 }
 
-/* ---- the file ---------------------------------------------------------- */
+/* ---- opening the snapshot file ----------------------------------------- */
 
 static void on_file (struct wal_snapshot_reader *reader, int status,
                      const uint8_t *data, size_t size) {
@@ -161,7 +161,7 @@ static void fail (struct replica *replica, struct replica_send *send,
   close_file (send);
 }
 
-/* ---- step by step ------------------------------------------------------ */
+/* ---- the phases of sending a snapshot ---------------------------------- */
 
 /* Handles a follower that needs a newer snapshot than this leader has. The
 ** leader takes a new snapshot once it has applied index send->least. */
@@ -321,7 +321,7 @@ bool replica_process_sends (struct replica *replica) {
   return moved;
 }
 
-/* ---- answers ----------------------------------------------------------- */
+/* ---- handling messages from the follower ------------------------------- */
 
 /* Handles a follower's report that it has 'stored' blocks. Once it has all
 ** blocks, it installs the snapshot, and the leader polls for the outcome by

@@ -117,12 +117,14 @@ void replica_on_state_hash (struct replica *replica, raft_id from,
 ** snapshot. They are refused only once the refusal can name the new leader, so
 ** that clients need no backoff. */
 bool replica_pause_holds (const struct replica *replica);
-/* Begins that wait if 'message' belongs to the election of a transfer, and this
-** member's snapshots pause its machine. Returns whether it has done so. Called
-** before the engine gets the message and fails the reads in progress. */
+/* Makes requests wait for the new leader if 'message' is part of a leadership
+** transfer and this member's snapshots pause its machine. Returns whether the
+** wait has begun. Must be called before the engine gets the message, because
+** the engine then fails the reads in progress. */
 bool replica_pause_on_message (struct replica *replica,
                                const struct raft_message *message);
-/* Ends that wait. Called when a leader is known or a transfer has failed. */
+/* Stops holding requests back for a leadership transfer. Called when a leader
+** is known or the transfer has failed. */
 void replica_pause_release (struct replica *replica);
 /* Returns whether this former leader's machine is paused for the snapshot that
 ** it has put off, or soon will be. */

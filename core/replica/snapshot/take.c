@@ -22,7 +22,7 @@
 
 #define CHILD_POLL_US (2 * RAFT_MILLISECOND)
 
-/* ---- requests ---------------------------------------------------------- */
+/* ---- requests to the disk and the machine ------------------------------ */
 
 static void answered (struct replica *replica, int status) {
   replica_enter (replica);
@@ -60,7 +60,7 @@ static void ask_machine (struct replica *replica,
   replica_machine_submit (replica, request, operation, on_machine);
 }
 
-/* ---- finishing --------------------------------------------------------- */
+/* ---- finishing or abandoning a snapshot -------------------------------- */
 
 static bool process_freeing (struct replica *replica) {
   struct replica_take *take = &replica->snapshots->take;
@@ -101,7 +101,7 @@ static void give_up (struct replica *replica) {
   take->is_asked = take->request.state.should_retry;
 }
 
-/* ---- beginning --------------------------------------------------------- */
+/* ---- beginning a snapshot ---------------------------------------------- */
 
 static bool is_due (const struct replica *replica) {
   const struct replica_take *take = &replica->snapshots->take;
@@ -231,7 +231,7 @@ static bool begin (struct replica *replica) {
   return process_encoding (replica);
 }
 
-/* ---- step by step ------------------------------------------------------ */
+/* ---- the phases of taking a snapshot ----------------------------------- */
 
 static raft_time next_pull (const struct replica_take *take) {
   raft_time allowed = replica_rate_next (&take->rate);

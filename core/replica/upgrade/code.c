@@ -58,7 +58,7 @@ void replica_code_switched (struct replica *replica) {
   replica_take_on_new_code (replica);
 }
 
-/* ---- opening ----------------------------------------------------------- */
+/* ---- opening the machine ----------------------------------------------- */
 
 /* Keeps the code of the source file that the member was started with, to be
 ** proposed as version 1. */
@@ -125,7 +125,7 @@ void replica_code_load (struct replica *replica, struct raft_slice stored,
   }
 }
 
-/* ---- opening again ----------------------------------------------------- */
+/* ---- reopening the machine --------------------------------------------- */
 
 static void on_reloaded (struct replica *replica) {
   replica->upgrade->code.is_reloading = false;

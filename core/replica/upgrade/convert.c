@@ -28,7 +28,7 @@ static bool is_trial (const struct replica *replica) {
          && replica->leader != RAFT_ID_NONE;
 }
 
-/* ---- requests ---------------------------------------------------------- */
+/* ---- requests to the machine ------------------------------------------- */
 
 static void on_machine (struct machine_request *request) {
   struct replica *replica = request->owner;
@@ -164,7 +164,7 @@ raft_time replica_convert_deadline (const struct replica *replica) {
   return at > replica->now ? at : RAFT_TIME_MAX;
 }
 
-/* ---- the outcome ------------------------------------------------------- */
+/* ---- acting on the leader's decision ----------------------------------- */
 
 /* Stops a member that failed to convert to an accepted version. A majority has
 ** converted its state with the same code. So if that code raises an error here,

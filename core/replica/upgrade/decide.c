@@ -44,7 +44,7 @@ void replica_decide_start (struct replica *replica,
   decide->failure[0] = '\0';
 }
 
-/* ---- the answer -------------------------------------------------------- */
+/* ---- answering the upgrade request ------------------------------------- */
 
 static void finish (struct replica *replica, int status, const char *why) {
   struct upgrade_decide *decide = &replica->upgrade->decide;
@@ -103,7 +103,7 @@ static bool process_appended (struct replica *replica) {
   return true;
 }
 
-/* ---- VERSION ----------------------------------------------------------- */
+/* ---- proposing the VERSION entry --------------------------------------- */
 
 /* Checks whether an upgrade can start now. Unapplied entries of earlier terms
 ** may still change the version. The leader also waits for the end of its own
@@ -212,7 +212,7 @@ static bool process_trying (struct replica *replica) {
   return true;
 }
 
-/* ---- the verdict ------------------------------------------------------- */
+/* ---- deciding whether the upgrade takes effect ------------------------- */
 
 void replica_decide_on_report (struct replica *replica, raft_id from,
                                const struct wire_upgrade_report *report) {

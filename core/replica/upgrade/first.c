@@ -50,7 +50,7 @@ static bool is_majority_enough (const struct replica *replica) {
          && replica_last_command (replica) == 0;
 }
 
-/* ---- the entry in the log ---------------------------------------------- */
+/* ---- tracking the log entry of version 1 ------------------------------- */
 
 void replica_first_version_note (struct replica *replica,
                                  struct raft_slice bytes) {
@@ -124,7 +124,7 @@ static bool change_code (struct replica *replica) {
   return true;
 }
 
-/* ---- what members run -------------------------------------------------- */
+/* ---- comparing the code that members run ------------------------------- */
 
 static struct wire_upgrade_report announcement (const struct replica *replica) {
   const struct wire_code *code = &replica->upgrade->code.running.code;

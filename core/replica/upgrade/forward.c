@@ -19,7 +19,7 @@
 /* The longest wait for this member to apply an upgrade that has succeeded. */
 #define APPLY_US (5 * RAFT_SECOND)
 
-/* ---- the leader -------------------------------------------------------- */
+/* ---- answering forwarded requests on the leader ------------------------ */
 
 void replica_upgrade_reply (struct replica *replica,
                             const struct upgrade_caller *caller, int status,
@@ -69,7 +69,7 @@ void replica_forward_on_request (struct replica *replica, raft_id from,
   }
 }
 
-/* ---- the follower ------------------------------------------------------ */
+/* ---- forwarding a request from a follower ------------------------------ */
 
 static bool is_leader_reachable (const struct replica *replica) {
   const struct replica_peer *peer = replica_peer_of (replica, replica->leader);

@@ -32,7 +32,7 @@ uint64_t replica_upgrade_semantics (const struct replica *replica) {
   return common > least ? common : least;
 }
 
-/* ---- answers ----------------------------------------------------------- */
+/* ---- answering requests about versions --------------------------------- */
 
 static void begin_version (const struct replica *replica,
                            struct status_map *map,

@@ -180,7 +180,7 @@ bool sim_check_converged (struct simulation *sim) {
          /* not in a joint configuration */
          && leading.configuration->outgoing.count == 0
          && is_preferred (sim, leader, &leading)
-         /* Only the checks record in which term an entry was committed. */
+         /* The term of a commit is recorded only if checks are enabled. */
          && (sim->options.checks == 0
              || sim->checks->committed[leading.commit].by >= leading.term);
 }

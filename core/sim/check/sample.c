@@ -40,7 +40,7 @@ void sim_questions_free (struct sample_questions *questions) {
   }
 }
 
-/* ---- recording --------------------------------------------------------- */
+/* ---- recording a sample of a state ------------------------------------- */
 
 /* Queries the machine for the given view of its state. The caller must free
 ** request->bytes. */
@@ -110,7 +110,7 @@ void sim_sample_free (struct state_sample *sample) {
   free (sample);
 }
 
-/* ---- comparing --------------------------------------------------------- */
+/* ---- comparing a state with a sample ----------------------------------- */
 
 static bool answers_differ (const struct state_sample *own,
                             const struct state_sample *other,

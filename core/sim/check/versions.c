@@ -82,7 +82,7 @@ static struct proposal in_force (struct simulation *sim, raft_index index) {
   return (struct proposal){ 0 };
 }
 
-/* ---- operators --------------------------------------------------------- */
+/* ---- checking the answers to upgrade requests -------------------------- */
 
 static const struct proposal *proposal_with (struct simulation *sim,
                                              uint64_t tag) {

@@ -80,7 +80,7 @@ void sim_check_elected (struct simulation *sim, struct sim_member *member,
   }
 }
 
-/* ---- promises ---------------------------------------------------------- */
+/* ---- checking what messages claim to be durable ------------------------ */
 
 /* Returns the kind of a message without decoding its fields; 0: invalid. */
 static uint64_t kind_of (struct wire_view body) {

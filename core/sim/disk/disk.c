@@ -11,7 +11,7 @@
 #include "base/panic.h"
 #include "sim/disk/internal.h"
 
-/* ---- keep policies ----------------------------------------------------- */
+/* ---- choosing which unsynced changes survive a crash ------------------- */
 
 static bool mask_keep (struct sim_keep_policy *policy) {
   struct sim_keep_mask *mask = (struct sim_keep_mask *)policy;
@@ -75,7 +75,7 @@ static int handle_close (struct sim_disk *disk, int64_t number) {
   return RAFT_EIO;
 }
 
-/* ---- space ------------------------------------------------------------- */
+/* ---- accounting for disk space ----------------------------------------- */
 
 static void add_allocated (struct sim_file *file, void *argument) {
   *(uint64_t *)argument += file->allocated;

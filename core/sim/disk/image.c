@@ -22,7 +22,7 @@ struct sim_sector_table {
 
 static const uint8_t zeros[SIM_SECTOR_BYTES];
 
-/* ---- sharing ----------------------------------------------------------- */
+/* ---- sharing sectors between copies of a file -------------------------- */
 
 void sim_sector_release (struct sim_sector *sector) {
   if (sector != NULL && --sector->owners == 0) {

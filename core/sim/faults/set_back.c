@@ -22,7 +22,7 @@
 ** greetings that reveal the rollback. */
 #define ROUND_TRIP_MAX (400 * RAFT_MILLISECOND)
 
-/* ---- what members must know --------------------------------------------- */
+/* ---- tracking what peers know of each member's writes ------------------- */
 
 static void note (struct sim_known *known, uint64_t batch, raft_time now) {
   if (batch > known->batch) {
@@ -70,7 +70,7 @@ void sim_set_back_on_end (struct sim_member *member) {
   }
 }
 
-/* ---- the fault ---------------------------------------------------------- */
+/* ---- replacing a directory with an older copy --------------------------- */
 
 static bool may_stop (const struct sim_member *member) {
   return member->storage.fails_in != 0 || member->machine.dies_in != 0

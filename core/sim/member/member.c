@@ -83,7 +83,7 @@ static void tracer_emit (struct raft_tracer *tracer,
   sim_cover_trace (member->sim, member, trace);
 }
 
-/* ---- the directory ----------------------------------------------------- */
+/* ---- creating the data directory --------------------------------------- */
 
 struct init_answer {
   bool is_done;

@@ -244,7 +244,7 @@ void sim_connection_end_dead (struct sim_net *net) {
   }
 }
 
-/* ---- at the member ----------------------------------------------------- */
+/* ---- handling connection events at the member -------------------------- */
 
 static struct sim_connection *connection_new (struct sim_net *net) {
   for (size_t tries = 0; tries < SIM_CONNECTIONS_MAX; tries++) {

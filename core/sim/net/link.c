@@ -163,7 +163,7 @@ void sim_link_dial_all (struct sim_net *net, struct sim_member *from) {
   }
 }
 
-/* ---- arriving ---------------------------------------------------------- */
+/* ---- handling link events ---------------------------------------------- */
 
 static struct replica_origin origin_of (const struct sim_net *net,
                                         const struct sim_event *event) {
@@ -338,7 +338,7 @@ void sim_link_on_redial (struct sim_net *net, struct sim_member *member,
   dial (net, member, event->source);
 }
 
-/* ---- ending ------------------------------------------------------------ */
+/* ---- closing links ----------------------------------------------------- */
 
 void sim_link_give_up_later (struct sim_net *net, raft_id from, raft_id to) {
   struct sim_link *link = &net->links[from][to];

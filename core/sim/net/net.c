@@ -286,7 +286,7 @@ void sim_net_port (struct port_net *port) {
   port->set_address = net_know;
 }
 
-/* ---- arriving ---------------------------------------------------------- */
+/* ---- delivering messages ----------------------------------------------- */
 
 /* As a real server does, checks that the bytes are exactly one complete
 ** MessagePack value within the limits. net_send has already decoded the message

@@ -15,7 +15,7 @@
 #include "sim/run.h"
 #include "sim/trace/trace.h"
 
-/* ---- links ------------------------------------------------------------- */
+/* ---- actions on links -------------------------------------------------- */
 
 static void slow_down (struct simulation *sim,
                        const struct sim_action *action) {
@@ -49,7 +49,7 @@ static void each_pair (struct simulation *sim,
   }
 }
 
-/* ---- one member -------------------------------------------------------- */
+/* ---- actions on one member --------------------------------------------- */
 
 static void crash (struct sim_member *member,
                    const struct sim_action *action) {
@@ -189,7 +189,7 @@ static void act_on_member (struct sim_member *member,
   }
 }
 
-/* ---- any action -------------------------------------------------------- */
+/* ---- dispatching actions ----------------------------------------------- */
 
 static void set (struct simulation *sim, const struct sim_action *action) {
   char name[64];

@@ -35,7 +35,7 @@ struct sim_subject sim_next_subject (struct simulation *sim,
   return sim_subject_of (kind, scope, *count);
 }
 
-/* ---- drawing and recording --------------------------------------------- */
+/* ---- making and recording random decisions ----------------------------- */
 
 /* Returns a number in [0, bound). Bounds below 2^32 use a multiplication, which
 ** is faster than a division. The resulting bias of 2^-32 does not matter for
@@ -107,7 +107,8 @@ raft_time sim_delay (struct simulation *sim, struct sim_subject subject,
   return value;
 }
 
-/* The rare part of sim_chance: chooses and records a number in [1, bound]. */
+/* The rarely taken path of sim_chance. Chooses and records a number in [1,
+** bound]. */
 __attribute__ ((noinline))
 static uint64_t choose_value (struct simulation *sim,
                               enum sim_decision_kind kind,

@@ -142,7 +142,7 @@ RAFT_HIDDEN_BEGIN
 void sim_cover (struct simulation *sim, enum sim_coverage_point point);
 const char *sim_coverage_name (unsigned point);
 
-/* ---- where points are reached ------------------------------------------ */
+/* ---- hooks that record coverage ---------------------------------------- */
 
 void sim_cover_trace (struct simulation *sim, struct sim_member *member,
                       const struct raft_trace *trace);

@@ -57,7 +57,7 @@ void real_admission_note_member (struct real_admission *admission,
   admission->members[0] = host;
 }
 
-/* ---- applicants --------------------------------------------------------- */
+/* ---- connections that are not yet admitted ------------------------------ */
 
 static bool is_counted (const struct real_applicant *applicant) {
   return applicant->is_listed && !applicant->is_authenticated;

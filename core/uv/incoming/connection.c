@@ -258,7 +258,7 @@ void real_connection_init_port (struct port_net *net) {
   net->hang_up = hang_up;
 }
 
-/* ---- called regularly --------------------------------------------------- */
+/* ---- operations on all connections -------------------------------------- */
 
 void real_connections_flush (struct real_server *server) {
   real_admission_end_iteration (&server->admission);

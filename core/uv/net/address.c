@@ -89,7 +89,7 @@ void real_address_of_peer (const uv_tcp_t *tcp,
   }
 }
 
-/* ---- names ------------------------------------------------------------- */
+/* ---- resolving host names ---------------------------------------------- */
 
 /* Resolves a name. Blocks. Returns 0 or an EAI_… error of netdb.h. */
 static int resolve (const struct real_address *address, uint32_t choice,

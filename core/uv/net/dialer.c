@@ -22,7 +22,7 @@ static struct real_dialer *of_dial (struct port_dial *dial) {
   return (struct real_dialer *)(void *)dial;
 }
 
-/* ---- end of an attempt -------------------------------------------------- */
+/* ---- ending a connection attempt ---------------------------------------- */
 
 static void on_closed (struct real_stream *stream) {
   free (stream->owner);
@@ -92,7 +92,7 @@ static void on_end (struct real_stream *stream, int status) {
   fail (stream->owner, status);
 }
 
-/* ---- start of an attempt ------------------------------------------------ */
+/* ---- starting a connection attempt -------------------------------------- */
 
 static void on_object (struct real_stream *stream, const uint8_t *data,
                        size_t size) {

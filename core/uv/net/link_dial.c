@@ -48,7 +48,7 @@ static void choose_next (struct real_link *link) {
   }
 }
 
-/* ---- end of an attempt -------------------------------------------------- */
+/* ---- ending a connection attempt ---------------------------------------- */
 
 static void give_up_dial (struct real_link *link) {
   real_lookup_cancel (&link->lookup);

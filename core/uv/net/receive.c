@@ -19,7 +19,7 @@
 ** is soon reached. */
 #define BRISK_RATE 256u
 
-/* ---- objects ------------------------------------------------------------ */
+/* ---- delivering complete MessagePack objects ---------------------------- */
 
 /* Passes each complete MessagePack object at the start of 'data' to the owner.
 ** The scanner has already seen the first 'seen' bytes. Returns the total size
@@ -150,7 +150,7 @@ const char *real_stream_problem (const struct real_stream *stream) {
   return stream->tls != NULL ? tls_session_problem (stream->tls) : NULL;
 }
 
-/* ---- the socket --------------------------------------------------------- */
+/* ---- reading from the socket -------------------------------------------- */
 
 static void take_chunk (struct real_stream *stream, size_t size) {
   stream->received += size;

@@ -69,7 +69,7 @@ void real_mailbox_free (struct real_mailbox *mailbox) {
   raft_buffer_free (&mailbox->answer);
 }
 
-/* ---- the descriptor ---------------------------------------------------- */
+/* ---- the descriptor that wakes the application ------------------------- */
 
 /* The descriptor is readable while the pipe contains a byte. The pipe holds one
 ** byte while trace records are queued, and gets another byte after the member

@@ -48,7 +48,7 @@ struct real_mailbox {
   int status;
   struct raft_detail detail;
   /* The application's request, at most one at a time: */
-  /* the request's number; 0: no response is awaited */
+  /* the request's number; 0 if no request is waiting for a response */
   uint32_t call;
   int call_status;
   struct raft_buffer answer; /* uses raft_memory_plain */

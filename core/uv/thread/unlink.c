@@ -26,7 +26,7 @@
 #define WAITING_MAX 12u
 #define WAITING_HUGE_MAX 16u
 
-/* ---- the thread --------------------------------------------------------- */
+/* ---- on the background thread ------------------------------------------- */
 
 /* Returns whether a removed file may be truncated. Truncating is unsafe if a
 ** backup has a hard link to the file, or if the file is still open elsewhere,
@@ -79,7 +79,7 @@ static void free_files (void *argument) {
   }
 }
 
-/* ---- the caller --------------------------------------------------------- */
+/* ---- on the caller's thread --------------------------------------------- */
 
 static void close_queue (const struct real_unlinker *unlinker) {
   (void)close (unlinker->queue[0]);

@@ -38,7 +38,7 @@ static void *take (const struct real_worker *worker, void **first) {
   return job;
 }
 
-/* ---- the thread -------------------------------------------------------- */
+/* ---- on the worker thread ---------------------------------------------- */
 
 /* Returns whether waking the event loop for this finished job can wait until
 ** the next job has finished too. */
@@ -125,7 +125,7 @@ int real_thread_start (uv_thread_t *thread, void (*body) (void *argument),
   return status == 0 ? RAFT_OK : RAFT_ENOMEM;
 }
 
-/* ---- the loop's thread -------------------------------------------------- */
+/* ---- on the event loop's thread ----------------------------------------- */
 
 void real_worker_complete (struct real_worker *worker) {
   void *done;

@@ -81,7 +81,7 @@ int tls_read_key (BIO *in, EVP_PKEY **key, struct raft_detail *why) {
                                    "in PEM format without a passphrase");
 }
 
-/* ---- contents ----------------------------------------------------------- */
+/* ---- the fields of a certificate ---------------------------------------- */
 
 const char *tls_name_text (const X509_NAME *name, char text[TLS_SUBJECT_MAX]) {
   BIO *out = BIO_new (BIO_s_mem ());
@@ -140,7 +140,7 @@ int tls_certificate_identity (const X509 *certificate,
                                  : "several");
 }
 
-/* ---- checks ------------------------------------------------------------- */
+/* ---- verifying certificate chains --------------------------------------- */
 
 /* Reports that a certificate has expired, is not valid yet or was revoked.
 ** 'depth' is its position in the chain, where 0 is the member's or client's own

@@ -270,7 +270,7 @@ void wal_contents_peer (struct wal_contents *contents,
   known->incarnation = peer->incarnation;
 }
 
-/* ---- starts ------------------------------------------------------------- */
+/* ---- the recorded process starts ---------------------------------------- */
 
 bool wal_contents_start (struct wal_contents *contents,
                          const struct wal_start *start) {

@@ -115,7 +115,7 @@ static bool is_good (struct wal_recovery *recovery, const char *what) {
   return false;
 }
 
-/* ---- completion --------------------------------------------------------- */
+/* ---- finishing recovery ------------------------------------------------- */
 
 static void tell (struct wal *wal) {
   struct wal_contents *contents = &wal->contents;
@@ -484,7 +484,7 @@ static void next_segment (struct wal_recovery *recovery) {
   submit (recovery, on_opened);
 }
 
-/* ---- the directory ----------------------------------------------------- */
+/* ---- locking and listing the directory --------------------------------- */
 
 /* Finds the range of segment numbers in the directory listing. A gap in the
 ** numbers is an error unless there is a snapshot, in which case the log starts

@@ -68,7 +68,7 @@ function RealClock:advance(time)
   return self.violation == nil
 end
 
--- ---- what happened --------------------------------------------------------
+-- ---- records and result of the run ----------------------------------------
 
 --- Returns the sequence numbers of the oldest and the newest trace record in
 --- memory.

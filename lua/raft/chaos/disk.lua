@@ -29,7 +29,7 @@ function chaos_disk.peers(dir)
   return peers
 end
 
--- ---- where entries stand --------------------------------------------------
+-- ---- locating entries in the log files ------------------------------------
 
 local function number_at(bytes, at)
   local a, b, c, d = bytes:byte(at + 1, at + 4)

@@ -255,7 +255,7 @@ function RealCluster:lie(id, word)
   self.records:note(self:now(), "sim.lie", id, { on = lies })
 end
 
--- ---- losses ---------------------------------------------------------------
+-- ---- faults that lose stored data -----------------------------------------
 
 local function lost_count(self)
   local count = 0

@@ -97,7 +97,7 @@ function chaos_hosts.sweep()
   sh(SWEEP)
 end
 
--- ---- making ---------------------------------------------------------------
+-- ---- creating the hosts ---------------------------------------------------
 
 local SETUP = [[
 tag=%s pid=%d rules=%s network=%s
@@ -186,7 +186,7 @@ function chaos_hosts.new(given)
   return self
 end
 
--- ---- cuts -----------------------------------------------------------------
+-- ---- blocking traffic between hosts ---------------------------------------
 
 --- Blocks or unblocks a link in one direction. Call flush to wait until the
 -- change has taken effect.
@@ -235,7 +235,7 @@ function Hosts:address(id) -- luacheck: no self
   return address_of(id)
 end
 
--- ---- the end --------------------------------------------------------------
+-- ---- removing the hosts ---------------------------------------------------
 
 --- Returns to the original namespace and removes the others. Further calls do
 --- nothing.

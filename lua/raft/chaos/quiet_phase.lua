@@ -75,7 +75,7 @@ local function check_agreement(self)
   return true
 end
 
--- ---- settling -------------------------------------------------------------
+-- ---- waiting for the cluster to recover -----------------------------------
 
 local SETTINGS = { "loss", "duplicate", "reorder", "reorder_us", "corrupt",
   "delay_min_us", "delay_max_us", "tail", "tail_us" }

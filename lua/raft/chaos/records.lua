@@ -156,7 +156,7 @@ function Records:close()
   end
 end
 
--- ---- access ---------------------------------------------------------------
+-- ---- looking up records ---------------------------------------------------
 
 --- Returns the sequence numbers of the oldest and the newest trace record in
 --- memory.

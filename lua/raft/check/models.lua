@@ -117,7 +117,7 @@ local function text(value)
   return value
 end
 
--- ---- words ----------------------------------------------------------------
+-- ---- encoding operations for the C checker --------------------------------
 
 -- Returns a function that converts a read to an action of the C checker.
 -- encode(output, ids) encodes the value that was read.

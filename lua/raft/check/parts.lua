@@ -200,7 +200,7 @@ function Parts:close()
   self.set:close()
 end
 
--- ---- one part --------------------------------------------------------------
+-- ---- one part of a history -------------------------------------------------
 
 --- The operations of a history that are checked together, normally those on one
 --- key. They are stored in C (core/check).

@@ -273,7 +273,7 @@ local function run_subject(io, subject, given)
   return code
 end
 
--- ---- all of them ----------------------------------------------------------
+-- ---- all runs -------------------------------------------------------------
 
 -- Loads the scenarios. Returns nil and a message if one cannot be loaded. Sets
 -- given.several if there will be more than one run.

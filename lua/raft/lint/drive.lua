@@ -129,7 +129,7 @@ function Drive:found(kind, text, index)
   return nil
 end
 
--- ---- one command ------------------------------------------------------------
+-- ---- checking individual commands -------------------------------------------
 
 -- Counts the command if it raised an error. Errors listed in MISTAKES also fail
 -- the lint.

@@ -153,7 +153,7 @@ function replay.test_snapshots(drive)
     and restore(drive, used, pieces, middle, "a used machine, restored,")
 end
 
--- ---- questions --------------------------------------------------------------
+-- ---- checking queries -------------------------------------------------------
 
 -- Generates queries for each word in the machine's source, plus random queries.
 local function questions_of(commands)
@@ -242,7 +242,7 @@ function replay.test_questions(drive, commands)
   return nil
 end
 
--- ---- growth -----------------------------------------------------------------
+-- ---- checking the growth of the state ---------------------------------------
 
 -- Returns the size of a new snapshot in bytes.
 local function snapshot_size(drive, handle)

@@ -114,7 +114,7 @@ function ActiveFaults:pick(cluster, target, what)
   return free[1] and free[cluster:random(#free)]
 end
 
--- ---- losses ----------------------------------------------------------------
+-- ---- members that have lost data -------------------------------------------
 
 --- Returns whether a majority would still have all data if this member lost its
 --- disk. Spares (processes outside the initial configuration) do not count,

@@ -192,7 +192,7 @@ for (const c of CLIENTS) {
 }
 const FAULTROWS = D.faults.length ? pack(D.faults, 5) : 0;
 
-/* ---- words ---- */
+/* ---- descriptions as text ---- */
 function word(v) {
   const text = Array.from(typeof v === "string" ? v : JSON.stringify(v));
   return text.length > 40 ? text.slice(0, 39).join("") + "\u2026"

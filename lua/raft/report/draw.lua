@@ -27,7 +27,7 @@ function readColours() {
   colours.running = colours.follower;
 }
 
-/* ---- places ---- */
+/* ---- layout ---- */
 const lanes = {};
 function layOut() {
   const gap = D.nodes <= 3 ? 104 : D.nodes <= 5 ? 84 : 62;
@@ -48,7 +48,7 @@ function fitCanvas(element, context, width, height) {
   context.setTransform(scale, 0, 0, scale, 0, 0);
 }
 
-/* ---- small tools ---- */
+/* ---- drawing helpers ---- */
 const FONT = '"DejaVu Sans", sans-serif';
 function text(what, x, y, colour, size, align, bold) {
   ctx.font = (bold ? "600 " : "") + (size || 11.5) + "px system-ui, " + FONT;
@@ -103,7 +103,7 @@ function span(item) {
   return [Math.max(GUTTER, from), Math.min(W - RIGHT, X(end))];
 }
 
-/* ---- time ---- */
+/* ---- the time axis ---- */
 function stepFor(span) {
   const rough = span / Math.max(2, (W - GUTTER) / 110);
   const power = Math.pow(10, Math.floor(Math.log10(rough)));

@@ -32,7 +32,7 @@ local function encoder()
   end
 end
 
--- ---- the data -------------------------------------------------------------
+-- ---- the run's data as JSON -----------------------------------------------
 
 -- Assigns a number to each kind of trace record. To save space, records store
 -- that number instead of the kind's name, level and field names.
@@ -122,7 +122,7 @@ local function data_json(run)
   return (text:gsub("<", "\\u003c"))
 end
 
--- ---- the frame ------------------------------------------------------------
+-- ---- the HTML page --------------------------------------------------------
 
 local FRAME = [==[
 <!DOCTYPE html>

@@ -7,7 +7,7 @@
 return [==[
 const ROWS = 200;
 
-/* ---- choosing ---- */
+/* ---- selecting an item ---- */
 function distance(px, py, p) {
   const dx = p.x1 - p.x0, dy = p.y1 - p.y0;
   const along = Math.max(0, Math.min(1,

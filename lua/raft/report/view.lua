@@ -11,7 +11,7 @@ return [==[
 const map = byId("map"), mapCtx = map.getContext("2d");
 let mapDots = null, waiting = 0, linkLater = 0, listLater = 0;
 
-/* ---- moving ---- */
+/* ---- zooming and panning ---- */
 function setView(from, to) {
   const whole = Math.max(1, D.to - D.from), pad = whole * 0.02 + 10;
   const width = Math.min(whole + 2 * pad, Math.max(20, to - from));
@@ -245,7 +245,7 @@ function mapMove(e) {
 map.addEventListener("pointerdown", mapMove);
 map.addEventListener("pointermove", mapMove);
 
-/* ---- links ---- */
+/* ---- storing the view in the URL ---- */
 function timeFrom(text) {
   const found = /^([0-9.]+)(us|ms|s)?$/.exec(text || "");
   if (!found) return null;
@@ -267,7 +267,7 @@ function writeLink() {
 }
 window.addEventListener("hashchange", readLink);
 
-/* ---- beginning ---- */
+/* ---- initialization ---- */
 /* Shows a readable part of the run around the counterexample, the violation,
 ** the notes or the first election. */
 function firstView() {

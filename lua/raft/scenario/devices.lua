@@ -142,7 +142,7 @@ function Cluster:machine(id, given)
   end
 end
 
--- ---- losses ----------------------------------------------------------------
+-- ---- faults that lose stored data ------------------------------------------
 
 --- Cuts the power of a member and replaces its disk by an empty one. Start the
 --- member again with cluster:restart.

@@ -75,7 +75,7 @@ function Shrinker:calm_down(seeds)
   end
 end
 
--- ---- parts of the time ----------------------------------------------------
+-- ---- restricting faults to time windows -----------------------------------
 
 local WINDOW_MIN_US = 100000
 local PARTS = { 16, 8, 4, 2 }

@@ -15,7 +15,7 @@ local unpack = rawget(table, "unpack") or rawget(_G, "unpack")
 
 local shrink_cut = {}
 
--- ---- copies ---------------------------------------------------------------
+-- ---- modified copies of a schedule ----------------------------------------
 
 --- Copies a value and all tables in it.
 local function copy_of(value)
@@ -97,7 +97,7 @@ function shrink_cut.window(schedule, from, length)
   return copy
 end
 
--- ---- options --------------------------------------------------------------
+-- ---- simplifying options --------------------------------------------------
 
 local KEPT = { duration_us = true, settle_us = true, clients = true,
                spares = true }
@@ -168,7 +168,7 @@ function shrink_cut.sooner_snapshots()
   return list
 end
 
--- ---- times ----------------------------------------------------------------
+-- ---- shortening times -----------------------------------------------------
 
 -- Returns a copy of a schedule in which row number 'at' happens at 'time', and
 -- all later actions move by the same amount. Returns nil unless 'time' is
@@ -230,7 +230,7 @@ function shrink_cut.shorter_times(schedule)
   return list
 end
 
--- ---- values ---------------------------------------------------------------
+-- ---- shrinking values -----------------------------------------------------
 
 local function set_row(schedule, at, change)
   local row = schedule.schedule[at]

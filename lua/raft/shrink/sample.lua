@@ -18,7 +18,7 @@ local rows = require "raft.shrink.rows"
 ---@class Shrinker
 local Shrinker = {}
 
--- ---- what stays ------------------------------------------------------------
+-- ---- choosing the rows to keep ---------------------------------------------
 
 -- Groups the indexes of schedule rows by their action, such as "crash".
 local function by_kind(list)
@@ -78,7 +78,7 @@ local KEEP = {
   end,
 }
 
--- ---- when ------------------------------------------------------------------
+-- ---- adjusting the chosen rows ---------------------------------------------
 
 -- Redirects an admin request to whichever member leads in the new run, since
 -- that may not be the leader of the recorded run.
@@ -110,7 +110,7 @@ local function hurry(list, kept, drawn)
   return made, time
 end
 
--- ---- tries -----------------------------------------------------------------
+-- ---- trying the sampled schedules ------------------------------------------
 
 -- Values to try for the minimum latency of a message or a disk sync.
 local SLOWEST_US = { 0, 2000, 10000 }

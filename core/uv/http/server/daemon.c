@@ -65,7 +65,7 @@ void http_render (struct http_connection *connection, struct wire_view status) {
   real_worker_submit (&daemon->pages, connection);
 }
 
-/* ---- the loop ----------------------------------------------------------- */
+/* ---- the HTTP thread's event loop --------------------------------------- */
 
 static void on_member_messages (struct real_wakeup *wakeup) {
   struct http_daemon *daemon = wakeup->owner;
@@ -153,7 +153,7 @@ static void run_daemon (void *argument) {
   }
 }
 
-/* ---- start and end ------------------------------------------------------ */
+/* ---- starting and stopping the HTTP thread ------------------------------ */
 
 /* The parameter list that libmicrohttpd requires of a request handler. */
 #define HANDLER_PARAMETERS                                                    \

@@ -49,7 +49,7 @@ local function fill(line, given)
   end))
 end
 
--- ---- one request, a process -----------------------------------------------
+-- ---- running one process per request --------------------------------------
 
 local Request = {}
 Request.__index = Request

@@ -248,7 +248,7 @@ function ServiceCluster:listen(wait_us)
   return self.calls:run_once()
 end
 
--- ---- settling -------------------------------------------------------------
+-- ---- waiting for the cluster to recover -----------------------------------
 
 --- Ends all faults and gives the service some time to recover.
 ---@return boolean ok false if the run has failed, before or during this call

@@ -17,7 +17,7 @@ local ServiceCluster = {}
 
 local CLIENTS = 0
 
--- ---- cuts -----------------------------------------------------------------
+-- ---- blocking and restoring links -----------------------------------------
 
 local function link_key(from, to)
   return ("%d>%d"):format(from, to)

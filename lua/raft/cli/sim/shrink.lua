@@ -91,7 +91,7 @@ local function runner(subject, method, identity, watch)
   end
 end
 
--- ---- a workload that runs again -------------------------------------------
+-- ---- shrinking by rerunning the workload ----------------------------------
 
 local SHARES = { 8, 4, 2 }
 
