@@ -76,6 +76,22 @@ describe("a client with many results at once", function()
     assert.same({ true }, { later:wait() })
   end)
 
+  it("decodes large results one at a time, to limit memory", function()
+    local large, sizes = ("x"):rep(64 * 1024), {}
+    finally(function() assert(client:propose { "set", "k1", 1 }) end)
+    assert(client:propose { "set", "k1", large })
+    for i = 1, 3 do
+      client:query({ "get", "k1" }, function(_, value)
+        sizes[i] = value == large and client.batch_size
+      end)
+    end
+    while client.handle:wait() do
+      client.handle:turn(1000)
+    end
+    client:run()
+    assert.same({ 1, 1, 1 }, sizes)
+  end)
+
   it("notices each change of a table of options", function()
     local given = { read = "stale", index = 1, timeout = "60s" }
     assert.is_true((client:query({ "size" }, given)))

@@ -78,6 +78,10 @@ describe("a directory is synced #once", function ()
       end
     end)
 
+    it("fails if the data directory itself cannot be synced", function ()
+      assert.not_equal(0, init("sound/failing", { "/sound/failing" }))
+    end)
+
     it("accepts a parent that does not support syncs", function ()
       for _, name in ipairs { "EINVAL", "EPERM", "ENOTSUP", "ENOSYS" } do
         assert.equal(0, init(name .. "/1", { "/" .. name }))
