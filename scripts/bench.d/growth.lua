@@ -6,6 +6,7 @@
 -- in flight. The clients need `ulimit -n` to be at least 12,000.
 
 local Cluster = require("cluster")
+local arguments = require("lib.arguments")
 local core = require("raft.core")
 local load = require("lib.load")
 local shell = require("raft.support.shell")
@@ -154,5 +155,8 @@ end
 
 local all = { "members", "clients", "restart" }
 for _, name in ipairs(arg[2] and { arg[2] } or all) do
-  assert(parts[name], "expected members, clients or restart")()
+  if not parts[name] then
+    arguments.refuse("members, clients or restart", name)
+  end
+  parts[name]()
 end

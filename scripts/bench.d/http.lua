@@ -6,6 +6,7 @@
 -- Each system has three members. wrk sends the same keys and values to their
 -- leaders, one request at a time on each connection. The systems take turns.
 
+local arguments = require("lib.arguments")
 local load = require("lib.load")
 local peers = require("lib.peers")
 local shell = require("raft.support.shell")
@@ -14,7 +15,7 @@ local base64 = require("mime").b64
 
 local SECONDS = 2 -- duration of one measurement
 local CONNECTIONS = not arg[3] and { 1, 64, 256 }
-  or { (assert(tonumber(arg[3]), "expected a number of connections")) }
+  or { arguments.count(arg[3], "connections") }
 
 local function write_bodies(path, form, encode)
   local file = assert(io.open(path, "w"))
@@ -26,15 +27,15 @@ local function write_bodies(path, form, encode)
   return path
 end
 
-local function run_wrk(url, connections, arguments)
+local function run_wrk(url, connections, words)
   local _, text = shell.finish("wrk -t 1 -c %d -d %d -s %s %s -- %s",
-    connections, SECONDS, "scripts/bench.d/lib/wrk_puts.lua", url, arguments)
+    connections, SECONDS, "scripts/bench.d/lib/wrk_puts.lua", url, words)
   local rate, p99 = text:match("figures (%S+) (%S+) 0")
   assert(rate, "expected a run without failures, got: " .. text)
   return { rate = tonumber(rate), p99 = tonumber(p99) }
 end
 
-local round_count = assert(tonumber(arg[2] or 3), "expected a number of rounds")
+local round_count = arguments.count(arg[2] or 3, "rounds")
 assert(shell.run("scripts/setup bench"))
 local cluster = load.cluster { dir = arg[1] }
 local etcd_urls = peers.start_etcd { dir = arg[1], cluster = cluster }

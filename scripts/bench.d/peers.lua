@@ -7,6 +7,7 @@
 -- computer hardly affects the ratios. docs/performance.md says what each system
 -- does for a request.
 
+local arguments = require("lib.arguments")
 local load = require("lib.load")
 local peers = require("lib.peers")
 local shell = require("raft.support.shell")
@@ -51,7 +52,7 @@ local function measure(loads, case, round_count)
   io.flush()
 end
 
-local round_count = assert(tonumber(arg[2] or 3), "expected a number of rounds")
+local round_count = arguments.count(arg[2] or 3, "rounds")
 assert(shell.run("scripts/setup bench"))
 local cluster = load.cluster { dir = arg[1] }
 local client = cluster:client("10s")

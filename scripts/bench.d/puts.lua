@@ -5,6 +5,7 @@
 -- Three members and their client run on this computer. The cost is processor
 -- time per put: of all members together, and of the client.
 
+local arguments = require("lib.arguments")
 local load = require("lib.load")
 
 local WARM_UP, SECONDS = 1, 3 -- seconds before and during each measurement
@@ -41,6 +42,6 @@ print(("puts of %d bytes into raft.kv, 3 members, 1 connection, %d s each")
 print("  outstanding    puts/s   p50 ms   p99 ms  members us  client us"
   .. "  syncs by member")
 for _, word in ipairs(arg[2] and { select(2, ...) } or { 1, 64, 256 }) do
-  measure(cluster, assert(tonumber(word), "expected a number of puts"))
+  measure(cluster, arguments.count(word, "puts"))
 end
 cluster:stop()

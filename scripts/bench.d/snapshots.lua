@@ -8,15 +8,15 @@
 -- selects the machine (lib/forms.lua).
 
 local Cluster = require("cluster")
+local arguments = require("lib.arguments")
 local forms = require("lib.forms")
 local load = require("lib.load")
 local shell = require("raft.support.shell")
 
 local now = Cluster.now
 
-local KEYS = assert(tonumber(arg[2] or 1000000), "expected a number of keys")
-local VALUE = ("x"):rep(
-  (assert(tonumber(arg[3] or 20), "expected a number of bytes")))
+local KEYS = arguments.count(arg[2] or 1000000, "keys")
+local VALUE = ("x"):rep(arguments.count(arg[3] or 20, "bytes"))
 local FORM = forms.named(arg[4])
 local WRITERS = 64
 local IDLE_SECONDS = 3

@@ -8,12 +8,13 @@
 -- There is no cluster, and all times are processor time of this process, so
 -- they include no waiting for a disk or a core.
 
+local arguments = require("lib.arguments")
 local core = require("raft.core")
 local forms = require("lib.forms")
 
 local FORM = forms.named(arg[2])
-local KEYS = assert(tonumber(arg[3] or 1000000), "expected a number of keys")
-local BYTES = assert(tonumber(arg[4] or 20), "expected a number of bytes")
+local KEYS = arguments.count(arg[3] or 1000000, "keys")
+local BYTES = arguments.count(arg[4] or 20, "bytes")
 local PADDING = ("x"):rep(BYTES - 20)
 local BATCH = 64
 

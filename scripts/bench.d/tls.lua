@@ -5,12 +5,13 @@
 -- Two clusters take turns, so that other programs slow both alike. The
 -- benchmark fails if the median ratio is below the goal.
 
+local arguments = require("lib.arguments")
 local cert = require("raft.cert")
 local load = require("lib.load")
 
 local OUTSTANDING, SECONDS, GOAL = 64, 0.25, 0.8
 
-local rounds = assert(tonumber(arg[2] or 61), "expected a number of rounds")
+local rounds = arguments.count(arg[2] or 61, "rounds")
 local tls = arg[1] .. "/certificates"
 assert(cert.authority { tls = tls, name = "demo" })
 assert(cert.client { tls = tls, name = "bench", role = "write" })

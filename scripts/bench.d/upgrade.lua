@@ -6,11 +6,12 @@
 -- one member, because several would convert at once and share the processors.
 
 local Cluster = require("cluster")
+local arguments = require("lib.arguments")
 local load = require("lib.load")
 local raft = require("raft")
 local shell = require("raft.support.shell")
 
-local KEYS = assert(tonumber(arg[2] or 200000), "expected a number of keys")
+local KEYS = arguments.count(arg[2] or 200000, "keys")
 local PATH, DIR = arg[1] .. "/table.lua", arg[1] .. "/1"
 local SOURCE = [[
 local M = { version = %d }

@@ -2,6 +2,8 @@
 --
 -- forms.lua - the machines whose snapshots are measured.
 
+local arguments = require("lib.arguments")
+
 local forms = {}
 
 local PLAIN = "scripts/machines/plain.lua"
@@ -16,8 +18,8 @@ local FORMS = {
 ---@param name string? "compact" (the default), "table" or "unforked"
 ---@return { title: string, machine: string, sandbox: boolean }
 function forms.named(name)
-  return (assert(FORMS[name or "compact"],
-    "expected compact, table or unforked"))
+  return FORMS[name or "compact"]
+    or arguments.refuse("compact, table or unforked", tostring(name))
 end
 
 return forms
