@@ -450,7 +450,7 @@ if (RAFT_SANITIZE)
 endif ()
 
 # One event passes through many small functions in different files, so inlining
-# across files pays. It is off by default, because linking each module then
+# across files pays. It is off by default, because with it, linking each module
 # takes longer than compiling all sources.
 if (RAFT_LTO)
   set (CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)

@@ -8,7 +8,7 @@
 -- and stops after that change. Then one member or all lose power, and their
 -- disks keep none, some or all of the unsynced data. Log segments are small, so
 -- that several are created. During the scenario, the members also switch from
--- disk format 1 to format 2.
+-- stored format 1 to format 2.
 
 local sim = require "raft.sim"
 

@@ -11,7 +11,7 @@ local probe = require "raft.probe"
 
 local harness = {}
 
--- The feature bits of a build that supports disk format 2.
+-- The feature bits of a build that supports stored format 2.
 harness.FORMAT_2 = 31
 
 local function encode(value)

@@ -25,8 +25,8 @@ RAFT_HIDDEN_BEGIN
 /* Adds two functions to the table on top of the stack. patience (seconds)
 ** limits the processor time of one uninterrupted run of user code; 0 removes
 ** the limit. last_words (descriptor, exit_code, before, after) sets how the
-** process ends when it exceeds the limit. The error message is then written to
-** 'descriptor', between the texts 'before' and 'after'. */
+** process ends when it exceeds the limit. In that case, the error message is
+** written to 'descriptor', between the texts 'before' and 'after'. */
 void binding_time_limit_open (lua_State *L);
 /* Starts timing a turn, which is one uninterrupted run of user code. Returns
 ** the previous turn. To return to the previous turn, pass it to this function;

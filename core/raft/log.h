@@ -68,7 +68,7 @@ int raft_log_copy (const struct raft_log *log, struct raft_memory *memory,
                    struct raft_log *copy);
 
 /* Reserves memory for 'entries' more entries, 'runs' more changes of term and
-** one more pending disk write. Errors: RAFT_ENOMEM. The log is then
+** one more pending disk write. Errors: RAFT_ENOMEM. On error, the log is
 ** unchanged. */
 int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs);
 

@@ -5,8 +5,9 @@
 **
 ** The log is opened first, because it locks the directory: no machine may open
 ** its files there while another process uses them. The engine is created last,
-** because its election timeout starts then. A snapshot in format 2 says which
-** code the machine runs, so its metadata is read before the machine opens. */
+** because its election timeout starts at its creation. A snapshot in stored
+** format 2 says which code the machine runs, so its metadata is read before the
+** machine opens. */
 
 #include <string.h>
 

@@ -44,7 +44,7 @@ struct real_server_options {
   bool is_controlled;      /* read fault commands from standard input */
   bool mixed_vm;
   bool replaces_state;
-  /* The storage format, 1 or 2. With 0, the member switches to format 2 once
+  /* The stored format, 1 or 2. With 0, the member switches to format 2 once
   ** all members announce that they support it. */
   uint64_t format;
   raft_time heartbeat_us;  /* 0: the engine's default */

@@ -57,7 +57,7 @@ struct wal_batch {
   uint64_t sealed_size; /* size on disk, in bytes */
 };
 
-/* The position of a batch on disk. */
+/* The location of a batch on disk. */
 struct wal_batch_place {
   uint64_t number;
   uint64_t segment;
@@ -89,9 +89,9 @@ int wal_batch_reserve (struct wal_batch *batch, size_t records,
 size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 
 /* Adds a record and a reference to its body. Memory must be reserved. For an
-** entry in format 2, pass the kind WAL_ENTRIES with the same arguments as for
-** WAL_ENTRY. wal_batch_seal merges consecutive entries of that kind into one
-** record. */
+** entry in stored format 2, pass the kind WAL_ENTRIES with the same arguments
+** as for WAL_ENTRY. wal_batch_seal merges consecutive entries of that kind into
+** one record. */
 void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
                     uint64_t a, uint64_t b, struct raft_slice body);
 

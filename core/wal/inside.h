@@ -9,9 +9,9 @@
 **   persist ──► queue: |batch|batch|  ──► writing ──► current segment
 **                                                      spare segment (empty)
 **
-** Invariant: at most one batch is being written. current.offset is the position
+** Invariant: at most one batch is being written. current.offset is the location
 **            of the next batch. While no batch is being written, everything
-**            before that position is durable. */
+**            before that location is durable. */
 
 #ifndef RAFT_WAL_INSIDE_H
 #define RAFT_WAL_INSIDE_H

@@ -80,7 +80,7 @@
 ** entries.
 **
 ** ENTRIES holds consecutive entries back to back. It is the only kind of record
-** that storage format 2 adds, and it may follow records of older kinds in the
+** that stored format 2 adds, and it may follow records of older kinds in the
 ** same batch. Its checksum is computed as for any other record. A release
 ** without format 2 therefore reports an unsupported kind instead of damage or
 ** an incomplete batch.

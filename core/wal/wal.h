@@ -195,7 +195,7 @@ RAFT_HIDDEN_BEGIN
 ** copied). The current term is 1, without a vote. Calls 'done' once, with 0 or
 ** with RAFT_ENOT_EMPTY, RAFT_EDENIED, RAFT_ELOCKED, RAFT_EDISK_FULL, RAFT_EIO
 ** or RAFT_ENOMEM.
-** Errors: RAFT_ENOMEM. 'done' is then not called. */
+** Errors: RAFT_ENOMEM. If this error is returned, 'done' is not called. */
 int wal_init (const struct wal_options *options,
               const struct wal_identity *identity, struct raft_slice entry,
               void (*done) (void *owner, int status,
@@ -204,10 +204,10 @@ int wal_init (const struct wal_options *options,
 /* Starts to open a log. Calls 'opened' when done, with RAFT_ENOT_INITIALISED
 ** if the directory contains no log or an unfinished one, and with
 ** RAFT_EROLLED_BACK after wal_retire.
-** Errors: RAFT_ENOMEM. 'opened' is then not called. */
+** Errors: RAFT_ENOMEM. If this error is returned, 'opened' is not called. */
 int wal_open (struct wal **wal, const struct wal_options *options);
 
-/* Queues a write. Errors: RAFT_ENOMEM. Nothing is queued then. */
+/* Queues a write. Errors: RAFT_ENOMEM. Nothing is queued on error. */
 int wal_persist (struct wal *wal, const struct wal_write *write);
 
 /* Queues a record with the incarnation of a peer, the random id of its

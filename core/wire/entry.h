@@ -102,8 +102,8 @@ size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 
 /* Decodes the entry at the start of 'bytes'. More bytes may follow it.
 ** Errors: RAFT_EMALFORMED: incomplete, index, term or kind is 0, a number is
-** not below 2^53, or a reserved bit is set; *entry is undefined then. Does not
-** verify the payload checksum. */
+** not below 2^53, or a reserved bit is set; *entry is undefined on error. Does
+** not verify the payload checksum. */
 int wire_entry_decode (const uint8_t *bytes, size_t size,
                        struct wire_entry *entry);
 

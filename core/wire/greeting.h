@@ -4,8 +4,8 @@
 **
 **   [2, "hello", [{ role = "member" | "client", protocol = 1, … }]]
 **
-** Third-party clients may omit it. They then receive errors with two elements
-** instead of three (rpc.h). */
+** Third-party clients may omit the greeting. Clients that omit it receive
+** errors with two elements instead of three (rpc.h). */
 
 #ifndef RAFT_WIRE_GREETING_H
 #define RAFT_WIRE_GREETING_H

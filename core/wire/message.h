@@ -180,7 +180,7 @@ void wire_message_scratch_free (struct wire_message_scratch *scratch);
 
 /* Appends the complete notification. For AppendEntries, 'entries' contains the
 ** message->as.append.entry_count encoded entries; otherwise it is NULL.
-** Errors: RAFT_ENOMEM. Nothing is appended then. */
+** Errors: RAFT_ENOMEM. Nothing is appended on error. */
 int wire_message_encode (struct raft_buffer *out, uint64_t group,
                          const struct raft_message *message,
                          const struct raft_slice *entries);
@@ -213,7 +213,7 @@ int wire_position_encode (struct raft_buffer *out, uint64_t group,
 
 /* Adds 'start' and 'batch', which identify the sender's last synced log batch,
 ** to the message in 'out'. The buffer must hold exactly that one message.
-** Errors: RAFT_ENOMEM. The message is unchanged then. */
+** Errors: RAFT_ENOMEM. The message is unchanged on error. */
 int wire_message_add_position (struct raft_buffer *out, uint64_t start,
                                uint64_t batch);
 
@@ -236,7 +236,7 @@ static inline uint64_t wire_position_checksum (uint64_t checksum,
 ** 'scratch' is used again.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail, RAFT_ECORRUPT (wrong
 ** checksum), RAFT_EUNSUPPORTED (unknown kind of message, or of an entry that
-** must not be skipped), RAFT_ENOMEM. *message is undefined then. */
+** must not be skipped), RAFT_ENOMEM. *message is undefined on error. */
 int wire_message_decode (struct wire_view params,
                          struct wire_message_scratch *scratch,
                          struct wire_message *message,

@@ -43,7 +43,7 @@ struct wire_code_parts {
 struct wire_upgrade_report {
   raft_term term;
   enum wire_upgrade_subject subject;
-  raft_index index;      /* index of the VERSION entry; 0 before version 1 */
+  raft_index index;      /* index of the VERSION entry; 0 if there is none */
   uint64_t hash;
   union {
     struct wire_code_parts parts;

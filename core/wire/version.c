@@ -30,8 +30,8 @@ static uint32_t greater (uint32_t a, uint32_t b) {
   return a > b ? a : b;
 }
 
-/* Example: if this build supports versions 1 to 3 and the peer supports 2 to 5,
-** they use version 3. */
+/* Example: if this build supports protocol versions 1 to 3 and the peer
+** supports 2 to 5, they use version 3. */
 int wire_version_negotiate (const struct wire_version *own,
                             const struct wire_version *theirs,
                             struct wire_version *both,

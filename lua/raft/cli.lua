@@ -11,7 +11,7 @@
 --   5    serve: the member was removed from its cluster
 --   6    serve: the member's directory is an older copy
 --   7    serve: the member diverged at its last run
---   130  interrupted by Ctrl-C; serve, sim and chaos end normally then
+--   130  interrupted by Ctrl-C; serve, sim and chaos end normally on Ctrl-C
 
 local arguments = require("raft.cli.arguments")
 local diverged = require("raft.cli.diverged")

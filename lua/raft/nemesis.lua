@@ -179,7 +179,7 @@ end
 --- Runs several nemeses concurrently, each with its own pauses.
 ---@param given table a list of nemeses. Its option 'every' matters only inside
 --- a combinator such as nemesis.limit, which triggers one fault of each nemesis
---- at a time. 'every' is then the pause between two triggers.
+--- at a time. There, 'every' is the pause between two triggers.
 ---@return Nemesis
 function nemesis.all(given)
   local list, o = split("nemesis.all", given, {

@@ -81,7 +81,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 ---@field on_log fun(record: raft.node.Record)?
 ---@field level string? which records on_log gets: "none", "error", "warn",
 --- "info" (default), "debug" or "wire"
----@field format integer? the data format; 1 stays readable by older builds; 2
+---@field format integer? the stored format; 1 stays readable by older builds; 2
 --- lets a new cluster use format 2 before all members have connected
 ---@field replace_state boolean? discards the machine's state, and gets the
 --- leader's state

@@ -168,7 +168,7 @@ function Scenario:run(given)
     given and given.world)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
     runtime)
-  -- Machine upgrades need data format 2 (docs/formats.md), but simulations
+  -- Machine upgrades need stored format 2 (docs/formats.md), but simulations
   -- default to format 1 so that existing seeds still produce the same runs. If
   -- the scenario attempted an upgrade, it is therefore run again with format 2.
   if runtime.versions.is_needed and not runtime.flat.format then

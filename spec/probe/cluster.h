@@ -74,7 +74,7 @@ struct cluster_member {
   ** empty. */
   struct raft_client client;
   /* The version that the member announces. If version.protocol is 0, it
-  ** announces this build's protocol and disk format 1. */
+  ** announces this build's protocol and stored format 1. */
   struct wire_version version;
   struct machine_request *requests[CLUSTER_REQUESTS_MAX];
   size_t request_count;

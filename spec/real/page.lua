@@ -13,7 +13,8 @@ local page = {}
 -- background job is the member's pid.
 --
 -- If the page stores the leader's id in a variable, a short stall must not
--- change the leader. The wrapper then gives the members longer timeouts.
+-- change the leader. For such a page, the wrapper gives the members longer
+-- timeouts.
 local SHIM = [[
 #!/bin/sh
 dir=$PWD

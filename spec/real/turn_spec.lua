@@ -2,7 +2,8 @@
 --
 -- Tests a client step that starts at the very end of a millisecond. libuv
 -- counts whole milliseconds and also runs timers before it polls. The step's
--- timer can therefore fire before the poll, which must not then block forever.
+-- timer can therefore fire before the poll. If it does, the poll must not block
+-- forever.
 
 local Cluster = require "spec.real.cluster"
 

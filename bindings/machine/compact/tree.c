@@ -133,8 +133,8 @@ static void rotate (struct tree_node *parent, unsigned at,
 
 /* Rebalances the two children of the record at 'at'. The smaller child takes a
 ** record from its sibling. Children of equal size are merged instead; callers
-** ensure that both then have NODE_MIN records. Returns false if out of
-** memory. */
+** ensure that merged children each have NODE_MIN records. Returns false if out
+** of memory. */
 static bool refill (struct tree *tree, struct tree_node *parent, unsigned at) {
   struct tree_node *left, *right;
   if (!tree_node_unshare (tree->memory, &parent->children[at])

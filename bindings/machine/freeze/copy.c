@@ -11,9 +11,9 @@
 #include "wire/value.h"
 
 /* A copy can borrow a long string, that is, store only its address and size.
-** The heap must then keep freed blocks readable, even those that were not
-** borrowed. Because that costs memory, borrowing begins only after this many
-** bytes of long strings. */
+** While strings are borrowed, the heap must keep freed blocks readable, even
+** those that were not borrowed. Because that costs memory, borrowing begins
+** only after this many bytes of long strings. */
 #define BORROW_AFTER_BYTES ((size_t)1024 * 1024)
 /* One call of machine_copy_free_part frees at most this many heap blocks, or
 ** this many bytes of the copy's buffer. */

@@ -4,13 +4,13 @@
 **
 ** Members compare state hashes to detect divergence. If the machine has
 ** digest(), its result is hashed. Otherwise the result of snapshot() is hashed.
-** Different hashes then do not prove divergence (they are "weak evidence"),
-** because equal states may be saved differently, for example if restore() drops
-** deleted items. A forked child can test for this with a round trip, in which
-** it restores the snapshot and saves it again. If the value is unchanged,
-** different hashes count as proof of divergence ("strong evidence"). If the
-** first round trip changes the value but a second does not, members compare the
-** hashes taken after the first round trip. */
+** Different hashes of snapshot() do not prove divergence (they are "weak
+** evidence"), because equal states may be saved differently, for example if
+** restore() drops deleted items. A forked child can test for this with a round
+** trip, in which it restores the snapshot and saves it again. If the value is
+** unchanged, different hashes count as proof of divergence ("strong evidence").
+** If the first round trip changes the value but a second does not, members
+** compare the hashes taken after the first round trip. */
 
 #include "bindings/machine/freeze/freeze.h"
 

@@ -2,8 +2,9 @@
 **
 ** memory.c - how much memory is left for a child process.
 **
-** fork() succeeds even if memory is short, because pages are copied lazily. The
-** OOM killer then kills a process, or possibly every process in the container.
+** fork() succeeds even if memory is short, because pages are copied lazily. If
+** memory runs out later, the OOM killer kills a process, or possibly every
+** process in the container.
 ** Sources: proc(5), cgroups(7). */
 
 #include <stdio.h>

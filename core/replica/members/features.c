@@ -121,9 +121,9 @@ static int propose (struct replica *replica, uint64_t features) {
   if (status != RAFT_OK) {
     return status;
   }
-  /* The entry that enables format 2 bypasses the queue of proposals. That queue
-  ** may be blocked until version 1 of the machine's code is logged, which
-  ** itself requires format 2. */
+  /* The entry that enables stored format 2 bypasses the queue of proposals.
+  ** That queue may be blocked until version 1 of the machine's code is logged,
+  ** which itself requires format 2. */
   return (features & ~replica_features (replica) & WIRE_FEATURE_FORMAT_2) != 0
            ? replica_propose_now (replica, RAFT_ENTRY_AGREED, payload->data,
                                   payload->size)

@@ -128,9 +128,9 @@ void replica_peers_on_reset (struct replica *replica, uint64_t wal_ticket);
 bool replica_peers_await_reset (const struct replica *replica);
 
 /* ---- position.c ------------------------------------------------------- */
-/* Called when the member has opened. It then ignores Raft messages until the
-** other members have had a chance to report that its directory is an outdated
-** copy. */
+/* Called when the member has opened. After this call, the member ignores Raft
+** messages until the other members have had a chance to report that its
+** directory is an outdated copy. */
 void replica_positions_start (struct replica *replica);
 /* Returns whether this member may handle messages from other members. */
 bool replica_takes_part (struct replica *replica);
@@ -153,7 +153,7 @@ uint32_t replica_format (const struct replica *replica);
 ** member applied every command and feature change that earlier leaders
 ** committed. */
 bool replica_has_applied_own_term (const struct replica *replica);
-/* Returns a member that has not announced support for format 2, or 0. */
+/* Returns a member that has not announced support for stored format 2, or 0. */
 raft_id replica_format_lacking (struct replica *replica);
 /* As the leader, proposes features that all members have announced. */
 bool replica_process_features (struct replica *replica);

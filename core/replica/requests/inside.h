@@ -27,8 +27,8 @@ struct replica_requests {
   struct replica_reads reads;
   struct replica_outcomes proposed, queried;
   struct replica_denials denials;
-  /* The last term in which this member warned that log entries in format 1
-  ** cannot store client names. */
+  /* The last term in which this member warned that log entries in stored format
+  ** 1 cannot store client names. */
   raft_term warned_term;
   struct raft_buffer value;  /* the answer being encoded */
   uint64_t *ids;             /* ids of the reads passed to the engine */

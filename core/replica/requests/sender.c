@@ -9,8 +9,8 @@
 ** name, and each member compares it with the owner's name when applying the
 ** entry.
 **
-** Rule: a leader that is about to use format 2 makes named clients retry their
-**       commands, because an entry in format 1 cannot store the name. */
+** Rule: a leader that is about to use stored format 2 makes named clients retry
+**       their commands, because an entry in format 1 cannot store the name. */
 
 #include "replica/inside.h"
 #include "replica/requests/inside.h"

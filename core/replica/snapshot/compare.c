@@ -29,8 +29,8 @@
 /* A member whose state has diverged waits this long before it stops, so that
 ** its hash still reaches the other members. */
 #define STOP_US (20 * RAFT_MILLISECOND)
-/* A process requests at most this many comparisons, because each comparison
-** makes all members take a snapshot. */
+/* A member requests at most this many state comparisons between restarts,
+** because each comparison makes all members take a snapshot. */
 #define REQUESTS_MAX 5
 /* After a new difference, this many snapshots get a reliable hash even if
 ** commands have to wait for it. One is too few, because members may notice the

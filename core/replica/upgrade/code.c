@@ -3,10 +3,10 @@
 ** code.c - opens the machine with the code that belongs to a state.
 **
 ** Rule: the machine runs the version in force at the state's index. Entries
-**       before version 1 are also applied with version 1 if the log has it,
-**       because all members ran that code when it was proposed. If the log has
-**       no version, the member runs the machine file that it was started
-**       with. */
+**       before machine version 1 are also applied with that version if the log
+**       has it, because all members ran that code when it was proposed. If the
+**       log has no version, the member runs the machine file that it was
+**       started with. */
 
 #include <string.h>
 
@@ -61,7 +61,7 @@ void replica_code_switched (struct replica *replica) {
 /* ---- opening the machine ----------------------------------------------- */
 
 /* Keeps the code of the source file that the member was started with, to be
-** proposed as version 1. */
+** proposed as version 1 of the machine's code. */
 static void keep_own (struct replica *replica, struct wire_view own) {
   struct upgrade_code *code = &replica->upgrade->code;
   struct upgrade_version *running = &code->running;

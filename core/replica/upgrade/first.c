@@ -6,10 +6,10 @@
 ** Each follower sends the hashes of its code and limits to the leader. A leader
 ** that cannot write version 1 yet replies with the reason.
 **
-** Rule: the leader writes version 1 when format 2 is in use and every member
-**       has announced the leader's own code in this term. In a new cluster
-**       without older builds, a majority is enough: no member can have applied
-**       a command with other code.
+** Rule: the leader writes version 1 when stored format 2 is in use and every
+**       member has announced the leader's own code in this term. In a new
+**       cluster without older builds, a majority is enough: no member can have
+**       applied a command with other code.
 ** Rule: a member that knows no version applies nothing until it becomes leader
 **       or learns that the leader has no version either. Its machine file may
 **       have changed while it was down, and a later log entry may contain a

@@ -38,7 +38,7 @@ struct upgrade_code {
   /* running.number is 0 if the code is from the local source file. */
   struct upgrade_version running;
   /* The code of the local source file, marked to use the newest sandbox rules.
-  ** It is proposed as version 1 if the log has no commands yet. */
+  ** It is proposed as machine version 1 if the log has no commands yet. */
   struct wire_view fresh;
   bool is_loaded;                  /* the machine was opened with 'running' */
   bool is_missing; /* the member was started without a source file */
@@ -80,9 +80,9 @@ struct upgrade_reports {
   uint32_t count;
 };
 
-/* first.c: state that is needed until version 1 is applied. */
+/* first.c: state that is needed until machine version 1 is applied. */
 struct upgrade_first {
-  struct raft_slice entry;        /* version 1 in the log, committed or not */
+  struct raft_slice entry;        /* machine version 1, even if uncommitted */
   raft_index index;               /* index of that entry; 0: none */
   struct upgrade_version version;
   /* The leader's log has no code version, so the local file may be used. */
@@ -92,7 +92,8 @@ struct upgrade_first {
   raft_time announce_at;
   bool is_holding;
   struct upgrade_reports reports; /* leader: the code that members run */
-  /* On a follower, the leader's reason for not writing version 1 yet. */
+  /* On a follower, the leader's reason for not writing machine version 1
+  ** yet. */
   struct raft_detail obstacle;
 };
 
@@ -239,14 +240,14 @@ void replica_convert_reset (struct replica *replica);
 /* ---- first.c ---------------------------------------------------------- */
 bool replica_process_first (struct replica *replica);
 raft_time replica_first_deadline (const struct replica *replica);
-/* Returns whether entries before version 1 may be applied with the running
-** code. */
+/* Returns whether entries before machine version 1 may be applied with the
+** running code. */
 bool replica_first_admits (const struct replica *replica);
 void replica_first_on_report (struct replica *replica, raft_id from,
                               const struct wire_upgrade_report *report);
-/* Returns 0 if the leader can write version 1, RAFT_EBUSY if the obstacle is
-** temporary, and RAFT_EUNSUPPORTED otherwise. The obstacle is described in *why
-** unless 'why' is NULL. */
+/* Returns 0 if the leader can write machine version 1, RAFT_EBUSY if the
+** obstacle is temporary, and RAFT_EUNSUPPORTED otherwise. The obstacle is
+** described in *why unless 'why' is NULL. */
 int replica_first_obstacle (const struct replica *replica,
                             struct raft_detail *why);
 

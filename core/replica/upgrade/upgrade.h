@@ -14,7 +14,8 @@
 ** Rule: a VERSION entry has no effect unless the next entry is a SWITCH that
 **       accepts it. A new leader's no-op therefore cancels an undecided
 **       upgrade.
-** Rule: version 1 needs no SWITCH, because all members run it already. */
+** Rule: machine version 1 needs no SWITCH, because all members run it
+**       already. */
 
 #ifndef RAFT_REPLICA_UPGRADE_UPGRADE_H
 #define RAFT_REPLICA_UPGRADE_UPGRADE_H

@@ -10,7 +10,7 @@
 #include "replica/inside.h"
 #include "replica/upgrade/inside.h"
 
-/* Returns false for a member that is limited to storage format 1 and runs its
+/* Returns false for a member that is limited to stored format 1 and runs its
 ** local source file, because its log never gets a version of the code. */
 static inline bool replica_first_may_work (const struct replica *replica) {
   const struct replica_upgrade *upgrade = replica->upgrade;

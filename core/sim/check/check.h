@@ -51,7 +51,7 @@
 **   snapshot_committed   a snapshot covers only committed entries
 **   snapshot_needed      no snapshot replaces committed entries
 **   restored_state       a snapshot restores the state that was saved in it
-**   format_agreed        no entry is in format 2 before the members agreed
+**   format_agreed        no entry uses stored format 2 before members agreed
 **   identity             a wiped directory is refused
 **   growth               only requests and elections make a log grow
 **   memory               a member stays within its memory limit

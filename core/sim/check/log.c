@@ -57,9 +57,9 @@ static void add_variant (struct sim_checks *checks, raft_index index,
   checks->heads[index] = checks->variant_count;
 }
 
-/* Checks that no entry is written in format 2 before all members have agreed to
-** use that format. Until then, the entry could reach an older luaraft version
-** that cannot read it. */
+/* Checks that no entry is written in stored format 2 before all members have
+** agreed to use that format. Until then, the entry could reach an older luaraft
+** version that cannot read it. */
 static void check_format (struct simulation *sim,
                           const struct sim_member *member, raft_index index) {
   struct raft_slice bytes = replica_entry (member->replica, index);

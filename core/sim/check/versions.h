@@ -3,7 +3,7 @@
 ** versions.h - checks of machine versions. The checks derive the active version
 ** from the committed entries instead of trusting any member.
 **
-**   first_version           all members have run the file of version 1
+**   first_version           all members have run the file of machine version 1
 **   nothing_between         a leader appends only SWITCH after its VERSION
 **   switch_follows_version  a SWITCH entry directly follows its VERSION
 **   version_of_index        a command is applied with the version in force

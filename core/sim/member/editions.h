@@ -21,7 +21,7 @@
 enum sim_edition {
   SIM_EDITION_FIRST,    /* the code in the members' machine file */
   /* the code that a new cluster, with no commands in its log yet, stores as
-  ** version 1 */
+  ** machine version 1 */
   SIM_EDITION_SECOND,
   SIM_EDITION_THIRD,
   /* an upgrade to this code must close the old state before converting it */

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
 ** contents.h - the state that results from applying all batches of a log: term,
-** vote, last index, configurations, peers, and the position of each entry on
+** vote, last index, configurations, peers, and the location of each entry on
 ** disk.
 **
-** The array 'places' holds the disk position and the first index of each batch
+** The array 'places' holds the disk location and the first index of each batch
 ** that has entries. An entry is in the last batch whose first index is not
 ** above the entry's index.
 **
@@ -24,7 +24,7 @@
 
 #define WAL_STARTS_MAX 64 /* number of recent process starts to remember */
 
-/* The position of a batch on disk. */
+/* The location of a batch on disk. */
 struct wal_place {
   raft_index first; /* index of the batch's first valid entry */
   uint64_t segment;

@@ -19,8 +19,9 @@ struct wal_replay {
   struct wal_identity identity; /* read from the first segment */
   uint64_t first;               /* number of the first segment */
   raft_index covered;           /* last index of the newest snapshot */
-  /* If segments were removed, the log starts after this index; 0: it is
-  ** complete. */
+  /* The entries up to this index were in segments that have been removed, so a
+  ** snapshot must cover them. The value is 0 if no segment was removed, or if a
+  ** later RESET record discarded the whole log. */
   raft_index begins_after;
   uint64_t next_number;  /* expected number of the next batch */
   struct wal_place last; /* the last valid batch; size 0: none */

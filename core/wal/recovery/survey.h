@@ -28,7 +28,7 @@ struct wal_segment_summary {
   uint64_t last_batch;
   /* Number of entries, including entries that were truncated later. */
   uint64_t entries;
-  uint64_t compact_entries; /* how many of 'entries' are in format 2 */
+  uint64_t compact_entries; /* how many of 'entries' use stored format 2 */
   raft_index first_index; /* lowest and highest index; 0: no entries */
   raft_index last_index;
   raft_term first_term;

@@ -68,8 +68,8 @@ end
 
 --- Starts a cluster of raft.kv that keeps its leader even on a busy computer:
 -- only member 1 has a short election timeout, and a slow sync does not make it
--- transfer leadership. With format 2, the cluster runs the newest raft.kv even
--- if a member starts late.
+-- transfer leadership. With stored format 2, the cluster runs the newest
+-- raft.kv even if a member starts late.
 -- @param options_of (id, cluster) -> further options of raft.node
 function web.cluster(count, options_of)
   local cluster = Cluster.new { count = count,

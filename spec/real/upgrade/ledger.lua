@@ -43,10 +43,11 @@ function ledger.write(cluster, number, more)
     cluster.dir .. "/ledger.lua")
 end
 
---- Starts or restarts the only member of a cluster, by default with format 2.
--- A new leader then delays commands for up to 10 s to log version 1 first.
--- Otherwise a slow sync could let a command come first, which would cause an
--- automatic snapshot that the specs do not expect.
+--- Starts or restarts the only member of a cluster, by default with stored
+-- format 2 (docs/formats.md). When started with that format, a new leader
+-- delays commands for up to 10 s, until it has logged the first version of the
+-- machine's code. Without that delay, a slow sync could let a command come
+-- first, which would cause an automatic snapshot that the specs do not expect.
 function ledger.restart_single(cluster, options)
   cluster:kill(1)
   cluster:wait_end(1)

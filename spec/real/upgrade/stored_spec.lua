@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Tests what a member stores about machine versions: session limits, the
--- version history, snapshots before and after version 1, and files that a
--- machine writes itself.
+-- version history, snapshots before and after the first version, and files that
+-- a machine writes itself.
 
 local Cluster = require "spec.real.cluster"
 local ledger = require "spec.real.upgrade.ledger"

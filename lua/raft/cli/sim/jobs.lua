@@ -57,7 +57,7 @@ local function start(subject, seeds, given)
     "--seeds", ("%.0f..%.0f"):format(seeds.first, seeds.last),
     subjects.flags(given), given.twice and "--twice" or nil })
   local pipe = shell.open("echo $$; exec %s 2>&1", line)
-  -- Ctrl-C makes a read fail, but the id is then needed to stop the worker.
+  -- Retry if Ctrl-C interrupts the read: stopping the worker needs its pid.
   local number = pipe:read("*l") or pipe:read("*l")
   return { pipe = pipe, number = number, line = line.text }
 end
