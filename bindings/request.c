@@ -303,7 +303,8 @@ static int get_answer (struct exchange *exchange, struct raft_buffer *in) {
   return status == RAFT_OK || status == RAFT_ETIMEOUT ? status : RAFT_EUNKNOWN;
 }
 
-/* 'tls' is a folder of certificates, or NULL. */
+/* Connects to the address 'name', and returns RAFT_OK or an error code. 'tls'
+** is the folder of certificates for TLS, or NULL for plain TCP. */
 static int connect_remote (struct exchange *exchange, const char *name,
                            const char *tls) {
   int status = tls == NULL ? RAFT_OK

@@ -34,7 +34,7 @@ Some known bugs have no patch, because these properties rule them out:
 
 local ROW = "^%s*%S+  (%S+)%s+(%S+)%s+%d+%s+[%d.]+%s+%S+%s+%S+"
 
--- Parses one line of the output.
+-- Parses one line of the output of scripts/mutants.
 ---@return string? bug
 ---@return string? found the check or spec that caught the bug; for a line about
 --- an impossible bug, the reason why it is impossible
@@ -51,7 +51,7 @@ local function read(line)
   return nil, line:match "impossible by design: (.-)%s*$"
 end
 
---- Writes the page.
+--- Writes the Markdown page that lists each bug and the check that caught it.
 ---@param path string
 ---@param lines string[] the output of scripts/mutants
 ---@param bugs table[] core.bugs of the build with bugs

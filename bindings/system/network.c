@@ -21,7 +21,8 @@
 #include "base/error.h"
 #include "bindings/value/value.h"
 
-/* Returns 0 or an errno value. */
+/* Moves this thread into the network namespace at 'path'. Returns 0 or an errno
+** value. */
 static int enter (const char *path) {
 #ifdef __linux__
   int file = open (path, O_RDONLY | O_CLOEXEC);

@@ -86,7 +86,8 @@ static void reset_signals (void) {
   (void)signal (SIGINT, SIG_DFL);
 }
 
-/* Calls only functions that are safe between fork and exec. */
+/* Executes the program in the forked child, and never returns. Only functions
+** that are safe between fork and exec may be called here. */
 static void run_child (const struct process_plan *plan) {
   int reason;
   (void)setpgid (0, 0);
@@ -134,7 +135,8 @@ static int set_close_on_exec (int *pair) {
            : -1;
 }
 
-/* Returns 0 or an errno value. */
+/* Starts the child process and waits for the outcome of its exec. Returns 0 or
+** an errno value. */
 static int start (struct process_box *box, struct process_plan *plan) {
   int reason = 0;
   plan->parent = getpid ();

@@ -162,7 +162,8 @@ static int drop_front (struct states *states, const struct raft_pool_entry *old,
   return states_number (states, old->data + size, old->size - size, next);
 }
 
-/* Performs the actions that may produce a new state. */
+/* Sets *next to the state after an operation that adds or takes something, or
+** to CHECK_NONE if the operation is impossible in 'state'. */
 static int apply_action (struct states *states,
                          const struct check_operation *operation,
                          uint32_t state, uint32_t *next) {

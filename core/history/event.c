@@ -67,7 +67,8 @@ static int read_name (struct reader *reader, enum reader_field *field) {
   return status;
 }
 
-/* Reads the value of a field. */
+/* Parses the value of a field into reader->values, and records its position in
+** 'event'. The value of an unknown field (FIELD_COUNT) is discarded. */
 static int read_value (struct reader *reader, struct reader_event *event,
                        enum reader_field field) {
   struct parse *parse = &reader->parse;

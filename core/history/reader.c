@@ -210,7 +210,8 @@ static int read_line (struct reader *reader) {
 
 /* ---- consuming the input text ------------------------------------------ */
 
-/* Reads one event or line. */
+/* Reads the next event, or the next line of a text log. If the format of the
+** input is not known yet, detects the format instead. */
 static int read_next (struct reader *reader) {
   struct parse *parse = &reader->parse;
   reader->values.size = 0;

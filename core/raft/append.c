@@ -31,7 +31,8 @@ static raft_index append_acknowledgeable (const struct raft *raft) {
                                            : raft->log.stable;
 }
 
-/* Returns whether this member should not become leader now. */
+/* Returns whether this member should not become leader now, because its disk
+** or state machine has stalled, or because it waits for a snapshot. */
 static bool append_is_unfit (const struct raft *raft) {
   return raft->stalled || raft->awaits_snapshot;
 }

@@ -80,7 +80,9 @@ void raft_progress_init (struct raft_progress *progress, raft_id id,
 ** inflight_bytes can be sent alone. */
 uint64_t raft_progress_free_bytes (const struct raft_progress *progress,
                                    const struct raft_limits *limits);
-/* Returns whether a message with entries may be sent now. */
+/* Returns whether entries may be sent to this follower now. They may not while
+** entries are being loaded for it, a probe is unanswered, a snapshot is being
+** sent, or a limit on data in flight is reached. */
 bool raft_progress_may_send (const struct raft_progress *progress,
                              const struct raft_limits *limits);
 /* Records a message that contained entries up to 'last'. */

@@ -34,7 +34,8 @@ static raft_time longer (raft_time a, raft_time b) { return a > b ? a : b; }
 
 /* ---- measurements per voter --------------------------------------------- */
 
-/* Returns RAFT_MEASURED_MAX if the member has no slot. */
+/* Returns the member's index in timing.others, or RAFT_MEASURED_MAX if the
+** member is not listed there. */
 static uint32_t slot_of (const struct raft *raft, raft_id member) {
   uint32_t slot = 0;
   while (slot < RAFT_MEASURED_MAX && raft->timing.others[slot].id != member) {

@@ -297,7 +297,8 @@ void raft_on_vote_request (struct raft *raft, const struct raft_message *m) {
 
 /* ---- counting votes ----------------------------------------------------- */
 
-/* Returns whether a result belongs to the current election. */
+/* Returns whether a vote or pre-vote result has the kind and term of the
+** election that this member is running now. */
 static bool vote_is_mine (const struct raft *raft,
                           const struct raft_message *m) {
   if (m->kind == RAFT_MESSAGE_PRE_VOTE_RESULT) {

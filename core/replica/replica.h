@@ -118,7 +118,8 @@ struct replica_status {
 
 RAFT_HIDDEN_BEGIN
 
-/* Errors: RAFT_ENOMEM, RAFT_EINVALID. */
+/* Creates a member, which replica_open then starts. Errors: RAFT_ENOMEM;
+** RAFT_EINVALID if a required pointer in 'options' is NULL. */
 int replica_new (struct replica **replica,
                  const struct replica_options *options);
 /* Starts opening the member, and calls 'opened' when done. */

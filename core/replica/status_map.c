@@ -18,7 +18,7 @@ void map_init (struct status_map *map, struct raft_memory *memory) {
   raft_buffer_init (&map->values, memory);
 }
 
-/* Returns the position at which a new key belongs. */
+/* Returns the index at which to insert 'key' so that the keys stay sorted. */
 static uint32_t place_of (const struct status_map *map, const char *key,
                           size_t size) {
   uint32_t low = 0, high = map->count;

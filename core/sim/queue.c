@@ -171,7 +171,8 @@ static void heap_remove (struct sim_queue *queue, struct sim_event *event) {
 
 /* ---- the timing wheel -------------------------------------------------- */
 
-/* Returns false if the event must go into the heap. */
+/* Adds the event to the timing wheel. Returns false if the event is too far in
+** the future or its slot is too crowded; it must then go into the heap. */
 static bool wheel_add (struct sim_queue *queue, struct sim_event *event) {
   uint64_t tick = event->time / TICK_US;
   size_t slot = tick % WHEEL_SLOTS;

@@ -115,7 +115,8 @@ static int check_form (struct check *check, const struct wire_value *value) {
   }
 }
 
-/* Compares two keys. Integers come before strings. */
+/* Compares two map keys and returns their order as strcmp does. Integers come
+** before strings. */
 static int key_order (const struct wire_value *a, const struct wire_value *b) {
   if (a->type == WIRE_STRING && b->type == WIRE_STRING) {
     return wire_key_compare (a->data, a->count, b->data, b->count);

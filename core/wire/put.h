@@ -12,7 +12,8 @@
 
 #include "base/bytes.h"
 
-/* Writes at most 9 bytes. */
+/* Writes the shortest MessagePack encoding of 'number', at most 9 bytes, and
+** returns the position after it. */
 static inline uint8_t *wire_put_number (uint8_t *at, uint64_t number) {
   if (number < 0x80) {
     at[0] = (uint8_t)number;

@@ -56,7 +56,8 @@ static int scan_check_limits (const struct wire_scan *scan) {
   return RAFT_OK;
 }
 
-/* Handles a value whose first byte and length are known. */
+/* Records how many bytes or nested values follow a value's header. Returns an
+** error if that exceeds a limit of the scan. */
 static int scan_on_value (struct wire_scan *scan, const struct wire_head *head,
                           uint64_t length) {
   if (head->kind == WIRE_HEAD_BYTES || head->kind == WIRE_HEAD_EXT) {

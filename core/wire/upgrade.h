@@ -59,7 +59,8 @@ RAFT_HIDDEN_BEGIN
 /* Appends the complete notification (message_encode.c). Errors: RAFT_ENOMEM. */
 int wire_upgrade_encode (struct raft_buffer *out, uint64_t group, raft_id from,
                          raft_id to, const struct wire_upgrade_report *report);
-/* For wire_message_decode: reads the fields after the term. */
+/* Decodes the fields that follow the term in an upgrade message, for
+** wire_message_decode. Errors: RAFT_EMALFORMED. */
 int wire_upgrade_read (struct wire_cursor *cursor, struct wire_message *message,
                        struct raft_detail *detail);
 

@@ -52,7 +52,7 @@ local SCHEMA = {
 
 -- ---- models ---------------------------------------------------------------
 
--- Iterates over the operations of a history.
+-- Returns an iterator that yields each operation's number and the operation.
 local function each(history)
   local number = 0
   return function ()
@@ -85,7 +85,8 @@ local function built_in(name)
   return type(model) == "table" and model or nil
 end
 
---- Finds a model.
+--- Returns the model for the linearizability check that 'given' names or
+--- defines.
 ---@param given string|table? a name, the path of a Lua file, or a table
 --- (check/user.lua)
 ---@param history History? the history to check; nil: there is none yet
@@ -113,7 +114,7 @@ function check.model(given, history)
       .. ", or the path of a Lua file")
 end
 
---- Finds a built-in model.
+--- Returns the built-in model with the name 'given'.
 ---@param given any
 ---@return table? model nil: it is not built in
 function check.known(given)

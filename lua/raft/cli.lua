@@ -296,7 +296,8 @@ end
 
 local CLEAR = "\27[K" -- terminal code: clears the rest of the line
 
--- shell.run could lose a Ctrl-C here, because system(3) ignores SIGINT.
+-- Returns whether stderr is a terminal. It avoids shell.run, which could lose a
+-- Ctrl-C because system(3) ignores SIGINT.
 local function is_terminal()
   local pipe = shell.open "test -t 2 && echo yes"
   local answer = pipe:read "*l"

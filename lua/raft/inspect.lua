@@ -81,7 +81,8 @@ local function add_ids(found)
   found.cluster_id, found.incarnation_id = found.cluster, found.incarnation
 end
 
--- Reads all snapshots.
+-- Reads the snapshots at 'indexes' into self.snapshots, and records any damage
+-- as a problem.
 ---@return integer covered the index of the newest snapshot, or 0. The log need
 --- not contain entries up to this index. A damaged snapshot counts too, because
 --- its file name gives the index (core/replica/open.c)

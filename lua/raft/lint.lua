@@ -158,7 +158,8 @@ end
 ---@field instructions integer the highest instruction count of any command
 ---@field remarks { place: string, text: string }[]
 
---- Tests one machine.
+--- Tests a machine with generated commands, and reports the first problem
+--- found.
 ---@param given raft.lint.Options
 ---@return raft.lint.Report? report nil: there is no such machine
 ---@return string? message

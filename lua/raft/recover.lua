@@ -171,7 +171,9 @@ local function is_majority(members, role, here)
   return all == 0 or there * 2 > all
 end
 
--- Reads and compares the directories.
+-- Finds the directory with the most up-to-date log. Also reports which voters
+-- of that log's configuration are missing from 'dirs', and whether the
+-- remaining voters are a majority.
 ---@return raft.recover.Found?
 ---@return string? message
 ---@return string? code

@@ -183,7 +183,7 @@ end
 
 -- ---- files ----------------------------------------------------------------
 
--- Returns true and the path, or nil and a message.
+-- Writes a report file. Returns true and the path, or nil and a message.
 local function write(path, kind, chunks)
   local ok, message = output.write(path, kind, chunks)
   return ok, ok and path or "cannot write " .. message

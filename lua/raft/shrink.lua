@@ -260,7 +260,7 @@ function Shrinker:all()
   self:round()
 end
 
---- Makes a failing schedule small.
+--- Searches for a smaller schedule that causes a failure of the same name.
 ---@param schedule Schedule
 ---@param run fun(schedule: Schedule): string?, Schedule?, integer? runs a
 ---  schedule and returns the name of the failure, or nil; if possible also the

@@ -70,7 +70,7 @@ local function compare(total)
   end
 end
 
--- Measures all histories of a directory.
+-- Times the checker on each history that the directory's file EXPECTED lists.
 ---@return boolean ok whether all results are as expected
 local function bench_directory(path)
   local total = { ms = 0, reading = 0, files = 0, wrong = 0, etcd = 0,

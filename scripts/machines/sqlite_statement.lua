@@ -147,7 +147,9 @@ local function problem_of_alter(row, steady)
     and problem(row, steady) or nil
 end
 
---- Checks SQLite's program for a statement.
+--- Inspects the bytecode that SQLite compiles for a statement. Refuses a
+--- statement that could act differently on each member, or that both writes and
+--- returns rows.
 ---@param sql string
 ---@param word string its first word, in capitals
 ---@param steady table<string, boolean> functions that SQLite lists as

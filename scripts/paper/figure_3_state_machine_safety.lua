@@ -5,8 +5,8 @@
 --
 -- The paper: only committed entries are applied. A committed entry is on the
 -- disks of a majority, so it survives a power failure.
--- Look for: entries that were acknowledged to the client before all members
--- crash are applied again after the restart. Followers sync entries (wal.sync)
+-- Look for: after all members crash and restart, they reapply every entry that
+-- was acknowledged to the client. Followers sync entries to disk (wal.sync)
 -- before they acknowledge them (append_result).
 -- To break it: with --bug ack_before_sync, a follower acknowledges an entry
 -- before it is on disk. With --bug commit_unsynced, the leader counts its own

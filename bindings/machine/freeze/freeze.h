@@ -27,7 +27,8 @@ void machine_frozen_pull (struct lua_machine *self,
 /* Frees self->frozen. Does not use Lua. */
 void machine_frozen_free (struct lua_machine *self);
 
-/* Performs MACHINE_DIGEST (view.c). */
+/* Performs the request MACHINE_DIGEST, which stores a hash of the machine's
+** state in request->hash (view.c). */
 void machine_view (struct lua_machine *self, struct machine_request *request);
 /* Like machine_protected_call, but a failure never halts the machine. Use it
 ** only for nonessential calls that do not change the state. On failure, returns

@@ -108,7 +108,8 @@ static void plan_time (struct replica *replica, raft_time time) {
   }
 }
 
-/* Returns false if the member has stopped. */
+/* Fills 'plan' with how the entry at 'index' is to be applied. Returns false if
+** the member has stopped. */
 static bool plan_one (struct replica *replica, raft_index index,
                       struct replica_plan *plan) {
   struct wire_entry entry;

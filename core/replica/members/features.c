@@ -162,7 +162,8 @@ bool replica_process_features (struct replica *replica) {
   return true;
 }
 
-/* Decodes the payload of an AGREED entry. */
+/* Decodes the feature bits in the payload of an AGREED entry. Returns false if
+** the payload is malformed. */
 static bool read_features (const uint8_t *payload, size_t size,
                            uint64_t *features) {
   struct wire_cursor cursor = { payload, size, 0 };

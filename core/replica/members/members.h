@@ -29,7 +29,8 @@ void replica_members_free (struct replica *replica);
 int replica_members_recover (struct replica *replica,
                              const struct wal_recovered *recovered,
                              struct raft_detail *detail);
-/* Fills in the configurations for the engine. */
+/* Copies the latest and the previous configuration into 'recovered', the state
+** from which the engine starts. */
 void replica_members_describe (const struct replica *replica,
                                struct raft_recovered *recovered);
 /* Restores the first log entry and the agreed features from a snapshot. Takes
@@ -195,7 +196,7 @@ void replica_admin_fail (struct replica *replica, int status);
 void replica_admin_transferred (struct replica *replica, raft_id member,
                                 int status);
 bool replica_process_transfer (struct replica *replica);
-/* Takes the next step of a configuration change. */
+/* Advances or ends a configuration change. Returns whether it did anything. */
 bool replica_process_change (struct replica *replica);
 /* Appends the configuration that the engine has accepted. */
 void replica_append_configuration (struct replica *replica,

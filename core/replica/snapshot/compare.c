@@ -105,7 +105,8 @@ static bool has_certain_hash (const struct wire_state_hash *hash) {
   return hash->evidence == MACHINE_EVIDENCE_STRONG || hash->restored != 0;
 }
 
-/* Returns whether the two hashes prove that the states differ. */
+/* Returns whether two members' states certainly differ: both run the same code,
+** and their hashes are reliable (has_certain_hash) and unequal. */
 static bool is_proof (const struct wire_state_hash *own,
                       const struct wire_state_hash *other) {
   return has_certain_hash (own) && has_certain_hash (other)

@@ -76,7 +76,8 @@ void sim_trace_lost_message (struct simulation *sim,
 
 /* ---- operations -------------------------------------------------------- */
 
-/* Searches from the end, because completed operations are mostly recent. */
+/* Returns the kept operation with this number, or NULL. Searches from the end,
+** because completed operations are mostly recent. */
 static struct sim_kept_operation *find (struct simulation *sim,
                                         uint64_t number) {
   size_t at = sim->kept_count;

@@ -40,7 +40,9 @@ static const char *address_of (const struct real_link *link) {
   return link->uses_greeted ? link->greeted : link->address;
 }
 
-/* Chooses the address of the next attempt. */
+/* Chooses the address of the next connection attempt. Attempts alternate
+** between the configured address and the address from the peer's greeting, if
+** there is one. */
 static void choose_next (struct real_link *link) {
   link->uses_greeted = !link->uses_greeted && link->greeted[0] != '\0';
   if (!link->uses_greeted) {

@@ -296,7 +296,8 @@ static int replay_record (struct replaying *now, uint32_t position) {
 
 /* ---- batches ----------------------------------------------------------- */
 
-/* 'data' contains the verified batch. */
+/* Applies the records, term and vote of one batch to replay->contents. The
+** caller has verified the batch's bytes in 'data'. */
 static int replay_batch (struct wal_replay *replay,
                          const struct wal_batch_head *head,
                          const uint8_t *data, uint64_t offset) {
@@ -367,7 +368,8 @@ int wal_replay_report_damage (struct wal_replay *replay, const char *proof) {
                     proof);
 }
 
-/* Replays all complete and valid batches. */
+/* Replays batches until one is incomplete or fails verification. Stopping there
+** is not an error: replay->end tells the caller how far the replay got. */
 static int replay_batches (struct wal_replay *replay,
                            const struct wal_bytes *bytes, bool is_whole) {
   for (;;) {

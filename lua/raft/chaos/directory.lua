@@ -271,7 +271,8 @@ local function steps_of(run, result, head, dir)
   }
 end
 
---- Writes all files and copies the directory of the members.
+--- Saves a run for later study: writes its reports, copies the directory of the
+--- members, and merges their log output into all.log.
 ---@param given { run: Run, result: SimResult, head: string, from: string,
 --- to: string } 'head' is the start of the summary, 'from' the directory of the
 --- members, and 'to' the destination directory

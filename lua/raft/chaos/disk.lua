@@ -120,7 +120,7 @@ local function has_snapshot(dir)
   return not ok
 end
 
---- Damages one byte of an entry.
+--- Simulates bit rot by damaging the last byte of a random log entry.
 ---@param dir string
 ---@param draw fun(bound: integer): integer returns a random number
 ---@return boolean is_done false: no entry was found outside the last batch of a

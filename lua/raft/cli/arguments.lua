@@ -247,7 +247,7 @@ local function add_lint(parser)
   command:flag("--json", "Print JSON.")
 end
 
--- Makes the parser.
+-- Builds the command line parser of luaraft, with all subcommands.
 ---@return table parser
 ---@return { text: string? } shown the text for --help or --version, after one
 --- of them has ended the parsing

@@ -62,7 +62,7 @@ local function perform(raft, given)
     id = given.id, members = members, name = given.name }
 end
 
---- Runs either subcommand.
+--- Runs luaraft backup or luaraft restore, and prints the result as JSON.
 ---@param raft table the result of require "raft"
 ---@param console raft.cli.Console
 ---@param given table the options

@@ -66,7 +66,8 @@ local function print_list(console, list)
   return 0
 end
 
---- Runs the subcommand.
+--- Runs luaraft bugs, which lists the deliberate bugs or prints the patch of
+--- one.
 ---@param console table out and err, as for raft.cli
 ---@param given table the arguments
 ---@param folder string|nil folder of the patches; default: where they are

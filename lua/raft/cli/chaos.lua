@@ -174,7 +174,8 @@ local function base_name(subject, seed)
   return ("%s-%.0f-chaos"):format(name, seed)
 end
 
--- Returns the log level of the members.
+-- Returns the log level of the members: that of --level, or by default "info"
+-- for runs longer than LONG_US and "wire" for all others.
 local function level_of(subject, given)
   local us = given.time or subject.duration or 0
   return given.level or us > LONG_US and "info" or "wire"
@@ -317,7 +318,7 @@ local function run_all(io, list, given)
   return code
 end
 
---- Runs the command.
+--- Runs luaraft chaos, which plays scenarios against real processes.
 ---@param io { out: function, err: function, progress: function? } the output
 --- functions
 ---@param given table the parsed command line

@@ -175,7 +175,8 @@ local function report(io, path, part, given)
   return CODES[checked.result.verdict]
 end
 
---- Checks the files of a command line.
+--- Checks whether the histories in the given files are linearizable, prints
+--- each verdict, and returns the exit code of the worst.
 ---@param io { out: function, err: function, progress: function? }
 ---@param given table the parsed command line
 ---@return integer exit_code

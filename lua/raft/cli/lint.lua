@@ -68,7 +68,8 @@ local function as_json(console, report)
   console.out(json.encode(report) .. "\n")
 end
 
---- Runs the subcommand.
+--- Runs luaraft lint on one machine and prints the report. Returns 0 if the
+--- machine passes, 1 if it fails, and 2 if it is not found.
 ---@param console raft.cli.Console
 ---@param given table the parsed command line
 ---@return integer exit_code

@@ -151,7 +151,8 @@ local function recover(raft, given)
   return ok, found, code
 end
 
---- Runs the subcommand.
+--- Runs luaraft recover, which reports the survivor with the most up-to-date
+--- log or, with --into, makes a new cluster from that log.
 ---@param raft table the result of require "raft"
 ---@param console raft.cli.Console
 ---@param given table the options

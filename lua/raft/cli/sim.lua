@@ -97,7 +97,8 @@ end
 
 -- ---- running --------------------------------------------------------------
 
--- Runs a seed twice and compares the runs.
+-- Runs a seed twice. Returns the result of the first run and its failure, if
+-- any. If the runs differ, a failure named "determinism" is returned instead.
 local function run_twice(subject, seed)
   local twice = require "raft.cli.sim.twice"
   local result, difference = twice.run(subject, seed)
@@ -228,7 +229,7 @@ local function explain(problem)
   return debug.traceback(tostring(problem))
 end
 
---- Runs the command.
+--- Runs luaraft sim, which plays scenarios or profiles in the simulator.
 ---@param io { out: function, err: function, progress: function? } the output
 --- functions
 ---@param given table the parsed command line

@@ -115,7 +115,8 @@ local function print_json(console, found)
   console.out(json.encode(setmetatable(found, nil)) .. "\n")
 end
 
--- Prints all problems.
+-- Prints the problems that raft.inspect found. Returns 1 if there are any, and
+-- otherwise 0.
 ---@return integer exit_code
 local function print_problems(console, found)
   for _, one in ipairs(found.problems) do
@@ -157,7 +158,7 @@ local function read_words(given)
   end
 end
 
---- Runs the subcommand.
+--- Runs luaraft wal, which lists, verifies or dumps a member's stored log.
 ---@param raft table the result of require "raft"
 ---@param console raft.cli.Console
 ---@param given table the options

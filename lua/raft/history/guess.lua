@@ -11,7 +11,8 @@ local guess = {}
 -- Names of the steps in a Jepsen transaction such as [["append", 1, 2], …].
 local PARTS = { append = true, r = true, w = true, read = true, write = true }
 
--- Returns whether a value looks like a Jepsen transaction.
+-- Returns whether a value looks like a Jepsen transaction: a list whose first
+-- element is a list that begins with an operation name from PARTS.
 local function is_transaction(value)
   return type(value) == "table" and type(value[1]) == "table"
     and PARTS[value[1][1]] ~= nil
@@ -27,7 +28,8 @@ local TRANSACTIONS = 'expected operations on one object each, got'
   .. ' transactions ("%s"): luaraft check does not check those; Elle and'
   .. " elle-cli do"
 
---- Chooses a model.
+--- Guesses the model of a history from the names and values of its operations.
+--- For example, "enqueue" suggests a queue.
 ---@param record raft.core.History
 ---@return string|table? model
 ---@return string? message why no model fits

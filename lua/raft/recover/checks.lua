@@ -144,7 +144,9 @@ end
 
 -- ---- all checks ------------------------------------------------------------
 
---- Returns whether raft.recover may make the new cluster.
+--- Returns whether raft.recover may make the new cluster. The survivors must
+--- not be a majority, the user must accept the loss of writes, and check_into,
+--- check_lost and check_addresses must pass.
 ---@param found raft.recover.Found
 ---@param into string the directory to make
 ---@param lost table<integer, boolean> the set of member ids declared lost

@@ -240,7 +240,8 @@ function Cluster:heal()
 end
 
 --- Ends network faults, clock drift and slow, full or sync-skipping disks, and
---- resumes or restarts all members. Wall clocks keep their offsets.
+--- resumes or restarts all members. A wall clock that an earlier clock fault
+--- moved forwards or backwards keeps that offset.
 function Cluster:heal_all()
   self.handle:heal()
   for _, field in ipairs(NETWORK_OPTIONS) do

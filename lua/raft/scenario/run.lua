@@ -177,7 +177,7 @@ local function replay(self, read, handle)
   return verdict.of_replay(handle, read, self.place)
 end
 
---- Runs the scenario.
+--- Runs the scenario or replays its recorded schedule, and returns the verdict.
 ---@return SimResult
 ---@return Cluster? nil: a schedule was replayed
 function run.play(self, read, runtime)

@@ -67,7 +67,7 @@ local function read_word(item)
   return item
 end
 
---- Parses a list.
+--- Converts a list given as text or as a table to an array of parsed items.
 ---@param given string|table "1, 2", "1 2", "1;2" or { 1, 2 }
 ---@param kind raft.support.list.Kind
 ---@param read? fun(item: any): any, string? parses an item; returns nil and a

@@ -16,7 +16,7 @@ local SECOND = { factor = 40692, modulus = 2147483399 }
 
 local random = { MAX = 2 ^ 31 - 1000 } -- the largest bound for random:number
 
---- Makes a generator.
+--- Creates a random number generator whose sequence depends only on 'seed'.
 ---@param seed integer
 ---@return raft.support.Random
 function random.new(seed)

@@ -60,7 +60,8 @@ function player.stored(index, payload)
       session_expire_us = list[6] } }
 end
 
---- Reads a snapshot.
+--- Reads the client sessions, machine state and machine version from the
+--- snapshot at 'index'.
 ---@param directory raft.inspect.Directory
 ---@param index integer 0: the state before the first entry
 ---@return raft.core.Replay sessions

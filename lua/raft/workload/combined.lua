@@ -38,7 +38,8 @@ function All:observe(f, result)
   end
 end
 
---- Checks the history of each workload.
+--- Lets each workload check its part of the history. Returns the first
+--- violation, or else the first undecided result, or else true.
 ---@param whole History
 ---@return boolean? ok nil: it could not be decided within the limits
 ---@return string? message

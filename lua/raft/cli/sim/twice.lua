@@ -38,7 +38,7 @@ local function lines_of(subject, seed)
   return lines, result
 end
 
---- Runs a seed twice.
+--- Tests determinism by running a seed twice and comparing the two traces.
 ---@param subject table the scenario or profile (cli/sim/subjects.lua)
 ---@param seed integer
 ---@return SimResult result of the first run
