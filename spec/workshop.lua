@@ -52,8 +52,9 @@ function workshop.around(body, top)
 end
 
 --- Applies one command to a machine whose apply method runs 'body'.
--- @return "ok" | "apply_failed", value; or "halted" | "not opened", message,
---   code
+-- Returns "ok" and the result, or "apply_failed" and the error that 'body'
+-- raised. Returns "halted" if the machine cannot continue, or "not opened" if
+-- it failed to load, each with a message and an error code.
 function workshop.try(body, options, command)
   local machine, path, code = workshop.open(workshop.around(body), options)
   if not machine then

@@ -53,7 +53,9 @@ struct binding_machine_options {
   ** number, the member runs its local file instead of the code stored in the
   ** log. 0: none. */
   uint64_t repairs;
-  bool describes;     /* OPEN loads the file, but does not call new() */
+  /* Set to inspect the code without creating a state. MACHINE_OPEN then loads
+  ** the file, but does not call new(). */
+  bool describes;
 };
 
 RAFT_HIDDEN_BEGIN

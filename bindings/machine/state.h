@@ -58,12 +58,14 @@ struct lua_machine {
   uint64_t source_hash;
   bool has_files;         /* the machine keeps its state in its own files */
   bool has_migrate;
-  bool has_raised;        /* OPEN failed because the Lua code raised an error */
+  /* MACHINE_OPEN failed because the Lua code raised an error. */
+  bool has_raised;
   /* if *cancelled is true, a running call halts the machine */
   _Atomic bool *cancelled;
   /* *active is set to 'L' before each call, for system/time_limit.c */
   lua_State **active;
-  lua_State *L;           /* NULL before OPEN and after CLOSE */
+  /* Runs the machine's code; NULL while the machine is not open. */
+  lua_State *L;
   /* the locale "C", so that setlocale in the program changes no result */
   locale_t locale;
   uint64_t limit;         /* maximum for 'bytes' */

@@ -28,7 +28,8 @@ struct lua_provider {
   /* a template that holds the options for new machines; never opened */
   struct machine *pattern;
   struct simulation *sim;
-  uint64_t processes; /* total number of member starts in this simulation */
+  /* Counts member starts, so that each process gets a different seed. */
+  uint64_t processes;
 };
 
 struct checked_machine {

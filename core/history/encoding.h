@@ -17,7 +17,8 @@ struct encoding {
   bool is_little_endian;
   uint8_t pending[4]; /* bytes that need more input to be converted */
   size_t count;
-  enum { ENDS_UNKNOWN, ENDS_USUAL, ENDS_RETURN } ends; /* line ends */
+  /* How lines end: with LF or CR LF (USUAL), or with CR alone (RETURN). */
+  enum { ENDS_UNKNOWN, ENDS_USUAL, ENDS_RETURN } ends;
 };
 
 RAFT_HIDDEN_BEGIN

@@ -87,7 +87,7 @@ struct raft {
   uint64_t unapplied_bytes;    /* size of cached, unapplied entries */
   uint64_t evicted_bytes;      /* size of evicted, unapplied entries */
   uint64_t load_ticket;        /* ticket of the newest LOAD */
-  raft_time time_floor;        /* latest time of any entry so far */
+  raft_time time_floor;        /* new entries must get a later time */
   raft_time time_floor_at;     /* when that entry was seen */
   raft_index snapshot_index;   /* last index in the newest snapshot; 0: none */
   bool awaits_snapshot;        /* see raft_recovered */

@@ -27,7 +27,8 @@ struct session_key {
   ** session_id is 0. */
   struct session_record record;
   struct session_key *next;
-  uint64_t checksum;  /* checksum of the command */
+  /* The command's checksum, to detect reuse of the key for another command. */
+  uint64_t checksum;
   /* The key is expired for entries with this time or later. */
   raft_time expires;
   uint8_t client_size;

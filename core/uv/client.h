@@ -58,7 +58,8 @@ struct real_client {
   struct real_call *spare;
   uint64_t calls;            /* number of calls that were allocated */
   bool has_loop;
-  bool is_watched;           /* real_client_descriptor was called */
+  /* The application polls real_client_descriptor, so it must be woken. */
+  bool is_watched;
   bool blocks_pipe_signal;   /* the client has blocked SIGPIPE */
   bool is_broken;            /* an assertion failed: 'client' is unusable */
   char what[200];            /* the failed assertion */

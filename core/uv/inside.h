@@ -73,7 +73,8 @@ struct real_notice {
 struct real_server {
   struct real_server_options options; /* its strings are owned by the server */
   char *dir;
-  char *tls;                          /* NULL: without TLS */
+  /* The folder of certificates, or NULL without TLS. */
+  char *tls;
   char *listen;                       /* NULL: not given */
   char address[WIRE_ADDRESS_MAX];     /* the address to listen at */
   uv_thread_t thread;

@@ -138,7 +138,8 @@
 #define WAL_SECTOR 512
 #define WAL_FORMAT_VERSION 1
 #define WAL_FEATURES 0
-#define WAL_MAGIC "luaraft" /* followed by a zero byte */
+/* Identifies a file as a log segment. A zero byte follows it in the file. */
+#define WAL_MAGIC "luaraft"
 #define WAL_BATCH_MAGIC 0x43544142u
 #define WAL_HEAD_SALT 0x6c75617261667431u
 

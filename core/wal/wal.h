@@ -29,7 +29,8 @@
 /* The identity of a log, stored in the header of every file. */
 struct wal_identity {
   uint64_t cluster; /* the cluster id, a hash of the first entry */
-  /* Random, chosen when the directory was created; not 0. */
+  /* The random id of this data directory, never 0. It lets peers notice that a
+  ** member's directory was erased and created again. */
   uint64_t incarnation;
   raft_id member;
 };

@@ -14,9 +14,11 @@
 **   used       the highest id that any member ever had, if that member was
 **              removed. Ids are never reused.
 **   drift_ppm  the clock drift assumed for leases, if not RAFT_DRIFT_PPM
-**   recovered  a random number, present if the cluster was recovered after
-**              it had lost its majority (recover/recover.h). In entry 1 it
-**              gives the recovered cluster a different id. */
+**   recovered  a number that gives the cluster a new id, because that id is a
+**              hash of entry 1. After recovery from a lost majority
+**              (recover/recover.h), the number is random. After a restore, it
+**              is derived from the backup's checksum, so that all restored
+**              members compute the same id. */
 
 #ifndef RAFT_WIRE_CONFIGURATION_H
 #define RAFT_WIRE_CONFIGURATION_H
@@ -40,15 +42,22 @@ enum wire_member_role {
 struct wire_member {
   raft_id id;
   unsigned roles;    /* a bit set of enum wire_member_role */
-  uint32_t priority; /* RAFT_PRIORITY_DEFAULT or 0 … RAFT_PRIORITY_MAX */
+  /* Voters with a higher priority are preferred as leader. The range is 0 to
+  ** RAFT_PRIORITY_MAX. */
+  uint32_t priority;
   char address[WIRE_ADDRESS_MAX];
 };
 
 struct wire_configuration {
   char name[WIRE_NAME_MAX];
   uint64_t lease_us;
-  uint64_t drift_ppm; /* 0 stands for the default, RAFT_DRIFT_PPM */
-  /* A random number below 2^53, or 0 if the cluster was never recovered. */
+  /* The clock drift that leases allow for, in parts per million. 0 stands for
+  ** the default, RAFT_DRIFT_PPM. */
+  uint64_t drift_ppm;
+  /* Gives a recovered or restored cluster a new cluster id, so that members of
+  ** the old cluster cannot join it. The number is below 2^53. It is random
+  ** after a recovery, derived from the backup's checksum after a restore, and 0
+  ** in any other cluster. */
   uint64_t recovered;
   raft_id used;       /* ids of new members must be above this one */
   uint32_t member_count;

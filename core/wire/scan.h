@@ -26,7 +26,9 @@ struct wire_scan {
   uint64_t seen;     /* bytes of the object scanned so far */
   uint64_t skip;     /* bytes of the current string or number left */
   uint64_t elements; /* number of values started */
-  uint64_t owed;     /* the sum of the counts in 'open' */
+  /* The sum of the counts in 'open'. It lets the scan refuse an oversized
+  ** object before all its values have arrived. */
+  uint64_t owed;
   uint64_t length;   /* the length read so far */
   /* For each open container, the number of values that are still to be read. */
   uint64_t open[WIRE_DEPTH_MAX];

@@ -138,7 +138,7 @@ function History:invoke(process, f, key, value, time_us)
 end
 
 -- Records the completion of an operation. 'what' is the completing event, whose
--- 'type' is "ok", "fail" or "info".
+-- 'type' is "ok", "fail" (it had no effect) or "info" (its outcome is unknown).
 local function finish(self, number, time_us, what)
   local where = "history:" .. what.type
   local operation = self.operations[number]
@@ -234,7 +234,8 @@ function History:each()
 end
 
 --- Returns an operation, with its 'number', 'process', name ('f'), 'key',
---- 'input' and 'output'. 'outcome' is "ok", "fail", "info", or nil if it has
+--- 'input' and 'output'. 'outcome' is "ok", "fail" (it had no effect), "info"
+--- (it may or may not have taken effect), or nil if the operation has
 --- not ended. 'call' and 'finish' are the indexes of its invocation and
 --- completion in history:events(). An operation that was read from a file also
 --- has its 'line' there.

@@ -59,7 +59,8 @@
 --   heal                                  unblocks everything
 --   reset FROM, TO                        closes the connection
 --   slow_link FROM, TO, US                delays each message; 0 ends the delay
---   rot M, "flip" | "short" | "gone", file = 1, place = 77  damages the log
+--   rot M, "flip" | "short" | "gone", file = 1, place = 77  corrupts, truncates
+--                                         or removes a file, respectively
 --   fail M, "disk" | "machine", N         the Nth request fails; 0: none
 --   fail_memory M, N [, COUNT]            the Nth memory allocation fails
 --   slow M, US                            delays each sync

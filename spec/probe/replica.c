@@ -436,7 +436,7 @@ static int cluster_l_fail_machine (lua_State *L) {
 }
 
 /* cluster:link_down (at, id, "ended" | "refused" | "silent"): member 'at'
-** learns that its link or dial to 'id' has failed in this way. */
+** learns that its connection to 'id' was closed, was refused or timed out. */
 static int cluster_l_link_down (lua_State *L) {
   static const char *const words[] = { "ended", "refused", "silent", NULL };
   int why = luaL_checkoption (L, 4, NULL, words);

@@ -3,15 +3,18 @@
 ** session.c - the session table and the comparison of result hashes, for
 ** specs.
 **
-** probe.session_table (limits) creates a session table. Its methods 'time' and
-** 'trim' list the ids of the sessions that they expire. open (id) returns the
-** id of the session that expired to make room, or 0. shed () frees a part of
-** the table, and returns true once the table is empty.
+** probe.session_table (limits) creates a session table. Its method time (now)
+** expires the sessions that have been idle for too long. trim () expires the
+** least recently used sessions until the stored results fit their size limit.
+** Both return a list of the expired ids. open (id) returns the id of the
+** session that expired to make room, or 0. shed () frees a part of the table,
+** and returns true once the table is empty.
 **
-** command (session, sequence, first_unacknowledged, size) returns "fresh",
-** "duplicate", "lost" or "expired". For a duplicate, it also returns the size
-** of the stored result, if any. For a fresh command, the next batch_end ()
-** stores a result of 'size' bytes.
+** command (session, sequence, first_unacknowledged, size) returns "fresh" (not
+** applied yet), "duplicate" (already applied), "lost" (already applied, but the
+** result is no longer stored) or "expired" (there is no such session). For a
+** duplicate, it also returns the size of the stored result, if any. For a fresh
+** command, the next batch_end () stores a result of 'size' bytes.
 **
 ** probe.meta_sheds (count, size) incrementally frees 'count' results of 'size'
 ** bytes that only a snapshot still uses. It returns a list of how many results
@@ -211,7 +214,10 @@ static void read_voters (lua_State *L, int at, struct raft_id_set *voters) {
 /* digest_poll (voters, reports, interval) compares the result hashes that
 ** members report. Each report lists a member, a log index, a hash, and
 ** optionally a new set of voters. Returns a list with the outcome after each
-** report: "open", "decided", "undecidable" or "ignored". */
+** report: "open" (no majority yet), "decided" (a majority has the same hash),
+** "undecidable" (no hash can reach a majority) or "ignored". A report is
+** ignored if its member is not a voter, or if its index is too old or not one
+** at which hashes are compared. */
 static int digest_poll_run (lua_State *L) {
   static const char *const names[] = { "open", "decided", "undecidable" };
   struct replica_digest *digest = lua_newuserdata (L, sizeof *digest);

@@ -145,8 +145,9 @@ end
 
 describe("a snapshot of " .. MIB .. " MiB #once", function ()
   -- If a hypervisor pauses this computer, the pause (often 100 ms) counts as
-  -- CPU time. The spec therefore repeats a run that had a long iteration. This
-  -- can hide rare stalls, so every measurement is printed.
+  -- CPU time. The spec therefore repeats a run in which an iteration of a
+  -- member's event loop exceeded the limit on CPU time. Repeating can hide rare
+  -- stalls, so every measurement is printed.
   it("stalls no engine's loop", function ()
     local cluster, long
     finally(function () cluster:close() end)

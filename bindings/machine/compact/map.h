@@ -27,7 +27,10 @@ struct compact_pairs {
 struct compact_map {
   struct compact_pairs pairs;
   uint64_t sum;   /* sum of the hashes of all pairs */
-  size_t largest; /* size of the largest value ever stored */
+  /* Size of the largest value ever stored. While it is within
+  ** MACHINE_RESULT_MAX, no lookup is needed to know that a value fits in a
+  ** result. */
+  size_t largest;
   /* number of values, by type and by nesting depth */
   uint32_t types[WIRE_MAP + 1];
   uint32_t depths[WIRE_VALUE_DEPTH + 1];

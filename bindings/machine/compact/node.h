@@ -20,7 +20,9 @@ struct tree_node {
   uint32_t prefix; /* length of the prefix that all keys share */
   uint32_t count;
   bool is_leaf;
-  uint32_t hints[TREE_WIDTH]; /* unused slots hold UINT32_MAX */
+  /* The four bytes of each key that follow the shared prefix. A search compares
+  ** them first, to avoid reading most keys. Unused slots hold UINT32_MAX. */
+  uint32_t hints[TREE_WIDTH];
   struct tree_record *records[NODE_MAX];
   /* count + 1 children; not allocated in a leaf */
   struct tree_node *children[];

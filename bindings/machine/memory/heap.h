@@ -20,7 +20,9 @@
 
 #define HEAP_STEP 8        /* sizes and addresses are multiples of this */
 #define HEAP_SMALL_MAX 512 /* in bytes; larger blocks come from malloc */
-#define HEAP_KEPT_MIN 128  /* in bytes; see machine_heap_keep */
+/* Only freed blocks of at least this many bytes are kept readable for a
+** snapshot (machine_heap_keep). */
+#define HEAP_KEPT_MIN 128
 
 /* A zeroed struct is a valid, empty heap. */
 struct machine_heap {
@@ -38,7 +40,9 @@ struct machine_heap {
   /* The chunk in which machine_heap_unshare continues, or NULL. */
   struct heap_page *shared;
   size_t shared_at;         /* offset in that chunk */
-  uint32_t epoch;           /* number of calls of machine_heap_keep */
+  /* Counts the calls of machine_heap_keep. Pages and large blocks record it, so
+  ** that those newer than a snapshot are not kept for that snapshot. */
+  uint32_t epoch;
   bool is_keeping;
   /* Lists of the blocks that Lua has freed but a snapshot may still read (see
   ** machine_heap_keep). They are linked through their first bytes. */

@@ -36,7 +36,9 @@ struct replica_read {
   enum read_state state;
   uint32_t next;       /* next slot in the same list; 0: none */
   uint32_t previous;
-  uint64_t life;       /* how often the slot was used */
+  /* How often the slot was used. The count is part of a read's id, so that
+  ** successive reads in one slot have different ids. */
+  uint64_t life;
   struct replica_caller caller;
   /* For a query, the index that must be applied first. For a state hash
   ** request, the index of the hashed state. */

@@ -69,7 +69,9 @@ struct sim_client {
   raft_id home;                /* the member that it contacts first; 0: any */
   bool is_over;
   bool is_worker;              /* belongs to the random workload */
-  raft_time copied; /* when a message of this client was last duplicated */
+  /* When a message of this client was last duplicated. If an operation began by
+  ** then, its refusal does not prove that it had no effect. */
+  raft_time copied;
   /* set while the client sends the final operations that check that the healed
   ** cluster answers; these operations are not recorded for replay */
   bool is_probing;

@@ -34,8 +34,10 @@ struct tls_folder {
   char cluster[WIRE_NAME_MAX]; /* the cluster of 'member' */
   raft_id member;              /* 0: a client */
   struct credentials current;
-  STACK_OF (X509_CRL) *lists;  /* NULL: there is no file */
-  uint64_t stamp;              /* tls_files_stamp at the last reading */
+  /* The certificate revocation lists, or NULL if their file does not exist. */
+  STACK_OF (X509_CRL) *lists;
+  /* tls_files_stamp when the files were last read, to detect changes. */
+  uint64_t stamp;
   time_t read_at;
   bool has_failed;             /* the last attempt to read the files failed */
   struct raft_detail problem;

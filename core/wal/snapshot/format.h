@@ -49,7 +49,8 @@
 #include "port/fs.h"
 #include "wal/record.h"
 
-#define WAL_SNAPSHOT_MAGIC "luasnap" /* followed by a zero byte */
+/* Identifies a file as a snapshot. A zero byte follows it in the file. */
+#define WAL_SNAPSHOT_MAGIC "luasnap"
 #define WAL_SNAPSHOT_VERSION 2 /* the newest format version */
 #define WAL_SNAPSHOT_FEATURES 0
 #define WAL_SNAPSHOT_SALT 0x6c7561736e617031u

@@ -5,7 +5,8 @@
 -- Each takes a table of options and returns a nemesis. Two options are common:
 -- 'every', the time between the starts of two faults ("1s"), and 'lasts', how
 -- long the fault lasts ("500ms"). Both may be a range, { "100ms", "2s" }.
--- 'target' is "any", "leader", "follower", "random" or the id of a member.
+-- 'target' is "leader", "follower", "random", the id of a member, or "any" (the
+-- leader half of the time, and otherwise a random member).
 
 local active_faults = require "raft.nemesis.active"
 local cycle = require "raft.nemesis.cycle"
