@@ -18,8 +18,10 @@
 /* Stands for all states that no later operation can tell apart (visible.h). */
 #define STATES_MERGED (CHECK_NONE - 2)
 
+/* A slot of the hash table 'steps'. */
 struct state_step {
-  /* State << 32 | operation class; all bits are set in an empty slot. */
+  /* The key: (state << 32) | class, where 'class' is a number that equal
+  ** operations share. UINT64_MAX marks an empty slot. */
   uint64_t from;
   uint32_t next;
 };

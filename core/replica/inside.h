@@ -182,11 +182,11 @@ static inline struct raft_buffer *replica_message_begin (
 ** had lost it. */
 void replica_message_send (struct replica *replica, raft_id to,
                            enum net_class class_, int status);
-/* Both functions copy bytes into a memory block shared by many small messages.
-** replica_message_copy copies the message buffer. The caller owns the
-** reference. Errors: RAFT_ENOMEM. */
+/* Copies 'data' into a memory block that many small messages share. The caller
+** must release *copy. Errors: RAFT_ENOMEM. */
 int replica_copy (struct replica *replica, const void *data, size_t size,
                   struct raft_slice *copy);
+/* Like replica_copy, for the message encoded since replica_message_begin. */
 int replica_message_copy (struct replica *replica, struct raft_slice *copy);
 
 /* ---- effect.c: performing the engine's effects ------------------------ */
