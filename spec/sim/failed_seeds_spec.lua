@@ -12,9 +12,13 @@ local FULL = {
     batch_bytes = 1024, snapshot_bytes = 16384, retained_entries = 8 },
 }
 
+local SHORT = { duration_us = 5000000 }
+
 -- Each row lists a profile, a seed, the failure that the seed once exposed, and
 -- optionally further options for the run.
 local FAILED = {
+  { "everything", 36436, "the quiet phase cut off a rolled back member",
+    SHORT },
   { "copies", 80, "a transfer before a snapshot counted as a lost leader" },
   { "forwards", 7, "a duplicated request for an upgrade was refused" },
   { "forwards", 46, "a successful upgrade was answered with no_memory" },

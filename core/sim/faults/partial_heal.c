@@ -195,6 +195,18 @@ static void apply_fault (struct simulation *sim, raft_id id) {
   }
 }
 
+/* Returns whether a member runs on an older copy of its disk. Only the
+** greetings of the other members can reveal that, so no link may be cut before
+** it has stopped (set_back.c). */
+static bool has_unnoticed_rollback (const struct simulation *sim) {
+  for (unsigned id = 1; id <= sim->member_count; id++) {
+    if (sim->members[id]->is_set_back && sim->members[id]->replica != NULL) {
+      return true;
+    }
+  }
+  return false;
+}
+
 void sim_partial_heal_begin (struct simulation *sim) {
   struct sim_partial_heal *state = &sim->partial_heal;
   state->heal = (enum sim_heal)sim->options.heal;
@@ -212,7 +224,8 @@ void sim_partial_heal_begin (struct simulation *sim) {
     state->heal = SIM_HEAL_SILENT;
   }
   state->voters = settled_voters (sim);
-  if (state->heal == SIM_HEAL_ALL || state->voters == 0) {
+  if (state->heal == SIM_HEAL_ALL || state->voters == 0
+      || has_unnoticed_rollback (sim)) {
     state->heal = SIM_HEAL_ALL;
     return;
   }
