@@ -6,6 +6,7 @@
 
 #include "raft/membership.h"
 #include "sim/check/check.h"
+#include "sim/check/convergence.h"
 #include "sim/faults/nemesis.h"
 #include "sim/member/admin_request.h"
 #include "sim/member/member.h"
@@ -213,7 +214,9 @@ struct transfer {
   raft_id to;
 };
 
-/* Asks the leader to transfer leadership to the next voter. */
+/* Asks the leader to transfer leadership to the next voter. A voter that waits
+** for a snapshot which it cannot request from this leader is skipped: it has no
+** state, so it must refuse the transfer. */
 static void request_transfer (struct simulation *sim, void *argument) {
   struct transfer *transfer = argument;
   struct sim_member *leader = simulation_leader (sim);
@@ -226,7 +229,8 @@ static void request_transfer (struct simulation *sim, void *argument) {
   for (raft_id i = 1; to == RAFT_ID_NONE && i < sim->member_count; i++) {
     raft_id id = (leader->id + i - 1) % sim->member_count + 1;
     if (raft_configuration_votes (status.configuration, id)
-        && sim_member_is_up (sim->members[id])) {
+        && sim_member_is_up (sim->members[id])
+        && !sim_check_waits_for_old_leader (sim->members[id], leader)) {
       to = id;
     }
   }

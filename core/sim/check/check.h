@@ -290,11 +290,6 @@ bool sim_check_has_met (const struct simulation *sim, raft_id id,
 bool sim_check_is_impostor (const struct simulation *sim, raft_id id,
                             raft_id other, uint64_t incarnation);
 
-/* Whether members agree on one leader and log, and no request is pending. */
-bool sim_check_converged (struct simulation *sim);
-/* Ends the run with a violation that says why the cluster has not converged. */
-void sim_check_give_up (struct simulation *sim);
-
 RAFT_HIDDEN_END
 
 #endif

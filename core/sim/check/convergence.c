@@ -6,7 +6,7 @@
 ** its log and have applied it, and no request is pending. From then on the
 ** leader and the term must stay the same, and every call must succeed. */
 
-#include "sim/check/check.h"
+#include "sim/check/convergence.h"
 
 #include <stdio.h>
 
@@ -62,10 +62,8 @@ static bool are_connected (const struct simulation *sim, raft_id one,
              && !sim_net_is_blocked (sim->net, other, one));
 }
 
-/* Returns whether the member is waiting for a snapshot from a leader whose
-** luaraft version does not support snapshot requests. */
-static bool waits_for_old_leader (const struct sim_member *member,
-                                  const struct sim_member *leader) {
+bool sim_check_waits_for_old_leader (const struct sim_member *member,
+                                     const struct sim_member *leader) {
   struct wire_version build = sim_member_build (leader);
   struct raft_status status;
   if (!sim_member_is_up (member)
@@ -102,7 +100,7 @@ static bool have_log (struct simulation *sim,
       level += raft_configuration_votes (leading->configuration, id);
     } else if (sim_member_must_return (member) && !sim_is_unhealed (sim, id)
                && !sim_unhealed_may_lead (sim)
-               && !waits_for_old_leader (member, leader)) {
+               && !sim_check_waits_for_old_leader (member, leader)) {
       return false;
     } else if (will_end_term (sim, member, leading)) {
       return false;

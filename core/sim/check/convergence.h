@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT
+**
+** convergence.h - whether the cluster has converged after the fault phase. */
+
+#ifndef RAFT_SIM_CHECK_CONVERGENCE_H
+#define RAFT_SIM_CHECK_CONVERGENCE_H
+
+#include "sim/check/check.h"
+
+RAFT_HIDDEN_BEGIN
+
+/* Returns whether the member is waiting for a snapshot from a leader whose
+** luaraft version does not support snapshot requests. */
+bool sim_check_waits_for_old_leader (const struct sim_member *member,
+                                     const struct sim_member *leader);
+/* Whether members agree on one leader and log, and no request is pending. */
+bool sim_check_converged (struct simulation *sim);
+/* Ends the run with a violation that says why the cluster has not converged. */
+void sim_check_give_up (struct simulation *sim);
+
+RAFT_HIDDEN_END
+
+#endif
