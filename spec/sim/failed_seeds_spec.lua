@@ -17,6 +17,8 @@ local SHORT = { duration_us = 5000000 }
 -- Each row lists a profile, a seed, the failure that the seed once exposed, and
 -- optionally further options for the run.
 local FAILED = {
+  { "everything", 91141, "a check chose a successor without a state", SHORT },
+  { "everything", 92071, "the same, with other members", SHORT },
   { "everything", 36436, "the quiet phase cut off a rolled back member",
     SHORT },
   { "copies", 80, "a transfer before a snapshot counted as a lost leader" },
