@@ -171,8 +171,8 @@ struct client_call *client_request_find (const struct client *client,
 ** client_leave. 'text' may be NULL to use the description of 'status'. */
 void client_finish (struct client *client, struct client_call *request,
                     int status, const char *text);
-/* Returns the lowest sequence number in the session whose call is still
-** pending, or the next unused number if no call is pending. */
+/* Returns the lowest sequence number among the pending calls of the session,
+** or the next unused number if no call is pending. */
 uint64_t client_first_unacknowledged (const struct client *client);
 /* Empties the list of the session's unanswered proposals. Called when the
 ** session has expired. */
