@@ -54,11 +54,12 @@ local FAULTS = {
   { "disks are full", [[
   each(function(id) cluster:disk(id, { full = true }) end)
   await_faults(cluster)
-  local code
+  local impatient, code = cluster:client { deadline = "2s" }
   for _ = 1, 20 do
-    -- The outcome is unknown if the client had to send the command twice.
-    if code == nil or code == "unknown" then
-      code = select(3, client:try("propose", ("x"):rep(200000)))
+    -- A command times out if the leader accepts it before it learns that a
+    -- disk is full. The outcome is unknown if the command was sent twice.
+    if code == nil or code == "timeout" or code == "unknown" then
+      code = select(3, impatient:try("propose", ("x"):rep(200000)))
     end
   end
   assert(code == "disk_full", code)]] },
