@@ -225,13 +225,37 @@ function Admin:transfer(id)
   return ask(self, "transfer", { id }, ANSWER_TIMEOUT_US)
 end
 
---- Makes the leader step down without a chosen successor.
+---@class raft.admin.StepDown
+---@field with_leader boolean? the result is a table, as for admin:transfer.
+--- This costs one more request.
+
+local STEP_DOWN = { with_leader = { "boolean" } }
+
+-- Returns the id of the leader after a step-down, or nil if none is known. A
+-- target with a directory is the old leader, which does not count.
+local function next_leader(self)
+  local ok, now = self:members()
+  return ok and now.leader ~= 0 and (self.to or now.leader ~= now.id)
+    and now.leader or nil
+end
+
+--- Makes the leader step down without a chosen successor. Does not wait for the
+-- next election.
+---@param given raft.admin.StepDown?
 ---@return true?
----@return any result on failure: the error message
+---@return true|table|string result true; with the option with_leader, a table
+--- whose 'leader' is the id of the new leader if one is known already; on
+--- failure, the error message
 ---@return string? code
 ---@return table? detail
-function Admin:step_down()
-  return ask(self, "step_down", {}, ANSWER_TIMEOUT_US)
+function Admin:step_down(given)
+  local o = options.check("admin:step_down", given or {}, STEP_DOWN)
+  local ok, result, code, detail = ask(self, "step_down", {}, ANSWER_TIMEOUT_US)
+  if not ok then
+    return nil, result, code, detail
+  end
+  return true, o.with_leader and core.map { leader = next_leader(self) }
+    or result
 end
 
 --- Takes a snapshot of this member's machine and waits until it is durable. The

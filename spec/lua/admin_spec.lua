@@ -112,3 +112,54 @@ describe("admin:set", function ()
     assert.equal(2, (members("--remove-several")))
   end)
 end)
+
+describe("admin:step_down", function ()
+  local ask, now, asked = core.ask, nil, nil
+
+  before_each(function ()
+    now, asked = { id = 1, leader = 2 }, {}
+    core.ask = function (_, method) -- luacheck: ignore 122
+      asked[#asked + 1] = method
+      if method == "step_down" then
+        return true
+      elseif now then
+        return now
+      end
+      return nil, "no member runs in d", "unreachable"
+    end
+  end)
+
+  after_each(function ()
+    core.ask = ask -- luacheck: ignore 122
+  end)
+
+  local function step_down(given)
+    return { raft.admin("d"):step_down(given) }
+  end
+
+  it("returns true twice, after one request", function ()
+    assert.same({ true, true }, step_down())
+    assert.same({ "step_down" }, asked)
+  end)
+
+  it("with_leader returns the new leader, if one is known", function ()
+    assert.same({ true, { leader = 2 } }, step_down { with_leader = true })
+    for _, leader in ipairs { 0, 1 } do
+      now.leader = leader
+      assert.same({ true, {} }, step_down { with_leader = true })
+    end
+    now = nil
+    assert.same({ true, {} }, step_down { with_leader = true })
+  end)
+
+  it("luaraft step-down prints true, or with --json an object", function ()
+    local function run(...)
+      local code, out = command_line.run { "step-down", "--dir", "d", ... }
+      return { code, out }
+    end
+    assert.same({ 0, "true\n" }, run())
+    assert.same({ 0, '{"leader":2}\n' }, run "--json")
+    now.leader = 0
+    assert.same({ 0, "{}\n" }, run "--json")
+  end)
+end)

@@ -204,9 +204,7 @@ describe("luaraft: an earlier flag means the same:", function ()
         return true, result
       end
     end
-    local operator = { step_down = method("step_down", true),
-      members = method("members", { leader = 2, id = 1 }),
-      transfer = method("transfer", { leader = 3 }),
+    local operator = { transfer = method("transfer", { leader = 3 }),
       snapshot = method("snapshot", { index = 9 }) }
     local code, out = command_line.run({ ... }, setmetatable({
       admin = function (dir)
@@ -242,12 +240,5 @@ describe("luaraft: an earlier flag means the same:", function ()
       { "wal", "d", "--from", "2" } } do
       assert.same({ 2, "", {} }, run(unpack(words)))
     end
-  end)
-
-  it("step-down prints true, or with --json an object", function ()
-    assert.same({ 0, "true\n", { "d", { "step_down" } } },
-      run("step-down", "--dir", "d"))
-    assert.same({ 0, '{"leader":2}\n', { "d", { "step_down" },
-      { "members" } } }, run("step-down", "--dir", "d", "--json"))
   end)
 end)

@@ -192,15 +192,8 @@ end
 
 --- luaraft step-down
 function cli_admin.step_down(raft, console, given, failed)
-  local operator = raft.admin(target.of(given))
-  local ok, result, code, detail = operator:step_down()
-  if ok and given.json then
-    local seen, now = operator:members()
-    local leader = seen and now.leader ~= 0
-      and (given.to or now.leader ~= now.id) and now.leader or nil
-    result = core.map { leader = leader }
-  end
-  return finish(console, failed, "step-down", ok, result, code, detail)
+  return finish(console, failed, "step-down",
+    raft.admin(target.of(given)):step_down { with_leader = given.json })
 end
 
 --- luaraft snapshot
