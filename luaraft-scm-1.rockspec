@@ -324,6 +324,7 @@ build = {
     ["raft.support.limits"] = "lua/raft/support/limits.lua",
     ["raft.support.list"] = "lua/raft/support/list.lua",
     ["raft.support.messages"] = "lua/raft/support/messages.lua",
+    ["raft.support.missing_dir"] = "lua/raft/support/missing_dir.lua",
     ["raft.support.number"] = "lua/raft/support/number.lua",
     ["raft.support.options"] = "lua/raft/support/options.lua",
     ["raft.support.output"] = "lua/raft/support/output.lua",

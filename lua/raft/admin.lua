@@ -109,7 +109,7 @@ function admin.open(given)
   local o = options.check("raft.admin", { dir = given },
     { dir = { "path", required = true } })
   return setmetatable({ dir = o.dir:find("/", 1, true) and o.dir
-    or "./" .. o.dir }, Admin)
+    or "./" .. o.dir, given_dir = o.dir }, Admin)
 end
 
 ---@class raft.admin.Members
@@ -130,6 +130,7 @@ end
 ---@return true?
 ---@return raft.admin.Members|string members on failure: the error message
 ---@return string? code
+---@return table? detail
 function Admin:members()
   return ask(self, "members", {}, ANSWER_TIMEOUT_US)
 end
@@ -266,6 +267,7 @@ end
 ---@return string? code "no_method": the machine has no method 'snapshot';
 --- "busy": a snapshot is being taken; "exists": nothing was applied since the
 --- last snapshot
+---@return table? detail
 function Admin:snapshot()
   return ask(self, "snapshot", {}, SNAPSHOT_TIMEOUT_US)
 end

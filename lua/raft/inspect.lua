@@ -10,6 +10,7 @@
 
 local configuration = require "raft.support.configuration"
 local core = require "raft.core"
+local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
 
 local inspect = {}
@@ -222,13 +223,14 @@ end
 ---@return true?
 ---@return raft.inspect.Directory|string found on failure: the error message
 ---@return string? code
+---@return table? detail 'missing_dir' is set if the directory does not exist
 function inspect.open(dir, given)
   local o = options.check("raft.inspect", { dir = dir,
     blocks = given and given.blocks },
     { dir = { "path", required = true }, blocks = { "boolean" } })
   local self, message, code = read(o.dir, o)
   if not self then
-    return nil, message, code
+    return missing_dir.failure(o.dir, message, code)
   end
   return true, self
 end

@@ -10,6 +10,7 @@ local bounds = require "raft.node.limits"
 local bug = require "raft.support.bug"
 local core = require "raft.core"
 local http = require "raft.node.http"
+local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
 local tasks = require "raft.node.tasks"
 
@@ -151,6 +152,7 @@ local INIT = {
 ---@return raft.Node?
 ---@return string? message
 ---@return string? code
+---@return table? detail 'missing_dir' is set if the directory does not exist
 function node.start(given)
   local o = options.check("raft.node", given, NODE)
   local limits = bounds.limits("raft.node", o.limits, 2)
@@ -169,7 +171,7 @@ function node.start(given)
   end
   bug.set(o.bug, 1)
   local handle, message, code = core.node_start {
-    addresses = o.addresses,
+    addresses = o.addresses, replace_state = o.replace_state,
     check_quorum = o.check_quorum, idle_after = o.idle_after, dir = o.dir,
     election_spread = o.election_spread, format = o.format,
     election_timeout = o.election_timeout, heartbeat = o.heartbeat,
@@ -178,7 +180,6 @@ function node.start(given)
     is_controlled = o.is_controlled, http = http_options,
     levels = LEVELS[level], limits = limits,
     listen = o.listen, mixed_vm = o.mixed_vm,
-    replace_state = o.replace_state,
     machine = {
       machine = o.machine, options = o.machine_options, sandbox = o.sandbox,
       memory = o.memory, instructions = o.instructions, unversioned = true,
@@ -186,7 +187,9 @@ function node.start(given)
     },
   }
   bug.set(nil)
-  if not handle then
+  if code == "not_initialised" then
+    return missing_dir.failure(o.dir, message, code)
+  elseif not handle then
     return nil, message, code
   end
   local self = { handle = handle, on_log = o.on_log, tasks = list }
@@ -206,10 +209,8 @@ end
 function node.init(given)
   local o = options.check("raft.init", given, INIT)
   local limits = bounds.limits("raft.init", o.limits, 2)
-  return core.node_init {
-    dir = o.dir, id = o.id, name = o.name, members = o.members,
-    limits = limits,
-  }
+  return core.node_init { dir = o.dir, id = o.id, name = o.name,
+    members = o.members, limits = limits }
 end
 
 -- ---- the node --------------------------------------------------------------

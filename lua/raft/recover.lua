@@ -14,6 +14,7 @@ local checks = require "raft.recover.checks"
 local configuration = require "raft.support.configuration"
 local core = require "raft.core"
 local list = require "raft.support.list"
+local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
 local messages = require "raft.support.messages"
 
@@ -177,13 +178,14 @@ end
 ---@return raft.recover.Found?
 ---@return string? message
 ---@return string? code
+---@return table? detail
 local function look(dirs, limits)
   local survivors = {}
   for i, dir in ipairs(dirs) do
     local one, message, code = core.directory_look { dir = dir,
       limits = limits }
     if not one then
-      return nil, message, code
+      return missing_dir.failure(dir, message, code)
     end
     survivors[i] = read_survivor(dir, one)
   end
@@ -225,13 +227,14 @@ end
 --- cluster that was recovered earlier answers; "locked": a member runs in a
 --- given directory; "not_initialised": a directory has no log, or an unfinished
 --- recovery; "cancelled": the user pressed Ctrl-C; also "invalid", "corrupt", …
+---@return table? detail 'missing_dir' names a directory that does not exist
 function recover.recover(given)
   local o = options.check("raft.recover", given, RECOVER)
   local limits = bounds.limits("raft.recover", o.limits, 2)
   local dirs, lost = list_of_dirs(o.dir), set_of_ids(o.lost)
-  local found, message, code = look(dirs, limits)
+  local found, message, code, detail = look(dirs, limits)
   if not found then
-    return nil, message, code
+    return nil, message, code, detail
   elseif not o.into then
     return true, found
   end

@@ -133,7 +133,8 @@ describe("raft.inspect", function ()
     assert.error_matches(function ()
       raft.inspect(7)
     end, "raft.inspect: option dir: expected a path")
-    assert.same({ nil, "/never/there: not found", "not_found" },
+    assert.same({ nil, "/never/there: expected a directory made by init, got"
+      .. " none", "not_found", { missing_dir = "/never/there" } },
       { raft.inspect "/never/there" })
     os.execute("rm " .. dir .. "/log-*")
     assert.same({ nil, dir .. ": expected a directory made by init, got one"

@@ -20,10 +20,11 @@ local ANSWER_US = 10 * 1000 * 1000
 ---@return true?
 ---@return any report a raft.upgrade.Report, or the error message
 ---@return string? code
+---@return table? detail
 function dry_run.run(member, given)
-  local ok, now, code = request.send(member, "version", {}, ANSWER_US)
+  local ok, now, code, detail = request.send(member, "version", {}, ANSWER_US)
   if not ok then
-    return nil, now, code
+    return nil, now, code, detail
   elseif now.number == 0 then
     return nil, "the log has no version yet: luaraft status --long says why",
       "unsupported"

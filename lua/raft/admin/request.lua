@@ -8,6 +8,7 @@
 -- 'members'.
 
 local core = require "raft.core"
+local missing_dir = require "raft.support.missing_dir"
 
 local request = {}
 
@@ -19,6 +20,7 @@ local PAUSE_US = 50 * 1000
 ---@class raft.admin.Target
 ---@field dir string? the member's directory, with a slash in it: that is how
 --- core.ask distinguishes a directory from "host:port"
+---@field given_dir string? 'dir' as the caller wrote it, for error messages
 ---@field to string[]? instead of 'dir': addresses of members
 ---@field tls string? with 'to': a folder of certificates
 ---@field member integer? with 'to': requests go to this member instead of the
@@ -132,7 +134,13 @@ end
 ---@return table? detail
 function request.send(target, method, params, timeout_us)
   if target.dir then
-    return request.at(target.dir, nil, method, params, timeout_us)
+    local ok, answer, code, detail = request.at(target.dir, nil, method, params,
+      timeout_us)
+    if ok then
+      return true, answer
+    end
+    local dir = target.given_dir or target.dir --[[@as string]]
+    return missing_dir.failure(dir, answer, code, detail)
   end
   local ends = core.now() + math.min(SEARCH_US, timeout_us)
   local any_will_do = not target.member

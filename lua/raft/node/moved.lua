@@ -11,6 +11,7 @@
 local configuration = require "raft.support.configuration"
 local core = require "raft.core"
 local json = require "raft.support.json"
+local missing_dir = require "raft.support.missing_dir"
 local options = require "raft.support.options"
 
 local moved = {}
@@ -84,11 +85,12 @@ end
 ---@return true?
 ---@return string? message
 ---@return string? code "locked": the member runs; also "invalid", "io", …
+---@return table? detail 'missing_dir' is set if the directory does not exist
 function moved.move(given)
   local o = options.check("raft.move", given, MOVE)
   local found, message, code = core.directory_look { dir = o.dir }
   if not found then
-    return nil, message, code
+    return missing_dir.failure(o.dir, message, code)
   end
   local _, latest = assert(core.decode(found.configuration))
   local problem = complete(o.addresses, assert(configuration.members(latest)))
