@@ -217,6 +217,15 @@ describe("luaraft lint", function()
     assert.equal(2, (command("raft.kv", "--time", "10")))
   end)
 
+  it("takes its time limit as --limit-time, and as --time", function()
+    local read = require("raft.cli.arguments").read
+    assert.equal("10s", read("1", { "lint", "m" }).limit_time)
+    for _, option in ipairs { "--limit-time", "--time" } do
+      assert.equal("2s", read("1", { "lint", "m", option, "2s" }).limit_time)
+      assert.equal(0, (command("raft.kv", "--commands", "5", option, "2s")))
+    end
+  end)
+
   it("prints only the error of a file that cannot be loaded", function()
     local path = os.tmpname()
     finally(function() os.remove(path) end)

@@ -76,10 +76,10 @@ end
 function cli_lint.run(console, given)
   local progress = console.progress or function() end
   progress(("%s: testing for up to %s"):format(given.machine,
-    given.time))
+    given.limit_time))
   local report, message = lint.run {
     machine = given.machine, commands = given.commands, seed = given.seed,
-    time = given.time, sandbox = not given.no_sandbox,
+    time = given.limit_time, sandbox = not given.no_sandbox,
   }
   progress(nil)
   if not report then
