@@ -55,6 +55,12 @@ describe("raft.node.metrics", function ()
     assert.equal(0, exposition.value(read, "raft_up", { address = "c:3" }))
   end)
 
+  it("raft_info names the cluster with the keys of status", function ()
+    local read = exposition.read(metrics.text { status(1) })
+    assert.equal(1, exposition.value(read, "raft_info", { cluster = "shop",
+      cluster_name = "shop", cluster_id = "0123456789abcdef", member = "1" }))
+  end)
+
   it("a histogram adds up: seconds, inclusive bounds", function ()
     local read = exposition.read(metrics.text { status(1) })
     local name = "raft_sync_duration_seconds"

@@ -332,6 +332,7 @@ local function states(out, list)
     "Always 1; the labels describe the cluster, the machine and the build.")
   for _, status in ipairs(list) do
     local labels = labels_of(status)
+    labels[#labels + 1] = { "cluster_name", status.name }
     labels[#labels + 1] = { "cluster_id", status.cluster }
     labels[#labels + 1] = { "machine_hash", status.machine_hash }
     labels[#labels + 1] = { "vm", status.vm }
