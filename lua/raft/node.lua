@@ -86,7 +86,7 @@ local SNAPSHOT_TIMEOUT_US = 3600 * 1000 * 1000
 --- lets a new cluster use format 2 before all members have connected
 ---@field replace_state boolean? discards the machine's state, and gets the
 --- leader's state
----@field mixed_vm boolean? allows members that run on different Lua versions
+---@field mixed_vm boolean? for tests: accepts members on other Lua versions
 ---@field hold_unsynced boolean? for tests: a kill loses unsynced data
 ---@field bug string? a deliberate bug to switch on, see support/bug.lua
 ---@field is_controlled boolean? raft.chaos controls the member through stdin

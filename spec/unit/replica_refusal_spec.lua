@@ -83,11 +83,11 @@ describe("replica: a refusal", function ()
     assert.is_true(status.last_error_ms_ago < 4000)
   end)
 
-  it("names both Lua VMs and the option that allows mixing them", function ()
+  it("names both Lua VMs, and says what to do", function ()
     assert.equal("unsupported", hear(greeting { cluster = own,
       vm = "Lua 5.1" }))
-    assert.matches('why="expected the VM C, got Lua 5.1 (mixed_vm = true on '
-      .. "all members allows it)", made:traces(), 1, true)
+    assert.matches('why="expected the VM C, got Lua 5.1: run all members on '
+      .. "the same Lua version", made:traces(), 1, true)
   end)
 
   it("is logged once and counted each time", function ()

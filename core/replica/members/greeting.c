@@ -128,7 +128,7 @@ static int check_machine (const struct replica *replica,
     return RAFT_OK;
   }
   return raft_fail (detail, RAFT_EUNSUPPORTED, "expected the VM %.15s, got "
-                    "%.15s (mixed_vm = true on all members allows it)",
+                    "%.15s: run all members on the same Lua version",
                     replica_machine_vm (replica), greeting->vm);
 }
 
