@@ -3,15 +3,22 @@
 ** versions.h - checks of machine versions. The checks derive the active version
 ** from the committed entries instead of trusting any member.
 **
-**   first_version           all members have run the file of machine version 1
-**   nothing_between         a leader appends only SWITCH after its VERSION
-**   switch_follows_version  a SWITCH entry directly follows its VERSION
+** An upgrade takes two log entries: VERSION proposes new code for the machine,
+** and SWITCH accepts or rejects that code.
+**
+**   first_version           version 1 is proposed only after every member has
+**                           started with the same machine file
+**   nothing_between         a leader that has appended VERSION appends no other
+**                           entry before SWITCH
+**   switch_follows_version  a SWITCH entry directly follows a VERSION entry
 **   version_of_index        a command is applied with the version in force
-**   version_in_snapshot     a snapshot restores the version of its index
+**   version_in_snapshot     a snapshot restores the version that was in force
+**                           at the snapshot's index
 **   answer_of_version       a client's answer comes from the version in force
-**   answer_of_upgrade       an upgrade is proposed at most once, and is
-**                           activated or not as its operator was told
-**   refused_is_untouched    a refused upgrade leaves the state as it was */
+**   answer_of_upgrade       an upgrade is proposed at most once, and the answer
+**                           to its request says truly whether it was accepted
+**   refused_is_untouched    a refused upgrade does not change the machine's
+**                           state */
 
 #ifndef RAFT_SIM_CHECK_VERSIONS_H
 #define RAFT_SIM_CHECK_VERSIONS_H
@@ -19,8 +26,11 @@
 #include "port/machine.h"
 #include "sim/simulation.h"
 
-/* With the option 'forwards', the upgrade request 'id' sets the limit
-** session_bytes to this value, by which its VERSION entry is recognised. */
+/* The check answer_of_upgrade must know which upgrade request produced a
+** VERSION entry, but the entry has no field for a request id. So request 'id'
+** carries this tag as its value for session_bytes, an unrelated limit that the
+** entry does store. Requests are tagged only with the simulator option
+** 'forwards', under which followers forward upgrade requests to the leader. */
 #define SIM_UPGRADE_TAG(id) (((uint64_t)1 << 30) + (id))
 
 struct check_versions;
@@ -29,11 +39,11 @@ struct sim_operation;
 
 RAFT_HIDDEN_BEGIN
 
-/* Accepts NULL. */
+/* Frees the state of these checks. Accepts NULL. */
 void sim_check_versions_free (struct check_versions *versions);
 
-/* To be called when the entry at 'index' first appears in the log of the leader
-** that created it. */
+/* Records VERSION and SWITCH entries, and checks their order. Call this for
+** every new entry, when the leader 'member' has appended it at 'index'. */
 void sim_check_version_entry (struct simulation *sim,
                               const struct sim_member *member,
                               raft_index index);
@@ -42,16 +52,18 @@ void sim_check_version_entry (struct simulation *sim,
 void sim_check_version_status (struct simulation *sim,
                                const struct sim_member *member,
                                const struct replica_status *status);
-/* To be called before the member's machine performs a request. Checks that
-** commands are applied with the right machine version. */
+/* Checks that commands are applied with the machine version in force. Call this
+** before the member's machine performs 'request'. */
 void sim_check_version_request (struct simulation *sim,
                                 struct sim_member *member,
                                 const struct machine_request *request);
-/* Checks the version information that the test machine (member/editions.h) adds
-** to an answer, and strips that information from the answer. */
+/* Checks that the version in force answered a client's operation. The test
+** machine (sim/member/editions.h) puts its version before each answer; this
+** function removes that prefix. */
 void sim_check_version_answer (struct simulation *sim,
                                struct sim_operation *operation);
-/* Checks the status with which the upgrade request 'id' was answered. */
+/* Checks that the upgrade request 'id' was answered with RAFT_OK if and only if
+** a leader accepted the upgrade. The status RAFT_EUNKNOWN always passes. */
 void sim_check_upgrade_answer (struct simulation *sim, uint32_t id, int status);
 
 RAFT_HIDDEN_END

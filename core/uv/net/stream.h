@@ -9,8 +9,11 @@
 **
 ** A corrupt length field could make a small message appear as a very large one,
 ** which would absorb all following messages for minutes. The stream therefore
-** closes the connection if reads inside one unfinished object keep looking like
-** the start of a new message. */
+** closes the connection if an object stays incomplete while many reads begin
+** with the header of a new message.
+**
+** The "owner" of a stream is the code that creates it and sets its
+** callbacks. */
 
 #ifndef RAFT_UV_NET_STREAM_H
 #define RAFT_UV_NET_STREAM_H
@@ -39,17 +42,18 @@ struct real_stream {
   };
   uint8_t *chunk;   /* REAL_CHUNK_BYTES, shared by all streams of a loop */
   uint64_t *writes; /* incremented for each write; may be NULL */
-  /* Points to a flag that is set after a failed assertion. From then on, queued
-  ** slices from the member's or client's arena must not be released, because
-  ** the arena is freed as a whole. May be NULL. */
+  /* Points to a flag that is set when an assertion has failed in the member or
+  ** client that uses this stream. The memory of that member or client (its
+  ** arena) is then freed as a whole, so the stream must not release queued
+  ** slices from the arena. May be NULL. */
   const bool *is_broken;
   struct tls_session *tls; /* owned by the stream; NULL: plain text */
   uint64_t received;       /* total number of bytes from the socket */
   /* the incomplete object received so far; allocated from raft_memory_plain */
   struct raft_buffer in;
   struct wire_scan scan;
-  /* The prefix that every expected message has. NULL: anything may be
-  ** received. */
+  /* For detecting a corrupt length field: the bytes with which every message
+  ** on this connection begins. NULL turns the detection off. */
   const char *opening;
   /* Number of reads that started with the prefix 'opening' although the
   ** previous message was incomplete. A high count suggests a corrupt length
@@ -70,18 +74,20 @@ struct real_stream {
   ** set, the kernel closes the connection once the peer has not read for 5
   ** s. */
   bool may_stop_reading;
-  /* Bytes that the peer had acknowledged when real_stream_unread last saw
-  ** progress. */
+  /* For real_stream_unread: how many bytes the peer's host had acknowledged at
+  ** the time 'taken_at', when the peer was last seen to keep up. */
   uint64_t taken;
   raft_time taken_at;
   void *owner;
-  /* While this callback is set, the stream reads nothing by itself, and calls
-  ** the callback in each loop iteration in which the socket is readable. */
+  /* Lets the owner decide when to read. While this callback is set, the stream
+  ** reads nothing by itself, and calls the callback in each loop iteration in
+  ** which the socket is readable. */
   void (*on_readable) (struct real_stream *stream);
   /* Called when the TLS handshake is complete. May be NULL. */
   void (*on_secured) (struct real_stream *stream);
-  /* While this callback is set, it receives all application data unparsed, and
-  ** 'on_object' is not called. */
+  /* For data other than MessagePack, such as HTTP. While this callback is set,
+  ** it gets all received bytes, decrypted but not parsed, and 'on_object' is
+  ** not called. */
   void (*on_bytes) (struct real_stream *stream, const uint8_t *data,
                     size_t size);
   /* Called for each complete object. 'data' is valid during the call. */
@@ -90,9 +96,9 @@ struct real_stream {
   /* Called before and after the series of 'on_object' calls that one read
   ** causes. May be NULL. */
   void (*on_batch) (struct real_stream *stream, bool begins);
-  /* Called when the socket is full, before the remaining bytes are passed to
-  ** uv_write. Only that write can raise SIGPIPE, and 'is_writing' is set while
-  ** it is pending. May be NULL. */
+  /* Lets the owner guard against SIGPIPE, which only uv_write can raise. Called
+  ** when the socket is full, before the unsent bytes are passed to uv_write.
+  ** 'is_writing' is set until uv_write has finished. May be NULL. */
   void (*on_congested) (struct real_stream *stream);
   /* Called when bytes of an incomplete object were received. May be NULL. */
   void (*on_progress) (struct real_stream *stream);
@@ -123,8 +129,9 @@ int real_stream_start (struct real_stream *stream);
 
 /* Begins a TLS handshake with 'member' (0: any member) on an outgoing
 ** connection. Call this after real_stream_start. The next flush sends the first
-** handshake message. Calls 'on_secured' when the handshake is complete, or at
-** once if 'folder' is NULL. Returns 0 or UV_ENOMEM. */
+** handshake message. 'folder' holds the certificates; NULL means no TLS. Calls
+** 'on_secured' when the handshake is complete, or at once without TLS. Returns
+** 0 or UV_ENOMEM. */
 int real_stream_secure (struct real_stream *stream, struct tls_folder *folder,
                         raft_id member,
                         void (*on_secured) (struct real_stream *stream));
@@ -137,16 +144,18 @@ int real_stream_pause (struct real_stream *stream, bool yes);
 ** real_stream_read reads one chunk. Both may call 'on_end'. */
 bool real_stream_peek (struct real_stream *stream, uint8_t *byte);
 void real_stream_read (struct real_stream *stream);
-/* Processes 'data' as if it had just been received and decrypted. An 'on_bytes'
-** callback that has detected the protocol uses this to pass its data on to that
-** protocol's callbacks. */
+
+/* Passes 'data' to the stream's current callbacks, as if it had just been
+** received and decrypted. A member uses this after it has looked at the first
+** bytes of a connection to choose between HTTP and MessagePack-RPC: it sets the
+** callbacks of the chosen protocol, and then delivers those bytes to them. */
 void real_stream_deliver (struct real_stream *stream, const uint8_t *data,
                           size_t size);
 
 /* Returns the socket, or -1. */
 int real_stream_descriptor (const struct real_stream *stream);
-/* Returns tls_session_problem of the stream's session, or NULL without TLS.
-** Meant for use in 'on_end'. */
+/* For use in 'on_end': returns why TLS failed on this connection (see
+** tls_session_problem), or NULL if the stream does not use TLS. */
 const char *real_stream_problem (const struct real_stream *stream);
 
 /* Queues a slice and takes ownership of the reference.
