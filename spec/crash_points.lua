@@ -105,16 +105,16 @@ function crash_points.list(bug)
   return points
 end
 
-local function lose_power(point, who, keeps, bug)
+local function lose_power(point, ids, keeps, bug)
   local world, client = begin(bug)
   for _ = 1, point.event do
     world:step()
   end
-  for _, id in ipairs(who) do
+  for _, id in ipairs(ids) do
     world:crash(id, keeps)
   end
   world:run_for(1 * MS)
-  for _, id in ipairs(who) do
+  for _, id in ipairs(ids) do
     world:start(id)
   end
   return world, client
@@ -127,13 +127,13 @@ local function judge(world, client, where)
   end))
 end
 
---- Cuts the power of the members in 'who'. Of the unsynced data, their disks
+--- Cuts the power of the members in 'ids'. Of the unsynced data, their disks
 -- keep "nothing", "everything" or "some". Raises an error if an acknowledged
 -- write is lost.
-function crash_points.lose(point, who, keeps, bug)
+function crash_points.lose(point, ids, keeps, bug)
   local where = ("member %d, event %d, keeps %s"):format(point.id,
     point.event, keeps)
-  local world, client = lose_power(point, who, keeps, bug)
+  local world, client = lose_power(point, ids, keeps, bug)
   judge(world, client, where)
 end
 

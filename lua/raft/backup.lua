@@ -154,8 +154,9 @@ local function summarize(members, messages)
     end
   end
   for i, message in ipairs(parts) do
-    local who = table.concat(senders[message], ", ")
-    parts[i] = message:find(who, 1, true) and message or who .. ": " .. message
+    local from = table.concat(senders[message], ", ")
+    parts[i] = message:find(from, 1, true) and message
+      or from .. ": " .. message
   end
   return table.concat(parts, "; ")
 end

@@ -191,7 +191,8 @@ function workload.all(given)
         end
       end
     end
-    parts[i] = { name = name, room = one.kind.room, workload = one }
+    parts[i] = { name = name, sub_machine = one.kind.sub_machine,
+      workload = one }
     concurrency = concurrency + one.concurrency
   end
   return setmetatable({ name = "all", machine = "raft.machines.rooms",

@@ -1,10 +1,10 @@
 -- SPDX-License-Identifier: MIT
 
-local dice = require("raft.support.random")
+local random = require("raft.support.random")
 
 describe("raft.support.random", function()
   it("gives every number of 1 to its bound, and no other", function()
-    local own, seen = dice.new(7), {}
+    local own, seen = random.new(7), {}
     for _ = 1, 2000 do
       local number = own:number(6)
       assert.is_true(number >= 1 and number <= 6 and number % 1 == 0)
@@ -16,7 +16,7 @@ describe("raft.support.random", function()
   it("gives the same numbers for a seed, and others for its neighbour",
     function()
       local function first(seed)
-        local own, numbers = dice.new(seed), {}
+        local own, numbers = random.new(seed), {}
         for i = 1, 20 do numbers[i] = own:number(1000000) end
         return table.concat(numbers, " ")
       end
@@ -26,11 +26,11 @@ describe("raft.support.random", function()
 
   it("refuses an unsupported bound instead of hanging", function()
     for _, bound in ipairs { 0, -1, 2 ^ 31, 0 / 0 } do
-      local ok, message = pcall(function() dice.new(1):number(bound) end)
+      local ok, message = pcall(function() random.new(1):number(bound) end)
       assert.is_false(ok)
       assert.truthy(message:find("expected a bound from 1 to 2147482648", 1,
         true), message)
     end
-    assert.is_true(dice.new(1):number(dice.MAX) <= dice.MAX)
+    assert.is_true(random.new(1):number(random.MAX) <= random.MAX)
   end)
 end)

@@ -97,10 +97,10 @@ describe("the disk of a member that is down", function ()
   end)
 
   it("is damaged in one byte of a batch known to be durable", function ()
-    local dice = require("raft.support.random").new(7)
+    local generator = require("raft.support.random").new(7)
     local thousands, is_done, must_refuse = instructions_of(chaos_disk.rot,
       dirs[1], function (bound)
-        return dice:number(bound)
+        return generator:number(bound)
       end)
     assert.same({ true, true }, { is_done, must_refuse })
     assert.is_true(thousands < 150, thousands)

@@ -8,11 +8,11 @@ local helper = require "spec.helper"
 
 local KEEPS = { "nothing", "everything", "some" }
 
-local function each_point(who_of, stride)
+local function each_point(ids_of, stride)
   local points, count = crash_points.list(), 0
   for at = 1, #points, stride do
     for _, keeps in ipairs(KEEPS) do
-      crash_points.lose(points[at], who_of(points[at]), keeps)
+      crash_points.lose(points[at], ids_of(points[at]), keeps)
       count = count + 1
     end
   end

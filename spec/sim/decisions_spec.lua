@@ -17,7 +17,7 @@ end
 
 -- Returns the outcomes of the schedule's random decisions of this kind. Each
 -- key names what was decided on, such as the nth message of a type on one link.
-local function by_matter(schedule, kind)
+local function by_subject(schedule, kind)
   local found = {}
   for _, row in ipairs(schedule.schedule) do
     if row[1] == kind then
@@ -32,8 +32,8 @@ end
 
 describe("sim: random decisions", function ()
   it("of one kind do not depend on the others", function ()
-    local all = by_matter(record {}, "delay")
-    local without = by_matter(record { loss = 0, reorder = 0, duplicate = 0,
+    local all = by_subject(record {}, "delay")
+    local without = by_subject(record { loss = 0, reorder = 0, duplicate = 0,
       corrupt = 0, fault_us = 0 }, "delay")
     local same, other = 0, 0
     for key, by in pairs(without) do
@@ -48,8 +48,8 @@ describe("sim: random decisions", function ()
   end)
 
   it("of one member do not depend on how many members there are", function ()
-    local three = by_matter(record { members = 3 }, "delay")
-    local five = by_matter(record { members = 5 }, "delay")
+    local three = by_subject(record { members = 3 }, "delay")
+    local five = by_subject(record { members = 5 }, "delay")
     for key, by in pairs(three) do
       if five[key] then
         assert.equal(by, five[key])
@@ -58,8 +58,8 @@ describe("sim: random decisions", function ()
   end)
 
   it("depend on the seed", function ()
-    local one, two = by_matter(record {}, "delay"),
-      by_matter(record { seed = 6 }, "delay")
+    local one, two = by_subject(record {}, "delay"),
+      by_subject(record { seed = 6 }, "delay")
     local same, count = 0, 0
     for key, by in pairs(one) do
       if two[key] then

@@ -161,8 +161,8 @@ describe("scenario: events and notes", function()
       cluster:kill(leader)
       for _, one in ipairs(cluster:others(leader)) do
         cluster:spawn(function()
-          local _, who = cluster:await("raft.role", one)
-          assert(who == one)
+          local _, id = cluster:await("raft.role", one)
+          assert(id == one)
         end)
       end
       local _, second = cluster:await("to=leader", "10s")

@@ -33,16 +33,16 @@ describe("schedule: a row", function ()
 
   it("can express every random decision and subject", function ()
     local text = source("core/sim/schedule/decision.h")
-    local choices, matters = 0, 0
+    local decisions, subjects = 0, 0
     for word in text:gmatch('X%([%u_]+, "([%l_]+)", "') do
-      choices = choices + 1
+      decisions = decisions + 1
       assert.is_nil(unknown { word, "append" })
     end
     for word in text:gmatch('X%([%u_]+, "([%l_]+)", %u') do
-      matters = matters + 1
+      subjects = subjects + 1
       assert.is_nil(unknown { "drop", word })
     end
-    assert.same({ 12, 26 }, { choices, matters })
+    assert.same({ 12, 26 }, { decisions, subjects })
     assert.is_not_nil(unknown { "drop", "letter" })
   end)
 end)

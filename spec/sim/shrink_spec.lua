@@ -74,9 +74,9 @@ describe("shrink", function ()
       options = { duration_us = 9000 },
       schedule = { crash, { "drop", "append", from = 4, to = 5, nth = 3 } } },
       function (schedule)
-        local row, choice = schedule.schedule[1], schedule.schedule[2]
-        return row and row[1] == "crash" and choice
-          and choice.from == row[2] and schedule.nodes >= 2 and "twin" or nil
+        local row, decision = schedule.schedule[1], schedule.schedule[2]
+        return row and row[1] == "crash" and decision
+          and decision.from == row[2] and schedule.nodes >= 2 and "twin" or nil
       end)
     assert.equal(2, best.nodes)
     assert.equal(1, best.schedule[1][2])

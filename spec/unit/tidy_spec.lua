@@ -367,8 +367,8 @@ describe("tidy: objects", function ()
   end)
 
   it("finds calls to the operating system", function ()
-    local function calls(room, name, more)
-      return texts(object.calls(object.symbols("core/" .. room .. "/a.o:\n U "
+    local function calls(dir, name, more)
+      return texts(object.calls(object.symbols("core/" .. dir .. "/a.o:\n U "
         .. name .. "\n" .. (more or ""))))
     end
     for _, name in ipairs { "printf", "exit", "getenv", "time", "rand",

@@ -144,9 +144,9 @@ local function machine_lines(rows)
   end
   for i, text in ipairs(lines) do
     local ids = members[text]
-    local whose = (#ids == 1 and " of member " or " of members ")
+    local label = (#ids == 1 and " of member " or " of members ")
       .. table.concat(ids, ", ")
-    lines[i] = ("machine%s: %s\n"):format(#ids < #rows and whose or "", text)
+    lines[i] = ("machine%s: %s\n"):format(#ids < #rows and label or "", text)
   end
   return table.concat(lines)
 end

@@ -48,7 +48,7 @@ local runs = setmetatable({}, { __mode = "k" })
 ---@class WorkloadPart a workload that shares its cluster with others
 ---@field name string its name in that cluster, such as "set"; a repeated kind
 --- gets its position in the list appended, as in "set2"
----@field room string its sub-machine in raft.machines.rooms
+---@field sub_machine string the name of its machine in raft.machines.rooms
 
 -- Returns the state of a workload in a cluster and creates it if necessary.
 -- 'as' is the WorkloadPart, or nil if the cluster has only this workload.
@@ -104,7 +104,7 @@ end
 local function call(self, client, process, operation, as)
   local verb = operation.question and "query" or "propose"
   local value = operation.question or operation.command
-  return client:try(verb, as and { as.room, value } or value,
+  return client:try(verb, as and { as.sub_machine, value } or value,
     operation.question and read_options(self, process) or nil)
 end
 

@@ -6,7 +6,8 @@
 -- workload: "bank.transfer".
 
 ---@class CombinedWorkload: Workload
----@field parts { name: string, room: string, workload: BuiltInWorkload }[]
+---@field parts { name: string, sub_machine: string,
+--- workload: BuiltInWorkload }[]
 local All = {}
 All.__index = All
 

@@ -70,7 +70,7 @@ end
 -- ---- register, cas_register ------------------------------------------------
 
 kinds.register = {
-  machine = "raft.kv", room = "kv", model = "register",
+  machine = "raft.kv", sub_machine = "kv", model = "register",
   words = { "read", "write" }, mix = { read = 1, write = 1 },
   seen = { read = result_itself },
   read = function (draw, run, o)
@@ -86,7 +86,7 @@ kinds.register = {
 local VALUES = 5 -- few values, so that compare-and-set often succeeds
 
 kinds.cas_register = {
-  machine = "raft.kv", room = "kv", model = "cas-register",
+  machine = "raft.kv", sub_machine = "kv", model = "cas-register",
   words = { "cas", "read", "write" }, mix = { cas = 2, read = 2, write = 1 },
   seen = { cas = result_itself, read = result_itself },
   read = kinds.register.read,
@@ -109,7 +109,7 @@ local function counter_read(run, key)
 end
 
 kinds.counter = {
-  machine = "raft.kv", room = "kv", model = "counter", per_key = 16,
+  machine = "raft.kv", sub_machine = "kv", model = "counter", per_key = 16,
   words = { "add", "read" }, mix = { add = 2, read = 1 },
   seen = { read = function (result)
     return result or 0
@@ -139,7 +139,7 @@ local function append_read(run, key)
 end
 
 kinds.append = {
-  machine = "raft.kv", room = "kv", model = "append", per_key = 32,
+  machine = "raft.kv", sub_machine = "kv", model = "append", per_key = 32,
   words = { "append", "read" }, mix = { append = 1, read = 1 },
   seen = { read = list_of },
   read = function (draw, run, o)
@@ -160,7 +160,8 @@ local function set_read(run, key)
 end
 
 kinds.set = {
-  machine = "raft.machines.set", room = "set", model = "set", per_key = 64,
+  machine = "raft.machines.set", sub_machine = "set", model = "set",
+  per_key = 64,
   words = { "add", "read" }, mix = { add = 3, read = 1 },
   seen = { read = result_itself },
   read = function (draw, run, o)
@@ -180,7 +181,7 @@ local function dequeue(run, key)
 end
 
 kinds.queue = {
-  machine = "raft.machines.queue", room = "queue", model = "queue",
+  machine = "raft.machines.queue", sub_machine = "queue", model = "queue",
   per_key = 16,
   words = { "dequeue", "enqueue" }, mix = { dequeue = 1, enqueue = 1 },
   seen = { dequeue = result_itself },
@@ -224,7 +225,7 @@ local function same(one, other)
 end
 
 kinds.bank = {
-  machine = "raft.machines.bank", room = "bank", per_key = 256,
+  machine = "raft.machines.bank", sub_machine = "bank", per_key = 256,
   words = { "read", "transfer" }, mix = { read = 1, transfer = 2 },
   seen = { read = result_itself, transfer = result_itself },
   read = function (_, run, o)
