@@ -27,13 +27,13 @@ end
 
 -- 'bug' optionally names a known bug to switch on (see scripts/bugs).
 local function begin(bug)
-  local world = sim.new(sim.mix(OPTIONS, { bug = bug }))
-  world:start_all()
-  local client = world:client()
+  local cluster = sim.new(sim.mix(OPTIONS, { bug = bug }))
+  cluster:start_all()
+  local client = cluster:client()
   for i = 1, WRITES do
     assert(client:propose { "set", "k" .. i, value_of(i) } == i)
   end
-  return world, client
+  return cluster, client
 end
 
 -- Adds the numbers of the completed writes to the list 'done', and returns the
@@ -54,12 +54,12 @@ end
 
 -- Checks that a read after the restart sees all writes acknowledged before it,
 -- and that all writes are eventually acknowledged and stored.
-local function check_values(world, client)
-  local reader, done = world:client(), take_done(client, {})
+local function check_values(cluster, client)
+  local reader, done = cluster:client(), take_done(client, {})
   for _, i in ipairs(done) do
     check_value(reader, i)
   end
-  world:run_until(function ()
+  cluster:run_until(function ()
     return #take_done(client, done) == WRITES
   end)
   for i = 1, WRITES do
@@ -69,10 +69,10 @@ end
 
 -- Ends the simulation, and raises an error if it failed. A violation found by
 -- the simulator replaces 'message', because it is the cause of the failure.
-local function finish(world, where, ok, message)
-  local is_settled = ok and world:settle()
-  local result = world:result()
-  world:close()
+local function finish(cluster, where, ok, message)
+  local is_settled = ok and cluster:settle()
+  local result = cluster:result()
+  cluster:close()
   if result.violation then
     message = result.violation.name .. ": " .. result.violation.text
   end
@@ -84,16 +84,16 @@ end
 --- Lists the simulator events that change a disk. Each item has the id of the
 -- disk's member and the number of the event: { id = 2, event = 118 }.
 function crash_points.list(bug)
-  local world = begin(bug)
+  local cluster = begin(bug)
   local before, points, event = {}, {}, 0
   for id = 1, OPTIONS.members do
-    before[id] = world:status(id).disk_changes
+    before[id] = cluster:status(id).disk_changes
   end
-  local ends = world:now() + STORY_US
-  while world:now() < ends and world:step() do
+  local ends = cluster:now() + STORY_US
+  while cluster:now() < ends and cluster:step() do
     event = event + 1
     for id = 1, OPTIONS.members do
-      local now = world:status(id).disk_changes
+      local now = cluster:status(id).disk_changes
       if now ~= before[id] then
         assert(now == before[id] + 1, "two changes in one event")
         points[#points + 1] = { id = id, event = event }
@@ -101,29 +101,29 @@ function crash_points.list(bug)
       before[id] = now
     end
   end
-  world:close()
+  cluster:close()
   return points
 end
 
 local function lose_power(point, ids, keeps, bug)
-  local world, client = begin(bug)
+  local cluster, client = begin(bug)
   for _ = 1, point.event do
-    world:step()
+    cluster:step()
   end
   for _, id in ipairs(ids) do
-    world:crash(id, keeps)
+    cluster:crash(id, keeps)
   end
-  world:run_for(1 * MS)
+  cluster:run_for(1 * MS)
   for _, id in ipairs(ids) do
-    world:start(id)
+    cluster:start(id)
   end
-  return world, client
+  return cluster, client
 end
 
-local function judge(world, client, where)
-  finish(world, where, pcall(function ()
-    assert(world:await_leader(), "no leader")
-    check_values(world, client)
+local function judge(cluster, client, where)
+  finish(cluster, where, pcall(function ()
+    assert(cluster:await_leader(), "no leader")
+    check_values(cluster, client)
   end))
 end
 
@@ -133,25 +133,25 @@ end
 function crash_points.lose(point, ids, keeps, bug)
   local where = ("member %d, event %d, keeps %s"):format(point.id,
     point.event, keeps)
-  local world, client = lose_power(point, ids, keeps, bug)
-  judge(world, client, where)
+  local cluster, client = lose_power(point, ids, keeps, bug)
+  judge(cluster, client, where)
 end
 
 --- Cuts the power at 'point', and again after the recovery's nth disk change.
 -- @return false if the recovery makes fewer changes
 function crash_points.lose_twice(point, nth)
-  local world, client = lose_power(point, { point.id }, "some")
-  local first = world:status(point.id).disk_changes
-  local ends = world:now() + 20 * MS
-  while world:status(point.id).disk_changes < first + nth
-        and world:now() < ends and world:step() do
+  local cluster, client = lose_power(point, { point.id }, "some")
+  local first = cluster:status(point.id).disk_changes
+  local ends = cluster:now() + 20 * MS
+  while cluster:status(point.id).disk_changes < first + nth
+        and cluster:now() < ends and cluster:step() do
     -- Step until the disk has changed 'nth' times.
   end
-  local has_happened = world:status(point.id).disk_changes == first + nth
-  world:crash(point.id, nth % 2 == 0 and "everything" or "nothing")
-  world:run_for(1 * MS)
-  world:start(point.id)
-  judge(world, client, ("member %d, event %d, change %d"):format(point.id,
+  local has_happened = cluster:status(point.id).disk_changes == first + nth
+  cluster:crash(point.id, nth % 2 == 0 and "everything" or "nothing")
+  cluster:run_for(1 * MS)
+  cluster:start(point.id)
+  judge(cluster, client, ("member %d, event %d, change %d"):format(point.id,
     point.event, nth))
   return has_happened
 end

@@ -263,7 +263,7 @@ function chaos.run(scenario, given)
     seed = asked.seed, members = asked.members, bug = asked.bug,
     duration = asked.duration and ("%.0fus"):format(asked.duration),
     keep_traces = asked.keep_traces, watch = asked.watch,
-    world = maker(asked, own),
+    new_runtime = maker(asked, own),
   })
   if own.hosts then
     own.hosts:close()

@@ -65,8 +65,9 @@ Scenario.__index = Scenario
 ---@field bug string? a known bug to switch on
 ---@field watch function? is called with the cluster's handle, the result and
 --- the cluster before the run is freed
----@field world function? used by raft.chaos to create real members instead of
---- simulated ones
+---@field new_runtime function? used by raft.chaos to create real members
+--- instead of simulated ones
+---@field world function? the earlier name of new_runtime
 
 local RUN = {
   seed = { "whole" },
@@ -151,21 +152,23 @@ end
 --- not_applicable and unknown says why
 function Scenario:run(given)
   local watch = given and given.watch
+  local new_runtime = given and (given.new_runtime or given.world)
   local resolved, source = resolve(self)
   local copy = {}
   for name, value in pairs(given or {}) do
-    copy[name] = name ~= "watch" and name ~= "world" and value or nil
+    copy[name] = value or nil
   end
+  copy.watch, copy.new_runtime, copy.world = nil, nil, nil
   local asked = options.check("scenario:run", copy, RUN)
   asked.nodes = asked.members
   local read = run.lasting(resolved, asked.duration)
-  if read.driver and not (given and given.world) then
+  if read.driver and not new_runtime then
     return { ok = false, now = START_US, events = 0, seed = asked.seed or 1,
       not_applicable = "the simulator runs only members of luaraft: use"
         .. " luaraft chaos for a scenario with a driver" }
   end
   local runtime = run.new_runtime(source, read, run.flat_of(self, read, asked),
-    given and given.world)
+    new_runtime)
   local ran, result, cluster = pcall(limits.interpreted, run.play, self, read,
     runtime)
   -- Machine upgrades need stored format 2 (docs/formats.md), but simulations

@@ -8,8 +8,8 @@
 -- message is lost, each arrives once, in order and as fast as possible, and a
 -- power failure keeps nothing that was not synced.
 --
--- world:schedule() and shrink.run return this table, and raft.scenario accepts
--- it:
+-- simulation:schedule() and shrink.run return this table, and raft.scenario
+-- accepts it:
 --
 --   {
 --     nodes = 3,
@@ -259,11 +259,11 @@ local function set_end(options, rows, result, start)
 end
 
 --- Returns the schedule of a run.
----@param world raft.core.Sim a simulation created with the option record = 1
+---@param handle raft.core.Sim a simulation created with the option record = 1
 ---@param read table the options that it was created with
 ---@return Schedule
-function schedule.of(world, read)
-  local rows, has_begun = world:recorded()
+function schedule.of(handle, read)
+  local rows, has_begun = handle:recorded()
   local nodes, options = read.members or 3, {}
   for name, value in pairs(read) do
     if not UNUSED[name] then
@@ -276,7 +276,7 @@ function schedule.of(world, read)
   end
   options.clients = has_begun and read.operation_us ~= 0
     and (read.clients or 3) or 0
-  set_end(options, rows, world:result(), read.start_us or 1000000)
+  set_end(options, rows, handle:result(), read.start_us or 1000000)
   return { nodes = nodes, seed = read.seed or 1, options = options,
            starts = starts, schedule = schedule.show(rows),
            weather = chances.of(read) }

@@ -4,13 +4,13 @@
 --
 --   local sim = require("raft").sim
 --   local result = sim.run(sim.mix(sim.profiles.crashes, { seed = 7 }))
---   local world = sim.new { members = 3 }   -- step by step: raft.sim.world
+--   local simulation = sim.new { members = 3 }   -- runs step by step
 --
 -- sim.run runs a whole simulation in C, without calling Lua in between, so that
 -- a program can try thousands of seeds. A run depends on nothing but its
 -- options and the calls made: the same seed gives the same run.
 
-local World = require "raft.sim.world"
+local Simulation = require "raft.sim.simulation"
 local bug = require "raft.support.bug"
 local core = require "raft.core"
 local messages = require "raft.support.messages"
@@ -80,37 +80,37 @@ end
 --- user's line
 ---@return raft.core.Sim handle
 function sim.open(flat, machine, place)
-  local ok, world = pcall(bug.set, flat.bug)
+  local ok, handle = pcall(bug.set, flat.bug)
   if ok then
-    ok, world = pcall(core.sim_new, flat, machine)
+    ok, handle = pcall(core.sim_new, flat, machine)
     bug.set(nil)
   end
   if not ok then
-    error((place or user_line.place() or "") .. world, 0)
+    error((place or user_line.place() or "") .. handle, 0)
   end
-  return world --[[@as raft.core.Sim]]
+  return handle --[[@as raft.core.Sim]]
 end
 
 --- Raises an error if a simulation with these options fails before its first
 -- event.
 ---@param flat table options as sim.read_options returns them
 function sim.check(flat)
-  local world = sim.open(flat, nil, "")
-  local violation = world:result().violation
-  world:close()
+  local handle = sim.open(flat, nil, "")
+  local violation = handle:result().violation
+  handle:close()
   if violation then
     error("options: " .. violation.text, 0)
   end
 end
 
 local function run(read)
-  local world = sim.open(read)
-  world:run()
-  local result = world:result()
+  local handle = sim.open(read)
+  handle:run()
+  local result = handle:result()
   if read.record == 1 or read.record == 2 and not result.ok then
-    result.schedule = schedule.of(world, read)
+    result.schedule = schedule.of(handle, read)
   end
-  world:close()
+  handle:close()
   return result
 end
 
@@ -141,21 +141,21 @@ end
 
 --- Creates a cluster to be run step by step. Its members are stopped.
 ---@param given table? options, see sim.options()
----@return SimWorld
+---@return Simulation
 function sim.new(given)
   local read = sim_options.read("sim.new", given, 1)
   if not read.keep_traces then
     read.keep_traces = 100000
   end
-  return World.of(sim.open(read), read.members or 3, read)
+  return Simulation.of(sim.open(read), read.members or 3, read)
 end
 
---- Wraps a raft.core simulation in a SimWorld object.
+--- Wraps a raft.core simulation in a Simulation object.
 ---@param handle raft.core.Sim
 ---@param members integer
----@return SimWorld
+---@return Simulation
 function sim.of(handle, members)
-  return World.of(handle, members)
+  return Simulation.of(handle, members)
 end
 
 return sim

@@ -115,27 +115,28 @@ local function with_logs(violation, handle)
 end
 
 --- Collects what a simulated cluster has recorded so far.
----@param world SimWorld made by sim.new, with keep_traces
+---@param simulation Simulation made by sim.new, with keep_traces
 ---@param given { title: string?, operations: table[]?, faults: table[]?,
 --- notes: table[]?, violation: table? }? overrides the values that the
 --- simulation recorded
 ---@return Run
-function trace.of(world, given)
+function trace.of(simulation, given)
   given = given or {}
-  local result, first = world:result(), world.handle:trace_span()
-  local records = world:records()
+  local result, first = simulation:result(), simulation.handle:trace_span()
+  local records = simulation:records()
   local run = {
     title = given.title or ("seed %d"):format(result.seed),
     seed = result.seed, now = result.now,
-    nodes = highest(world.members, records), records = records,
-    violation = with_logs(given.violation or result.violation, world.handle),
+    nodes = highest(simulation.members, records), records = records,
+    violation = with_logs(given.violation or result.violation,
+      simulation.handle),
     dropped = first - 1,
     operations = given.operations, faults = given.faults,
     notes = given.notes,
   }
   if not run.operations then
     run.operations = {}
-    for i, operation in ipairs(world:operations()) do
+    for i, operation in ipairs(simulation:operations()) do
       run.operations[i] = operation_of(operation)
     end
   end

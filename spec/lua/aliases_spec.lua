@@ -128,17 +128,26 @@ describe("an earlier name means the same:", function ()
       raft.schedule.text(made))
   end)
 
+  it("world and new_runtime of scenario:run", function ()
+    for _, name in ipairs { "world", "new_runtime" } do
+      local scenario = raft.scenario { run = function () end }
+      assert.error_matches(function ()
+        scenario:run { [name] = function () error "was called" end }
+      end, "was called")
+    end
+  end)
+
   it("the arguments of simulated clients, one by one or as a table",
     function ()
       local function run(...)
-        local world = raft.sim.new { members = 3 }
-        world:start_all()
-        world:await_leader()
-        local client = world:client()
+        local simulation = raft.sim.new { members = 3 }
+        simulation:start_all()
+        simulation:await_leader()
+        local client = simulation:client()
         client:query({ "get", "x" }, ...)
         local done = client:wait()
         assert(done.ok, done.code)
-        world:close()
+        simulation:close()
         return done
       end
       assert.same(run("stale", 5e6), run { read = "stale", timeout = "5s" })

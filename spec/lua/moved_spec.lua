@@ -47,6 +47,11 @@ describe("names of modules", function ()
     end
   end)
 
+  it("of later commits still lead to a module", function ()
+    assert.equal(getmetatable(require("raft.sim").new {}),
+      require(moved["raft.sim.world"]))
+  end)
+
   it("that are old give the module of the new name", function ()
     local load_moved = assert(loadfile(find "raft.compat.moved"))
     assert.equal(require "raft.support.random", load_moved "raft.dice")

@@ -77,7 +77,7 @@ local admin = getmetatable(raft.admin "d")
 local client = getmetatable(assert(raft.client { "127.0.0.1:1" }))
 local cluster = require "raft.scenario.cluster"
 local run = raft.scenario.Scenario.run
-local world = getmetatable(raft.sim.new {})
+local simulation = getmetatable(raft.sim.new {})
 
 -- The names that the page must list for each API. Functions that only luaraft
 -- itself uses are excluded.
@@ -112,7 +112,7 @@ local THINGS = {
   ["raft.workload.register"] = options(raft.workload.register, "SCHEMA"),
   ["raft.nemesis"] = functions(raft.nemesis),
   ["raft.sim"] = functions(raft.sim, "check members_of of open read_options"),
-  ["world:"] = functions(world, "of"),
+  ["simulation:"] = functions(simulation, "of"),
   ["raft.history"] = functions(raft.history, "begin conclude"),
   ["history:"] = functions(raft.history.History),
   ["history:check"] = options(require "raft.check".run, "SCHEMA"),

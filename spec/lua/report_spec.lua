@@ -112,10 +112,10 @@ describe("report.jsonl", function()
   end)
 
   it("contains each simulator record unchanged", function()
-    local world = raft.sim.new { seed = 2, members = 3 }
-    world:start_all()
-    world:await_leader()
-    local run, at = trace.of(world), 0
+    local cluster = raft.sim.new { seed = 2, members = 3 }
+    cluster:start_all()
+    cluster:await_leader()
+    local run, at = trace.of(cluster), 0
     local _, text = report.jsonl(run)
     for line in text:gmatch("([^\n]*)\n") do
       local _, object = json.decode(line)
@@ -168,10 +168,10 @@ describe("report.html", function()
 
   it("and the text are the same bytes for the same run", function()
     local function both()
-      local world = raft.sim.new { seed = 3, members = 3, loss = 100 }
-      world:start_all()
-      world:run_for(2000000)
-      local run = trace.of(world)
+      local cluster = raft.sim.new { seed = 3, members = 3, loss = 100 }
+      cluster:start_all()
+      cluster:run_for(2000000)
+      local run = trace.of(cluster)
       return report.text(run) .. select(2, report.html(run))
     end
     assert.is_true(both() == both())

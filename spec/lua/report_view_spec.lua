@@ -64,16 +64,16 @@ describe("the HTML report in a browser #once", function()
   end
 
   local function story()
-    local world = sim.new { seed = 4, members = 3 }
-    world:start_all()
-    local leader, client = world:await_leader(), world:client()
+    local cluster = sim.new { seed = 4, members = 3 }
+    cluster:start_all()
+    local leader, client = cluster:await_leader(), cluster:client()
     client:propose { "set", "x", 1 }
     client:wait()
-    world:partition({ leader }, world:others(leader))
-    world:run_for(1200 * 1000)
-    world:heal()
-    world:run_for(200 * 1000)
-    return trace.of(world, { title = "a leader is cut off" })
+    cluster:partition({ leader }, cluster:others(leader))
+    cluster:run_for(1200 * 1000)
+    cluster:heal()
+    cluster:run_for(200 * 1000)
+    return trace.of(cluster, { title = "a leader is cut off" })
   end
 
   -- Computes from the trace how many message arrows a time range should show.
@@ -288,10 +288,10 @@ describe("the HTML report in a browser #once", function()
     end)
 
   it("of 100,000 records draws only what is in view", function()
-    local world = sim.new(sim.mix(sim.profiles.everything, { seed = 5,
+    local cluster = sim.new(sim.mix(sim.profiles.everything, { seed = 5,
       members = 5, keep_traces = 100000, duration_us = 40000000 }))
-    world:run()
-    local run = trace.of(world)
+    cluster:run()
+    local run = trace.of(cluster)
     assert.equal(100000, #run.records)
     local found, complaints = open(run, [[
       out.first = out.arrows; press("0"); await later(500);

@@ -14,11 +14,11 @@ end)
 
 describe("sim: the option disk_bytes", function ()
   it("is refused if a new data directory does not fit", function ()
-    local world = sim.new { disk_bytes = 1000 }
-    finally(function () world:close() end)
-    world:start_all()
-    assert.is_false(world:settle())
-    local violation = world:result().violation
+    local cluster = sim.new { disk_bytes = 1000 }
+    finally(function () cluster:close() end)
+    cluster:start_all()
+    assert.is_false(cluster:settle())
+    local violation = cluster:result().violation
     assert.same({ "options", "disk_bytes: expected enough space for a new data"
       .. " directory, got 1000" }, { violation.name, violation.text })
   end)

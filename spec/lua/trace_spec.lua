@@ -10,9 +10,9 @@ local trace_fault = require "raft.trace.fault"
 local sim = raft.sim
 
 local function cluster(options)
-  local world = sim.new(sim.mix({ seed = 4, members = 3 }, options or {}))
-  world:start_all()
-  return world, assert(world:await_leader())
+  local simulation = sim.new(sim.mix({ seed = 4, members = 3 }, options or {}))
+  simulation:start_all()
+  return simulation, assert(simulation:await_leader())
 end
 
 local function count(list, wanted)
@@ -31,9 +31,9 @@ end
 
 describe("trace: messages", function()
   it("match each receive with exactly one send", function()
-    local world = cluster()
-    world:run_for(200 * 1000)
-    local run, sends, receives = trace.of(world), 0, 0
+    local simulation = cluster()
+    simulation:run_for(200 * 1000)
+    local run, sends, receives = trace.of(simulation), 0, 0
     for _, message in ipairs(trace.messages(run)) do
       if message.kind ~= "message" then
         local sent = run.records[message.record]
@@ -50,45 +50,45 @@ describe("trace: messages", function()
         end
       end
     end
-    assert.equal(#world:records "^raft%.send$", sends)
-    assert.equal(#world:records "^raft%.receive$", receives)
+    assert.equal(#simulation:records "^raft%.send$", sends)
+    assert.equal(#simulation:records "^raft%.receive$", receives)
     assert.is_true(receives > 20)
   end)
 
   it("that were randomly dropped match the loss counter", function()
     -- 'older' is a bit mask of member ids. With 14, members 1 to 3 run an older
     -- build, which sends no messages to measure round-trip times.
-    local world = cluster { loss = 200, older = 14 }
-    world:run_for(3000 * 1000)
-    local lost = world:result().lost
+    local simulation = cluster { loss = 200, older = 14 }
+    simulation:run_for(3000 * 1000)
+    local lost = simulation:result().lost
     assert.is_true(lost > 10)
-    assert.equal(lost, lost_as(trace.of(world), "lost"))
+    assert.equal(lost, lost_as(trace.of(simulation), "lost"))
   end)
 
   it("of a duplicating network arrive twice", function()
-    local world = cluster { duplicate = 500 }
-    world:run_for(300 * 1000)
-    assert.is_true(count(trace.messages(trace.of(world)), function(message)
+    local simulation = cluster { duplicate = 500 }
+    simulation:run_for(300 * 1000)
+    assert.is_true(count(trace.messages(trace.of(simulation)), function(message)
       return #message.arrivals == 2
     end) > 5)
   end)
 
   it("lost to a partition or a dead member show that cause", function()
-    local world, leader = cluster()
-    world:partition({ leader }, world:others(leader))
-    world:run_for(60 * 1000)
-    local run = trace.of(world)
+    local simulation, leader = cluster()
+    simulation:partition({ leader }, simulation:others(leader))
+    simulation:run_for(60 * 1000)
+    local run = trace.of(simulation)
     local cut = count(trace.messages(run), function(message)
       return message.from == leader
         and message.lost == "the link is partitioned"
         and #message.arrivals == 0
     end)
     assert.is_true(cut >= 2)
-    world:heal()
-    world:run_for(2000 * 1000)
-    world:crash(world:others(world:leader())[1])
-    world:run_for(60 * 1000)
-    run = trace.of(world)
+    simulation:heal()
+    simulation:run_for(2000 * 1000)
+    simulation:crash(simulation:others(simulation:leader())[1])
+    simulation:run_for(60 * 1000)
+    run = trace.of(simulation)
     assert.is_true(lost_as(run, "no process listens")
       + lost_as(run, "there is no connection") > 0)
   end)
@@ -116,17 +116,17 @@ end)
 
 describe("trace: operations", function()
   it("contain the request, the result and the outcome", function()
-    local world, leader = cluster()
-    local client = world:client()
+    local simulation, leader = cluster()
+    local client = simulation:client()
     client:propose { "set", "x", 1 }
     client:wait()
-    world:partition({ leader }, world:others(leader))
+    simulation:partition({ leader }, simulation:others(leader))
     client:propose({ "set", "x", 2 }, 5000)
-    world:run_for(50 * 1000)
+    simulation:run_for(50 * 1000)
     client:query({ "get", "x" }, false, 5000)
-    world:run_for(50 * 1000)
+    simulation:run_for(50 * 1000)
     client:query({ "get", "x" }, false, 60 * 1000 * 1000)
-    local list = trace.of(world).operations
+    local list = trace.of(simulation).operations
     assert.equal(4, #list)
     assert.same({ "set", "x", 1, "ok", 1 }, { list[1].f, list[1].key,
       list[1].value, list[1].outcome, list[1].client })
@@ -163,7 +163,7 @@ describe("trace: faults", function()
         { "disk_full", 2, { on = false } }, { "heal" } })
   end)
 
-  it("of disks end when the world settles", function()
+  it("of disks end when the simulation settles", function()
     assert.same({ "slow disk 1 100-300", "full disk 4 200-300" },
       bands { { "disk_slow", 1, { on = true } },
         { "disk_full", 4, { on = true } }, { "settle" }, { "heal" } })
@@ -177,45 +177,45 @@ describe("trace: faults", function()
 
   it("name the sides of a partition, and the direction of other cuts",
       function()
-    local world = sim.new { seed = 1, members = 4 }
+    local simulation = sim.new { seed = 1, members = 4 }
     local function told(act)
-      world:heal()
-      world:run_for(1000)
+      simulation:heal()
+      simulation:run_for(1000)
       act()
-      world:run_for(1000)
-      local faults = trace.of(world).faults
+      simulation:run_for(1000)
+      local faults = trace.of(simulation).faults
       local band = faults[#faults]
       return band.name .. " " .. band.text
     end
     assert.equal("partition 1 3 | 2 4", told(function()
-      world:partition({ 1, 3 }, { 2, 4 })
+      simulation:partition({ 1, 3 }, { 2, 4 })
     end))
     assert.equal("one way cut 1>2", told(function()
-      world:cut(1, 2)
+      simulation:cut(1, 2)
     end))
     assert.equal("one way cut 1>2 3>2 4>2", told(function()
       for _, id in ipairs { 1, 3, 4 } do
-        world:cut(id, 2)
+        simulation:cut(id, 2)
       end
     end))
     assert.equal("cut 1-3 2-4", told(function()
-      world:partition({ 1 }, { 3 })
-      world:partition({ 2 }, { 4 })
+      simulation:partition({ 1 }, { 3 })
+      simulation:partition({ 2 }, { 4 })
     end))
     assert.equal("clients cut off 2", told(function()
-      world:cut(0, 2)
+      simulation:cut(0, 2)
     end))
   end)
 
   it("of whole runs are those that the run counted", function()
-    local world = sim.new { seed = 7, members = 3, crash = 1, pause = 1,
+    local simulation = sim.new { seed = 7, members = 3, crash = 1, pause = 1,
       disk_slow = 2, fault_us = 200000, duration_us = 5000000,
       keep_traces = 200000 }
-    world:run()
-    local result, found = world:result(), {}
-    local settle = world:records "^sim%.settle$"
+    simulation:run()
+    local result, found = simulation:result(), {}
+    local settle = simulation:records "^sim%.settle$"
     assert.equal(1, #settle)
-    for _, band in ipairs(trace.of(world).faults) do
+    for _, band in ipairs(trace.of(simulation).faults) do
       found[band.name] = (found[band.name] or 0) + 1
       assert.is_true(band.to >= band.from)
       assert.is_true(band.name ~= "slow disk" or band.to <= settle[1].time)
@@ -240,28 +240,28 @@ describe("trace: records of the simulator", function()
   end)
 
   it("can be selected by kind, number and pattern", function()
-    local world = cluster()
-    local all = world:records()
-    assert.same({ all[5], all[6] }, world:records(nil, 5, 6))
-    local starts = world:records "^sim%.start$"
+    local simulation = cluster()
+    local all = simulation:records()
+    assert.same({ all[5], all[6] }, simulation:records(nil, 5, 6))
+    local starts = simulation:records "^sim%.start$"
     assert.equal(3, #starts)
     assert.same({ number = 1, time = 1000000, member = 1, term = 0,
       kind = "sim.start", level = "info", fields = { life = 1 } },
       starts[1])
-    assert.same({}, world:records(nil, #all + 1))
+    assert.same({}, simulation:records(nil, #all + 1))
   end)
 end)
 
 describe("trace: a write that ends with an error", function()
   it("has failed only if the error is a certain refusal", function()
-    local world = cluster()
+    local simulation = cluster()
     for code, outcome in pairs { disk_full = "fail", result_lost = "ok",
       timeout = "unknown", session_expired = "unknown",
       no_memory = "unknown" } do
-      function world.operations()
+      function simulation.operations()
         return { { kind = "write", code = code } }
       end
-      assert.equal(outcome, trace.of(world).operations[1].outcome, code)
+      assert.equal(outcome, trace.of(simulation).operations[1].outcome, code)
     end
   end)
 end)

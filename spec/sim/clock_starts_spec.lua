@@ -18,10 +18,10 @@ local FAULTS = sim.mix(sim.profiles.crashes, { duration_us = 3 * S,
   skew_us = 2 * S, check_quorum_us = 400 * MS })
 
 local function run(start, seed)
-  local world = sim.new(sim.mix(FAULTS, { start_us = start, seed = seed }))
-  world:run()
-  local records, result = world:records(), world:result()
-  world:close()
+  local cluster = sim.new(sim.mix(FAULTS, { start_us = start, seed = seed }))
+  cluster:run()
+  local records, result = cluster:records(), cluster:result()
+  cluster:close()
   assert(result.ok, result.violation and result.violation.text)
   result.now = result.now - start
   result.trace_hash = nil

@@ -11,25 +11,25 @@ local PAUSE = 1000 * MS
 -- Writes enough for five snapshots. Returns the longest wait of a command and
 -- the result of the run.
 local function run(options, limit)
-  local world = sim.new(sim.mix({ seed = 1, members = 3, format = 2,
+  local cluster = sim.new(sim.mix({ seed = 1, members = 3, format = 2,
     copy_us = PAUSE, calm_us = 0, limits = { snapshot_bytes = 8192,
       snapshot_pause_us = limit, priority_settle_us = 100 * MS,
       transfer_interval_us = 550 * MS } }, options))
   local function sleep(time)
-    world:run_until(function () return false end, time)
+    cluster:run_until(function () return false end, time)
   end
-  world:start_all()
+  cluster:start_all()
   sleep(3000 * MS)
-  local client, longest = world:client(), 0
+  local client, longest = cluster:client(), 0
   for _ = 1, 60 do
-    local started = world:now()
+    local started = cluster:now()
     client:propose { "set", "x", ("x"):rep(700) }
     assert.is_true(client:wait().ok)
-    longest = math.max(longest, world:now() - started)
+    longest = math.max(longest, cluster:now() - started)
     sleep(700 * MS)
   end
-  local result = world:result()
-  world:close()
+  local result = cluster:result()
+  cluster:close()
   assert.is_nil(result.violation)
   return longest, result
 end

@@ -29,28 +29,28 @@ local function fill(client, from, to)
 end
 
 local function begin(seed)
-  local world = sim.new { members = 3, clients = 0, seed = seed or 5,
+  local cluster = sim.new { members = 3, clients = 0, seed = seed or 5,
     limits = LIMITS }
-  world:start_all()
-  local leader = world:await_leader()
+  cluster:start_all()
+  local leader = cluster:await_leader()
   local broken, away = leader % 3 + 1, (leader + 1) % 3 + 1
-  local client = world:client()
+  local client = cluster:client()
   fill(client, 1, 60)
-  world:run_for(500 * MS)
-  world:snapshot(broken)
-  world:run_for(500 * MS)
-  world:crash(away, "everything")
+  cluster:run_for(500 * MS)
+  cluster:snapshot(broken)
+  cluster:run_for(500 * MS)
+  cluster:crash(away, "everything")
   fill(client, FIRST, LAST)
-  world:run_for(100 * MS)
-  world:crash(broken, "nothing")
-  world:run_for(1 * MS)
-  assert.is_true(world:rot(broken, "flip", { file = SNAPSHOT, place = 5000 }))
-  world:start(broken)
-  return world, leader, broken, away
+  cluster:run_for(100 * MS)
+  cluster:crash(broken, "nothing")
+  cluster:run_for(1 * MS)
+  assert.is_true(cluster:rot(broken, "flip", { file = SNAPSHOT, place = 5000 }))
+  cluster:start(broken)
+  return cluster, leader, broken, away
 end
 
-local function check_values(world)
-  local reader = world:client()
+local function check_values(cluster)
+  local reader = cluster:client()
   for i = FIRST, LAST do
     local call = assert(reader:wait(reader:query { "get", "k" .. i }))
     assert.equal(i .. ("x"):rep(200), call.result and call.result[1])
@@ -58,45 +58,45 @@ local function check_values(world)
 end
 
 -- Lets the running members settle, and checks the stored values.
-local function check(world)
-  assert.is_true(world:settle(), (world:result().violation or {}).text)
-  check_values(world)
-  assert.is_nil(world:result().violation)
-  world:close()
+local function check(cluster)
+  assert.is_true(cluster:settle(), (cluster:result().violation or {}).text)
+  check_values(cluster)
+  assert.is_nil(cluster:result().violation)
+  cluster:close()
 end
 
-local function has_state(world, id)
-  local status = world:status(id)
+local function has_state(cluster, id)
+  local status = cluster:status(id)
   return status.state == "up" and status.snapshot_index > 0
 end
 
 -- Runs until the member's disk has changed 'changes' times.
 -- @return false if the member has restored its state by then, or on timeout
-local function run_to(world, id, changes)
-  local ends = world:now() + 2000 * MS
-  while world:status(id).disk_changes < changes do
-    if world:now() >= ends or not world:step() then
+local function run_to(cluster, id, changes)
+  local ends = cluster:now() + 2000 * MS
+  while cluster:status(id).disk_changes < changes do
+    if cluster:now() >= ends or not cluster:step() then
       return false
     end
   end
-  return not has_state(world, id)
+  return not has_state(cluster, id)
 end
 
 local function lose(nth, keeps)
-  local world, leader, broken, away = begin()
-  local before = world:status(broken).disk_changes
-  local goes_on = run_to(world, broken, before + nth)
-  world:crash(broken, keeps)
-  world:run_for(1 * MS)
-  world:start(broken)
-  assert.is_true(world:run_until(function ()
-    return has_state(world, broken)
+  local cluster, leader, broken, away = begin()
+  local before = cluster:status(broken).disk_changes
+  local goes_on = run_to(cluster, broken, before + nth)
+  cluster:crash(broken, keeps)
+  cluster:run_for(1 * MS)
+  cluster:start(broken)
+  assert.is_true(cluster:run_until(function ()
+    return has_state(cluster, broken)
   end, 5000 * MS), "it has no state")
-  world:crash(leader, "nothing")
-  world:start(away)
-  check_values(world)
-  world:start(leader)
-  check(world)
+  cluster:crash(leader, "nothing")
+  cluster:start(away)
+  check_values(cluster)
+  cluster:start(leader)
+  check(cluster)
   return goes_on
 end
 
@@ -119,27 +119,27 @@ describe("sim: a member awaits a snapshot, and power is lost", function ()
   it("repeatedly, on random members", function ()
     local led = 0
     for seed = 1, helper.full and 3000 or 200 do
-      local world, _, broken, away = begin(seed)
+      local cluster, _, broken, away = begin(seed)
       local random, down = helper.random(seed), { [away] = true }
       for _ = 1, 12 do
         local id = random:integer(1, 3)
         if down[id] then
-          world:start(id)
+          cluster:start(id)
         else
-          world:crash(id, random:pick(KEEPS))
+          cluster:crash(id, random:pick(KEEPS))
         end
         down[id] = not down[id]
         for _ = 1, random:integer(1, 20) do
-          world:run_for(100 * MS)
-          local status = world:status(broken)
+          cluster:run_for(100 * MS)
+          local status = cluster:status(broken)
           led = led + (status.role == "leader"
             and status.snapshot_index == 0 and 1 or 0)
         end
       end
       for id = 1, 3 do
-        if down[id] then world:start(id) end
+        if down[id] then cluster:start(id) end
       end
-      check(world)
+      check(cluster)
       if not helper.full and seed >= 60 and led > 0 then
         break
       end

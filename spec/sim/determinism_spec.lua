@@ -36,13 +36,13 @@ describe("sim: determinism", function ()
 
   it("does not depend on the step size", function ()
     local function step_by(length)
-      local world = sim.new(sim.mix(sim.profiles.crashes, { seed = 4 }))
-      world:begin()
+      local cluster = sim.new(sim.mix(sim.profiles.crashes, { seed = 4 }))
+      cluster:begin()
       for _ = 1, 4000000 / length do
-        world:run_for(length)
+        cluster:run_for(length)
       end
-      local result = world:result()
-      world:close()
+      local result = cluster:result()
+      cluster:close()
       return result
     end
     assert.same(step_by(4000000), step_by(1000))

@@ -8,17 +8,17 @@ local trace_fault = require "raft.trace.fault"
 local MS = 1000
 
 local function new(given)
-  local world = sim.new(sim.mix({ seed = 5, members = 3, keep_traces = 200000,
+  local cluster = sim.new(sim.mix({ seed = 5, members = 3, keep_traces = 200000,
                                   delay_min_us = MS, delay_max_us = MS },
     given))
-  world:start_all()
-  return world, assert(world:await_leader())
+  cluster:start_all()
+  return cluster, assert(cluster:await_leader())
 end
 
 -- Measures the minimum and maximum delay of messages from 'from' to 'to'.
-local function ways(world, from, to, since)
+local function ways(cluster, from, to, since)
   local sent, shortest, longest = {}, math.huge, 0
-  for _, record in ipairs(world:records "^sim%.") do
+  for _, record in ipairs(cluster:records "^sim%.") do
     local fields = record.fields
     if record.kind == "sim.sent" and record.member == from
        and fields.to == to and record.time >= since then
@@ -31,10 +31,10 @@ local function ways(world, from, to, since)
   return shortest, longest
 end
 
-local function bands(world, name)
+local function bands(cluster, name)
   local found = {}
   for _, band in ipairs(trace_fault.bands {
-    records = world:records(), nodes = 3, now = world:now() }) do
+    records = cluster:records(), nodes = 3, now = cluster:now() }) do
     if band.name == name then
       found[#found + 1] = band
     end
@@ -44,36 +44,36 @@ end
 
 describe("sim: a slow link", function ()
   it("delays one direction of one pair, until it is mended", function ()
-    local world, leader = new()
-    local other = world:others(leader)
-    world:slow_link(leader, other[1], 40 * MS)
-    local began = world:now()
-    world:run_for(500 * MS)
-    assert.equal(41 * MS, (ways(world, leader, other[1], began)))
-    assert.equal(MS, select(2, ways(world, other[1], leader, began)))
-    assert.equal(MS, select(2, ways(world, leader, other[2], began)))
-    world:slow_link(leader, other[1], 0)
-    world:run_for(100 * MS)
-    began = world:now()
-    world:run_for(500 * MS)
-    assert.equal(MS, select(2, ways(world, leader, other[1], began)))
-    local band = bands(world, "slow link")[1]
+    local cluster, leader = new()
+    local other = cluster:others(leader)
+    cluster:slow_link(leader, other[1], 40 * MS)
+    local began = cluster:now()
+    cluster:run_for(500 * MS)
+    assert.equal(41 * MS, (ways(cluster, leader, other[1], began)))
+    assert.equal(MS, select(2, ways(cluster, other[1], leader, began)))
+    assert.equal(MS, select(2, ways(cluster, leader, other[2], began)))
+    cluster:slow_link(leader, other[1], 0)
+    cluster:run_for(100 * MS)
+    began = cluster:now()
+    cluster:run_for(500 * MS)
+    assert.equal(MS, select(2, ways(cluster, leader, other[1], began)))
+    local band = bands(cluster, "slow link")[1]
     assert.equal(("%d>%d +40 ms"):format(leader, other[1]), band.text)
-    assert.equal(600 * MS - 500 * MS, world:now() - band.to - 500 * MS)
-    world:close()
+    assert.equal(600 * MS - 500 * MS, cluster:now() - band.to - 500 * MS)
+    cluster:close()
   end)
 
   it("of clients delays their requests", function ()
-    local world, leader = new()
-    local client = world:client()
+    local cluster, leader = new()
+    local client = cluster:client()
     assert(client:propose { "set", "x", 1 })
     assert(client:wait().ok)
-    world:slow_link(0, leader, 70 * MS)
-    local began = world:now()
+    cluster:slow_link(0, leader, 70 * MS)
+    local began = cluster:now()
     assert(client:propose { "set", "x", 2 })
     assert(client:wait().ok)
-    assert.is_true(world:now() - began >= 70 * MS)
-    world:close()
+    assert.is_true(cluster:now() - began >= 70 * MS)
+    cluster:close()
   end)
 end)
 
@@ -81,13 +81,13 @@ describe("sim: the tail of delays", function ()
   it("is long, keeps order, and halves in frequency as delays double",
       function ()
     local counts, shortest = { 0, 0, 0 }, math.huge
-    local world = sim.new { seed = 1, members = 3, tail = 1000, clients = 0,
+    local cluster = sim.new { seed = 1, members = 3, tail = 1000, clients = 0,
                             tail_us = 1000 * MS, keep_traces = 400000,
                             delay_min_us = 0, delay_max_us = 0 }
-    world:begin()
-    world:run_for(60 * 1000 * MS)
+    cluster:begin()
+    cluster:run_for(60 * 1000 * MS)
     local sent, last, lasts = {}, {}, 0
-    for _, record in ipairs(world:records "^sim%.") do
+    for _, record in ipairs(cluster:records "^sim%.") do
       local fields = record.fields
       if record.kind == "sim.sent" then
         sent[fields.message] = record.time
@@ -102,7 +102,7 @@ describe("sim: the tail of delays", function ()
         end
       end
     end
-    world:close()
+    cluster:close()
     assert.is_true(lasts > 1000 and shortest >= 1)
     assert.is_true(counts[1] > counts[2] and counts[2] > counts[3])
     assert.is_true(counts[3] > 0)
@@ -111,16 +111,16 @@ end)
 
 describe("sim: a reset of clients' connections", function ()
   it("ends them all, and calls are made again", function ()
-    local world, leader = new()
-    local client = world:client()
+    local cluster, leader = new()
+    local client = cluster:client()
     assert(client:propose { "set", "x", 1 })
     assert(client:wait().ok)
     assert(client:propose { "set", "x", 2 })
-    world:reset(0, leader)
+    cluster:reset(0, leader)
     assert(client:wait().ok)
-    assert.equal(1, world:result().client_resets)
-    assert.same({ leader }, bands(world, "reset")[1].targets)
-    world:close()
+    assert.equal(1, cluster:result().client_resets)
+    assert.same({ leader }, bands(cluster, "reset")[1].targets)
+    cluster:close()
   end)
 end)
 
@@ -128,18 +128,18 @@ describe("sim: drift", function ()
   -- Counts the leader's messages during 10 s in which its clock drifts by
   -- 'ppm'.
   local function beats(ppm)
-    local world, leader = new { heartbeat_us = 50 * MS }
-    world:run_for(1000 * MS)
-    world:drift(leader, ppm)
-    local began, count = world:now(), 0
-    world:run_for(10 * 1000 * MS)
-    for _, record in ipairs(world:records "^sim%.sent") do
+    local cluster, leader = new { heartbeat_us = 50 * MS }
+    cluster:run_for(1000 * MS)
+    cluster:drift(leader, ppm)
+    local began, count = cluster:now(), 0
+    cluster:run_for(10 * 1000 * MS)
+    for _, record in ipairs(cluster:records "^sim%.sent") do
       if record.member == leader and record.time >= began then
         count = count + 1
       end
     end
-    local band = bands(world, "drift")[1]
-    world:close()
+    local band = bands(cluster, "drift")[1]
+    cluster:close()
     return count, band
   end
 
@@ -152,15 +152,15 @@ describe("sim: drift", function ()
   end)
 
   it("affects neither the wall clock nor the times of records", function ()
-    local world, leader = new()
-    world:drift(leader, 50000)
-    world:run_for(20 * 1000 * MS)
+    local cluster, leader = new()
+    cluster:drift(leader, 50000)
+    cluster:run_for(20 * 1000 * MS)
     local last = 0
-    for _, record in ipairs(world:records()) do
-      assert.is_true(record.time >= last and record.time <= world:now())
+    for _, record in ipairs(cluster:records()) do
+      assert.is_true(record.time >= last and record.time <= cluster:now())
       last = record.time
     end
-    world:close()
+    cluster:close()
   end)
 
   it("differs per member, and ends in the quiet phase", function ()
@@ -231,11 +231,11 @@ end)
 
 describe("sim: rot", function ()
   it("damages the synced disk of a killed member", function ()
-    local world = sim.new { seed = 1 }
-    finally(function () world:close() end)
-    world:start_all()
-    assert.is_true(world:settle())
-    world:kill(2)
-    assert.is_true(world:rot(2, "flip", { file = 0, place = 77 }))
+    local cluster = sim.new { seed = 1 }
+    finally(function () cluster:close() end)
+    cluster:start_all()
+    assert.is_true(cluster:settle())
+    cluster:kill(2)
+    assert.is_true(cluster:rot(2, "flip", { file = 0, place = 77 }))
   end)
 end)

@@ -20,26 +20,26 @@ describe("sim: a disk that lies about its syncs", function ()
   end)
 
   it("causes a detected loss of acknowledged writes", function ()
-    local world = sim.new { seed = 1, members = 3 }
-    world:start_all()
-    world:await_leader()
-    local client = world:client()
+    local cluster = sim.new { seed = 1, members = 3 }
+    cluster:start_all()
+    cluster:await_leader()
+    local client = cluster:client()
     for i = 1, 20 do
       assert(client:propose { "set", "x", i })
       assert(client:wait().ok)
       if i == 10 then
         for id = 1, 3 do
-          world:lie(id, "on")
+          cluster:lie(id, "on")
         end
       end
     end
     for id = 1, 3 do
-      world:crash(id, "nothing")
-      world:start(id)
+      cluster:crash(id, "nothing")
+      cluster:start(id)
     end
-    world:run_for(1000000)
-    assert.equal("durability", world:result().violation.name)
-    world:close()
+    cluster:run_for(1000000)
+    assert.equal("durability", cluster:result().violation.name)
+    cluster:close()
   end)
 
   it("fails most runs, which are sound without it", function ()

@@ -6,13 +6,13 @@ local sim = require "raft.sim"
 
 describe("sim: kept operations", function ()
   it("do not inherit the answer of an earlier operation", function ()
-    local world = sim.new { seed = 1, members = 3, keep_traces = 8 }
-    finally(function () world:close() end)
-    world:begin()
+    local cluster = sim.new { seed = 1, members = 3, keep_traces = 8 }
+    finally(function () cluster:close() end)
+    cluster:begin()
     local unanswered = 0
     for _ = 1, 400 do
-      world:run_for(5000)
-      for _, operation in ipairs(world:operations()) do
+      cluster:run_for(5000)
+      for _, operation in ipairs(cluster:operations()) do
         if operation.to then
           assert.is_true(operation.to >= operation.from)
         elseif operation.number > 16 then

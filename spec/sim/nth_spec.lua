@@ -12,20 +12,20 @@ local STORY = { members = 3, clients = 0, seed = 1, deadline_us = 5000 * MS }
 
 -- Starts three members, and submits six writes and a read from one client.
 local function begin()
-  local world = sim.new(STORY)
-  world:start_all()
-  local client = world:client()
+  local cluster = sim.new(STORY)
+  cluster:start_all()
+  local client = cluster:client()
   for i = 1, 6 do
     client:propose { "set", "k" .. i % 2, i }
   end
   client:query { "get", "k1" }
-  return world
+  return cluster
 end
 
-local function finish(world, n)
-  local ok = world:settle()
-  local result = world:result()
-  world:close()
+local function finish(cluster, n)
+  local ok = cluster:settle()
+  local result = cluster:result()
+  cluster:close()
   if not ok then
     error(("at %d: %s: %s"):format(n, result.violation.name,
       result.violation.text))
@@ -33,15 +33,16 @@ local function finish(world, n)
   return result
 end
 
--- Runs the scenario for n = 1, 1 + stride, …; plan(world, n) injects the fault.
+-- Runs the scenario for n = 1, 1 + stride, …; plan(cluster, n) injects the
+-- fault.
 -- Stops when happened(result) says that the run did not reach the fault.
 local function enumerate(what, stride, plan, happened)
   local n, count = 1, 0
   repeat
-    local world = begin()
-    plan(world, n)
-    world:run_for(1500 * MS)
-    local result = finish(world, n)
+    local cluster = begin()
+    plan(cluster, n)
+    cluster:run_for(1500 * MS)
+    local result = finish(cluster, n)
     count = count + 1
     n = n + stride
     assert(n < 100000, "it goes on happening")
@@ -55,13 +56,13 @@ describe("sim: the Nth", function ()
     local stride = helper.full and 1 or 5
     for id = 1, 3 do
       local fired
-      enumerate("allocations of member " .. id, stride, function (world, n)
-        world:fail_memory(id, n)
+      enumerate("allocations of member " .. id, stride, function (cluster, n)
+        cluster:fail_memory(id, n)
         fired = function ()
-          return world:status(id).allocations >= n
+          return cluster:status(id).allocations >= n
         end
-        world:run_for(1400 * MS)
-        fired = world:status(id).state ~= "up" or fired()
+        cluster:run_for(1400 * MS)
+        fired = cluster:status(id).state ~= "up" or fired()
       end, function ()
         return fired
       end)
@@ -70,8 +71,8 @@ describe("sim: the Nth", function ()
 
   it("write or sync of each member fails", function ()
     for id = 1, 3 do
-      enumerate("writes and syncs of member " .. id, 1, function (world, n)
-        world:fail(id, "disk", n)
+      enumerate("writes and syncs of member " .. id, 1, function (cluster, n)
+        cluster:fail(id, "disk", n)
       end, function (result)
         return result.disk_failures > 0
       end)
@@ -80,8 +81,8 @@ describe("sim: the Nth", function ()
 
   it("request of each machine fails", function ()
     for id = 1, 3 do
-      enumerate("machine requests of member " .. id, 1, function (world, n)
-        world:fail(id, "machine", n)
+      enumerate("machine requests of member " .. id, 1, function (cluster, n)
+        cluster:fail(id, "machine", n)
       end, function (result)
         return result.machine_failures > 0
       end)
@@ -91,16 +92,16 @@ describe("sim: the Nth", function ()
   it("event is the last before power is lost", function ()
     local last, count = 700, 0
     for n = 1, last, helper.full and 1 or 3 do
-      local world = begin()
+      local cluster = begin()
       for _ = 1, n do
-        world:step()
+        cluster:step()
       end
       for id = 1, 3 do
-        world:crash(id)
+        cluster:crash(id)
       end
-      world:run_for(10 * MS)
-      world:start_all()
-      finish(world, n)
+      cluster:run_for(10 * MS)
+      cluster:start_all()
+      finish(cluster, n)
       count = count + 1
     end
     print(("power losses: %d runs"):format(count))
@@ -108,15 +109,15 @@ describe("sim: the Nth", function ()
 
   it("event is the last before each process dies in turn", function ()
     for n = 1, 700, helper.full and 1 or 7 do
-      local world = begin()
+      local cluster = begin()
       for _ = 1, n do
-        world:step()
+        cluster:step()
       end
       for id = 1, 3 do
-        world:kill(id)
-        world:start(id)
+        cluster:kill(id)
+        cluster:start(id)
       end
-      finish(world, n)
+      finish(cluster, n)
     end
   end)
 end)

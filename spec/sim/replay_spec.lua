@@ -80,43 +80,43 @@ describe("sim: a schedule replayed", function ()
   end)
 
   it("includes the actions of a scripted scenario", function ()
-    local world = sim.new { seed = 3, members = 5, record = 1, loss = 20 }
-    world:start_all()
-    local leader = assert(world:await_leader())
-    local client, other = world:client(), world:client { session = false }
+    local cluster = sim.new { seed = 3, members = 5, record = 1, loss = 20 }
+    cluster:start_all()
+    local leader = assert(cluster:await_leader())
+    local client, other = cluster:client(), cluster:client { session = false }
     assert(client:propose { "set", "x", 1 })
     assert(client:wait().ok)
-    world:partition({ leader }, world:others(leader))
+    cluster:partition({ leader }, cluster:others(leader))
     assert(other:propose { "set", "x", 2 })
-    world:run_for(700 * 1000)
-    world:heal()
-    world:crash(leader)
-    world:fail(leader % 5 + 1, "disk", 3)
-    world:set("loss", 0)
-    world:run_for(400 * 1000)
-    world:start(leader)
-    assert(world:settle())
+    cluster:run_for(700 * 1000)
+    cluster:heal()
+    cluster:crash(leader)
+    cluster:fail(leader % 5 + 1, "disk", 3)
+    cluster:set("loss", 0)
+    cluster:run_for(400 * 1000)
+    cluster:start(leader)
+    assert(cluster:settle())
     assert(client:query { "get", "x" })
     assert(client:wait().ok)
-    local result, schedule = world:result(), world:schedule()
-    world:close()
+    local result, schedule = cluster:result(), cluster:schedule()
+    cluster:close()
     same_run(result, sim.replay(schedule), "a story")
   end)
 
   it("does things between two events of one microsecond", function ()
-    local world = sim.new { seed = 3, members = 3, record = 1 }
-    world:start_all()
-    local other = world:others(assert(world:await_leader()))[1]
-    world:pause(other)
-    world:run_for(300 * 1000)
-    world:resume(other) -- the queued messages arrive now
-    world:step()
-    world:step()
-    world:crash(other)
-    world:run_for(300 * 1000)
-    assert(world:settle())
-    local result, schedule = world:result(), world:schedule()
-    world:close()
+    local cluster = sim.new { seed = 3, members = 3, record = 1 }
+    cluster:start_all()
+    local other = cluster:others(assert(cluster:await_leader()))[1]
+    cluster:pause(other)
+    cluster:run_for(300 * 1000)
+    cluster:resume(other) -- the queued messages arrive now
+    cluster:step()
+    cluster:step()
+    cluster:crash(other)
+    cluster:run_for(300 * 1000)
+    assert(cluster:settle())
+    local result, schedule = cluster:result(), cluster:schedule()
+    cluster:close()
     same_run(result, sim.replay(schedule), "between events")
     assert.equal(2, schedule.schedule[3].after)
   end)
@@ -134,26 +134,26 @@ describe("sim: a schedule replayed", function ()
   -- Isolates all members, and returns the role changes that follow, with their
   -- times.
   local function elections(by_time, writes)
-    local world = sim.new { seed = 7, members = 3, bits_by_time = by_time,
+    local cluster = sim.new { seed = 7, members = 3, bits_by_time = by_time,
       keep_traces = 100000, delay_min_us = 1000, delay_max_us = 1000,
       sync_min_us = 500, sync_max_us = 500 }
-    world:start_all()
-    local client = world:client()
+    cluster:start_all()
+    local client = cluster:client()
     for i = 1, writes do
       assert(client:propose { "set", "x", i })
     end
-    world:run_for(2000 * 1000 - world:now())
+    cluster:run_for(2000 * 1000 - cluster:now())
     for id = 1, 3 do
-      world:partition({ id }, world:others(id))
+      cluster:partition({ id }, cluster:others(id))
     end
-    world:run_for(1000 * 1000)
+    cluster:run_for(1000 * 1000)
     local list = {}
-    for _, record in ipairs(world:records "^raft%.role") do
+    for _, record in ipairs(cluster:records "^raft%.role") do
       if record.time > 2000 * 1000 then
         list[#list + 1] = record.time .. " " .. record.member
       end
     end
-    world:close()
+    cluster:close()
     return table.concat(list, ", ")
   end
 
@@ -165,16 +165,16 @@ describe("sim: a schedule replayed", function ()
     end)
 
   it("takes the snapshots that an operator wanted", function ()
-    local world = sim.new { seed = 3, members = 3, record = 1 }
-    world:start_all()
-    local leader, client = assert(world:await_leader()), world:client()
+    local cluster = sim.new { seed = 3, members = 3, record = 1 }
+    cluster:start_all()
+    local leader, client = assert(cluster:await_leader()), cluster:client()
     client:propose { "set", "x", 1 }
     assert(client:wait().ok)
-    world:run_for(200 * 1000)
-    world:snapshot(world:others(leader)[1])
-    world:run_for(500 * 1000)
-    local result, schedule = world:result(), world:schedule()
-    world:close()
+    cluster:run_for(200 * 1000)
+    cluster:snapshot(cluster:others(leader)[1])
+    cluster:run_for(500 * 1000)
+    local result, schedule = cluster:result(), cluster:schedule()
+    cluster:close()
     assert.equal(1, result.snapshots_taken)
     assert.matches('"snapshot", %d', raft_schedule.text(schedule))
     local again = sim.replay(schedule)

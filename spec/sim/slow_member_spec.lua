@@ -14,26 +14,26 @@ local VALUE = ("v"):rep(2000)
 local WRITES = 150
 
 local function started(seed)
-  local world = sim.new { members = 3, seed = seed, limits = LIMITS,
+  local cluster = sim.new { members = 3, seed = seed, limits = LIMITS,
     deadline_us = 60 * S }
-  world:start_all()
-  local leader = world:await_leader(5 * S)
-  local client = world:client()
-  return world, leader, leader % 3 + 1, client
+  cluster:start_all()
+  local leader = cluster:await_leader(5 * S)
+  local client = cluster:client()
+  return cluster, leader, leader % 3 + 1, client
 end
 
 -- Makes 'count' sequential writes.
 -- @return the maxima of the write latency in virtual microseconds, the leader's
 --   memory, and the messages and bytes in flight to the slow member
-local function write(world, leader, slow, client, count, each)
+local function write(cluster, leader, slow, client, count, each)
   local most = { took = 0, memory = 0, messages = 0, bytes = 0 }
   for i = 1, count do
-    local began = world:now()
+    local began = cluster:now()
     assert(client:propose { "set", "k", VALUE:sub(1, i * 997 % 2000) .. i })
     local done
     repeat
-      world:run_for(1 * MS)
-      local status = world:status(leader)
+      cluster:run_for(1 * MS)
+      local status = cluster:status(leader)
       local peer = status.peers[slow]
       most.memory = math.max(most.memory, status.memory)
       most.messages = math.max(most.messages, peer.inflight_messages)
@@ -41,7 +41,7 @@ local function write(world, leader, slow, client, count, each)
       done = client:take()
     until done
     assert.is_true(done.ok, done.code)
-    most.took = math.max(most.took, world:now() - began)
+    most.took = math.max(most.took, cluster:now() - began)
     if each then
       each()
     end
@@ -49,35 +49,35 @@ local function write(world, leader, slow, client, count, each)
   return most
 end
 
-local function lag(world, leader, slow)
-  local status = world:status(leader)
+local function lag(cluster, leader, slow)
+  local status = cluster:status(leader)
   return status.last - status.peers[slow].match
 end
 
 -- Each function sets or removes one kind of slowdown.
 local kinds = {
-  disk = function (world, _, slow, by)
-    world:slow(slow, by)
+  disk = function (cluster, _, slow, by)
+    cluster:slow(slow, by)
   end,
-  link = function (world, leader, slow, by)
-    world:slow_link(leader, slow, by)
-    world:slow_link(slow, leader, by)
+  link = function (cluster, leader, slow, by)
+    cluster:slow_link(leader, slow, by)
+    cluster:slow_link(slow, leader, by)
   end,
 }
 
 describe("sim: a member that is far behind", function ()
   for name, slow_down in pairs(kinds) do
     it("for its slow " .. name .. " costs the others nothing", function ()
-      local world, leader, slow, client = started(7)
-      local before = write(world, leader, slow, client, WRITES)
-      slow_down(world, leader, slow, 900 * MS)
-      local during = write(world, leader, slow, client, WRITES)
-      local behind = lag(world, leader, slow)
+      local cluster, leader, slow, client = started(7)
+      local before = write(cluster, leader, slow, client, WRITES)
+      slow_down(cluster, leader, slow, 900 * MS)
+      local during = write(cluster, leader, slow, client, WRITES)
+      local behind = lag(cluster, leader, slow)
       assert.is_true(behind > 64, behind)
-      slow_down(world, leader, slow, 0)
+      slow_down(cluster, leader, slow, 0)
       local caught_up
-      local after = write(world, leader, slow, client, WRITES, function ()
-        caught_up = caught_up or lag(world, leader, slow) <= 1
+      local after = write(cluster, leader, slow, client, WRITES, function ()
+        caught_up = caught_up or lag(cluster, leader, slow) <= 1
       end)
       assert.is_true(caught_up)
       for _, most in ipairs { during, after } do
@@ -90,7 +90,7 @@ describe("sim: a member that is far behind", function ()
       -- The number of messages in flight reached its limit.
       assert.equal(LIMITS.inflight_messages, during.messages)
       assert.is_true(after.bytes > LIMITS.inflight_bytes / 2, after.bytes)
-      world:close()
+      cluster:close()
     end)
   end
 end)

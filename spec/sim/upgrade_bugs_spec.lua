@@ -7,11 +7,11 @@ local core = require "raft.core"
 local sim = require "raft.sim"
 
 local function violation(bug)
-  local world = sim.new { members = 3, spares = 1, format = 2, editions = 1,
+  local cluster = sim.new { members = 3, spares = 1, format = 2, editions = 1,
     renamed = 2, bug = bug,
     limits = { append_entries = 1, inflight_messages = 1, cached_bytes = 256 } }
-  world:start_all()
-  local client = world:client()
+  cluster:start_all()
+  local client = cluster:client()
   for i = 1, 10 do
     client:propose { "set", "x", i }
     assert(client:wait().ok)
@@ -19,14 +19,14 @@ local function violation(bug)
   -- At its third start, member 4 gets a different machine file
   -- (core/sim/faults/upgrade.c).
   for _, id in ipairs { 2, 4, 4, 4 } do
-    world:kill(id)
-    world:start(id)
-    world:run_for(2 * 1000 * 1000)
+    cluster:kill(id)
+    cluster:start(id)
+    cluster:run_for(2 * 1000 * 1000)
   end
-  world:set_members(world:await_leader(), { 1, 2, 3, 4 })
-  assert(not world:settle() or world:status(4).machine_version == 1)
-  local found = world:result().violation
-  world:close()
+  cluster:set_members(cluster:await_leader(), { 1, 2, 3, 4 })
+  assert(not cluster:settle() or cluster:status(4).machine_version == 1)
+  local found = cluster:result().violation
+  cluster:close()
   return found and found.name
 end
 

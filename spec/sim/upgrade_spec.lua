@@ -19,51 +19,52 @@ describe("sim: a schedule with upgrades", function ()
 end)
 
 describe("sim: an upgrade", function ()
-  local world, leader, client, other
+  local cluster, leader, client, other
 
   local function holds(ok)
-    local violation = world:result().violation
+    local violation = cluster:result().violation
     assert(not violation, violation and violation.name .. ": "
       .. violation.text)
     assert(ok, "it never happened")
   end
 
   local function await(id, key, value)
-    holds(world:run_until(function ()
-      return world:status(id)[key] == value
+    holds(cluster:run_until(function ()
+      return cluster:status(id)[key] == value
     end, 20000 * MS))
-    return world:status(id)
+    return cluster:status(id)
   end
 
   -- Makes a write, and returns the machine version that applied it.
   local function write()
-    client:propose { "set", "x", world:now() }
+    client:propose { "set", "x", cluster:now() }
     local done = client:wait()
     holds(done and done.ok)
     return done.result[1]
   end
 
   local function open(given)
-    if world then
-      world:close()
+    if cluster then
+      cluster:close()
     end
-    world = sim.new(sim.mix({ seed = 1, members = 3, format = 2, editions = 1,
+    cluster = sim.new(sim.mix({ seed = 1, members = 3, format = 2, editions = 1,
       calm_us = 0 }, given or {}))
-    world:start_all()
-    leader, client = world:await_leader(), world:client()
-    other = world:others(leader)[1]
+    cluster:start_all()
+    leader, client = cluster:await_leader(), cluster:client()
+    other = cluster:others(leader)[1]
     assert.equal(1, write())
   end
 
   local function outcome()
-    holds(world:run_until(function ()
-      return world:status(leader).upgrade_code
+    holds(cluster:run_until(function ()
+      return cluster:status(leader).upgrade_code
     end, 20000 * MS))
-    return world:status(leader).upgrade_code, world:status(leader).upgrade_text
+    return cluster:status(leader).upgrade_code,
+      cluster:status(leader).upgrade_text
   end
 
   local function upgrade(...)
-    world:upgrade(leader, ...)
+    cluster:upgrade(leader, ...)
     return outcome()
   end
 
@@ -75,14 +76,14 @@ describe("sim: an upgrade", function ()
   end
 
   after_each(function ()
-    holds(world:settle())
-    world:close()
-    world = nil
+    holds(cluster:settle())
+    cluster:close()
+    cluster = nil
   end)
 
   it("holds commands, which the new version then applies", function ()
     open()
-    world:upgrade(leader, "third")
+    cluster:upgrade(leader, "third")
     assert.equal(2, write())
     assert.equal("ok", outcome())
     assert.equal("ok", upgrade "third")
@@ -100,14 +101,14 @@ describe("sim: an upgrade", function ()
 
   it("does not count as a stall, however long it takes", function ()
     open()
-    local term = world:status(leader).term
+    local term = cluster:status(leader).term
     assert_refused(".* timeout", "endless", "beside", 15000 * MS)
-    assert.equal(term, world:status(leader).term)
+    assert.equal(term, cluster:status(leader).term)
   end)
 
   it("names a member without memory, and may close first", function ()
     open()
-    world:short_memory(other, "copy")
+    cluster:short_memory(other, "copy")
     assert_refused("out of memory %(member " .. other, "third")
     assert.equal("ok", upgrade("third", "close_first"))
     await(other, "machine_version", 2)
@@ -115,41 +116,41 @@ describe("sim: an upgrade", function ()
 
   it("closes no state of which it has no snapshot", function ()
     open { members = 1 }
-    world:fill(leader, 0)
+    cluster:fill(leader, 0)
     assert_refused("this upgrade needs a snapshot", "in_place")
   end)
 
   it("stops a member that cannot follow, at each start", function ()
     open()
-    world:kill(other)
-    world:short_memory(other, "any")
+    cluster:kill(other)
+    cluster:short_memory(other, "any")
     assert.equal("ok", upgrade "third")
     assert.equal(2, write())
     for _ = 1, 2 do
-      world:start(other)
+      cluster:start(other)
       assert.matches("^cannot change to version 2 .* out of memory",
         await(other, "code", "no_memory").detail)
     end
-    world:short_memory(other, "copy")
-    world:start(other)
+    cluster:short_memory(other, "copy")
+    cluster:start(other)
     await(other, "machine_version", 2)
   end)
 
   it("waits five seconds for a slow member", function ()
     open()
-    world:slow(other, 60000 * MS)
-    local began = world:now()
+    cluster:slow(other, 60000 * MS)
+    local began = cluster:now()
     assert.equal("ok", upgrade "third")
-    assert.near(5000 * MS, world:now() - began, 200 * MS)
-    world:kill(other)
+    assert.near(5000 * MS, cluster:now() - began, 200 * MS)
+    cluster:kill(other)
   end)
 
   it("is refused if only a minority has converted in time", function ()
     open()
-    for _, id in ipairs(world:others(leader)) do
+    for _, id in ipairs(cluster:others(leader)) do
       -- The followers learn only after 200 ms that the upgrade entry is
       -- committed, which is past the timeout of 150 ms.
-      world:slow_link(leader, id, 100 * MS)
+      cluster:slow_link(leader, id, 100 * MS)
     end
     assert_refused(".* timeout of 150 ms %(member [^" .. leader .. "]", "third",
       "beside", 150 * MS)
@@ -157,21 +158,21 @@ describe("sim: an upgrade", function ()
 
   it("excludes another upgrade, and a change of members", function ()
     open { spares = 1 }
-    world:upgrade(leader, "endless", "beside", 500 * MS)
+    cluster:upgrade(leader, "endless", "beside", 500 * MS)
     assert.same({ "busy", "another upgrade is under way" }, { upgrade "third" })
-    world:set_members(leader, { leader, other })
-    holds(world:run_for(1000 * MS))
-    assert.equal(0, world:result().configurations)
-    world:set_members(leader, { leader, other })
+    cluster:set_members(leader, { leader, other })
+    holds(cluster:run_for(1000 * MS))
+    assert.equal(0, cluster:result().configurations)
+    cluster:set_members(leader, { leader, other })
     assert.same({ "busy", "a change of members is under way" },
       { upgrade "third" })
   end)
 
   it("is void if its leader is lost", function ()
     open()
-    world:upgrade(leader, "endless")
-    holds(world:run_for(200 * MS))
-    world:partition({ leader }, world:others(leader))
+    cluster:upgrade(leader, "endless")
+    holds(cluster:run_for(200 * MS))
+    cluster:partition({ leader }, cluster:others(leader))
     assert.equal("unknown", outcome())
     assert.equal(1, write())
   end)
@@ -180,18 +181,18 @@ describe("sim: an upgrade", function ()
     it("reaches absent and new members by " .. how, function ()
       open { spares = 1, limits = { retained_entries = retained,
         cached_bytes = 256, append_entries = 1 } }
-      world:kill(other)
-      world:kill(4)
+      cluster:kill(other)
+      cluster:kill(4)
       for number, edition in ipairs { "third", "in_place", "first" } do
         assert.equal("ok", upgrade(edition))
         assert.equal(number + 1, write())
       end
-      world:start(other)
-      world:start(4)
-      world:set_members(leader, { 1, 2, 3, 4 })
+      cluster:start(other)
+      cluster:start(4)
+      cluster:set_members(leader, { 1, 2, 3, 4 })
       await(other, "machine_version", 4)
       await(4, "machine_version", 4)
-      assert.equal(how == "snapshot", world:result().snapshots_installed > 0)
+      assert.equal(how == "snapshot", cluster:result().snapshots_installed > 0)
     end)
   end
 
@@ -200,8 +201,8 @@ describe("sim: an upgrade", function ()
     local code, text = upgrade "third"
     assert.equal("unsupported", code)
     assert.matches("member %d has another file name than member %d", text)
-    world:kill(2)
-    world:start(2)
+    cluster:kill(2)
+    cluster:start(2)
     for id = 1, 3 do
       await(id, "snapshot_index", await(id, "machine_version", 1).applied)
     end
@@ -210,7 +211,7 @@ describe("sim: an upgrade", function ()
   it("is forwarded, and happens once although messages repeat", function ()
     open { forwards = 1, duplicate = 1000 }
     for number, edition in ipairs { "third", "first" } do
-      world:upgrade(other, edition)
+      cluster:upgrade(other, edition)
       assert.equal(number + 1,
         await(other, "upgrade_code", "ok").machine_version)
     end
@@ -218,49 +219,49 @@ describe("sim: an upgrade", function ()
 
   it("has an unknown outcome if a forwarded request is cut off", function ()
     open { forwards = 1 }
-    world:upgrade(other, "endless")
-    holds(world:run_for(100 * MS))
-    world:kill(leader)
+    cluster:upgrade(other, "endless")
+    holds(cluster:run_for(100 * MS))
+    cluster:kill(leader)
     await(other, "upgrade_code", "unknown")
   end)
 
   it("holds no commands while the leader tries the code", function ()
     open { forwards = 1, members = 1 }
-    world:upgrade(leader, "endless", "beside", 5000 * MS)
+    cluster:upgrade(leader, "endless", "beside", 5000 * MS)
     assert.equal(1, write())
-    assert.is_nil(world:status(leader).upgrade_code)
+    assert.is_nil(cluster:status(leader).upgrade_code)
     assert.matches("timeout of 5000 ms", (select(2, outcome())))
-    local last = world:status(leader).last
+    local last = cluster:status(leader).last
     assert_refused("migrate has raised an error %(member 1%)", "raises")
-    assert.equal(last + 1, world:status(leader).last) -- only the write
+    assert.equal(last + 1, cluster:status(leader).last) -- only the write
     assert.equal("ok", upgrade "third")
   end)
 
   local FAULTS = {
-    ["a snapshot"] = function () world:snapshot(other) end,
-    ["a transfer"] = function () world:transfer(leader, other) end,
-    ["a crash of the leader"] = function () world:crash(leader) end,
+    ["a snapshot"] = function () cluster:snapshot(other) end,
+    ["a transfer"] = function () cluster:transfer(leader, other) end,
+    ["a crash of the leader"] = function () cluster:crash(leader) end,
     ["a crash of all members"] = function ()
       for id = 1, 3 do
-        world:crash(id)
+        cluster:crash(id)
       end
     end,
-    ["a failed allocation"] = function () world:fail_memory(leader, 1) end,
+    ["a failed allocation"] = function () cluster:fail_memory(leader, 1) end,
   }
 
   -- Starts an upgrade, and calls 'fault' after 'step' simulator events. Returns
   -- false if the upgrade and its snapshot were already complete by then.
   local function interrupt(fault, step, way)
     open()
-    world:upgrade(leader, "third", way)
+    cluster:upgrade(leader, "third", way)
     for _ = 1, step do
-      world:step()
+      cluster:step()
     end
-    local before = world:status(leader)
+    local before = cluster:status(leader)
     fault()
-    holds(world:run_for(20 * MS) and world:settle())
+    holds(cluster:run_for(20 * MS) and cluster:settle())
     local version = write()
-    assert(version == 2 or world:status(leader).upgrade_code ~= "ok")
+    assert(version == 2 or cluster:status(leader).upgrade_code ~= "ok")
     return before.machine_version < 2 or before.snapshot_index < before.applied
   end
 

@@ -11,16 +11,16 @@ local NEW = 32
 local SECOND = 1000000
 local SEEDS = helper.full and 300 or 12
 
-local function holds(world, what)
-  local result = world:result()
+local function holds(cluster, what)
+  local result = cluster:result()
   assert.is_nil(result.violation, what .. ": " .. (result.violation
     and result.violation.name .. ": " .. result.violation.text or ""))
 end
 
-local function agreed(world, members)
+local function agreed(cluster, members)
   local count = 0
   for id = 1, members do
-    local status = world:status(id)
+    local status = cluster:status(id)
     count = count + (status.features_agreed == NEW and 1 or 0)
   end
   return count
@@ -62,15 +62,15 @@ describe("sim: mixed builds", function ()
 
   it("enable features as soon as the last older build is gone",
     function ()
-      local world = sim.new { members = 3, seed = 7, features = NEW,
+      local cluster = sim.new { members = 3, seed = 7, features = NEW,
         older = 2 ^ 2 }
-      world:start_all()
-      assert(world:run_for(5 * SECOND))
-      assert.equal(0, agreed(world, 3))
-      world:crash(2)
-      world:start(2)
-      assert(world:run_for(3 * SECOND))
-      assert.equal(3, agreed(world, 3))
-      holds(world, "three")
+      cluster:start_all()
+      assert(cluster:run_for(5 * SECOND))
+      assert.equal(0, agreed(cluster, 3))
+      cluster:crash(2)
+      cluster:start(2)
+      assert(cluster:run_for(3 * SECOND))
+      assert.equal(3, agreed(cluster, 3))
+      holds(cluster, "three")
     end)
 end)

@@ -8,17 +8,17 @@ local story = require("spec.story.story")
 
 describe("story: the leader is cut off #recorded", function()
   it("steps down, while the majority elects and serves", function()
-    local world, leader, client = story.begin { seed = 4, members = 3 }
+    local cluster, leader, client = story.begin { seed = 4, members = 3 }
     story.propose(client, { "set", "x", 1 })
-    world:partition({ leader }, world:others(leader))
+    cluster:partition({ leader }, cluster:others(leader))
     story.propose(client, { "set", "x", 2 })
-    world:run_for(1000 * 1000)
-    assert.are_not.equal(leader, world:leader())
-    world:heal()
-    world:run_for(500 * 1000)
+    cluster:run_for(1000 * 1000)
+    assert.are_not.equal(leader, cluster:leader())
+    cluster:heal()
+    cluster:run_for(500 * 1000)
     assert.equal(2, story.query(client, { "get", "x" })[1])
-    assert.equal("follower", world:status(leader).role)
-    story.told(world, "^raft%.role", [[
+    assert.equal("follower", cluster:status(leader).role)
+    story.told(cluster, "^raft%.role", [[
       1314.915 ms 2 t1 role from=follower to=pre_candidate leader=none
       + reason="no message from a leader in time"
       1318.956 ms 2 t2 role from=pre_candidate to=candidate

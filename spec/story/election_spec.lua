@@ -8,8 +8,8 @@ local story = require("spec.story.story")
 describe("story: a first election #recorded", function()
   it("has a pre-vote, then a vote, then the leader's no-op",
     function()
-      local world = story.begin { seed = 1, members = 3 }
-      story.told(world, "^raft%.", [[
+      local cluster = story.begin { seed = 1, members = 3 }
+      story.told(cluster, "^raft%.", [[
         1367.372 ms 3 t1 role from=follower to=pre_candidate leader=none
         + reason="no message from a leader in time"
         1367.372 ms 3 t1 send kind=pre_vote to=1 term=2 a=1 b=1 c=0

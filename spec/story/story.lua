@@ -13,9 +13,9 @@ local story = {}
 
 --- Starts a simulation and awaits a leader. @return simulation, leader, client
 function story.begin(options)
-  local world = sim.new(options)
-  world:start_all()
-  return world, assert(world:await_leader(), "no leader"), world:client()
+  local cluster = sim.new(options)
+  cluster:start_all()
+  return cluster, assert(cluster:await_leader(), "no leader"), cluster:client()
 end
 
 --- Proposes and waits. @return the machine's result
@@ -64,9 +64,9 @@ end
 
 --- Asserts that the trace records matching 'pattern' equal the lines of
 -- 'expected'.
-function story.told(world, pattern, expected)
+function story.told(cluster, pattern, expected)
   local lines = {}
-  for _, line in ipairs(world:conversation(pattern)) do
+  for _, line in ipairs(cluster:conversation(pattern)) do
     lines[#lines + 1] = fold((line:gsub("raft%.", "")))
   end
   local said = table.concat(lines, "\n")

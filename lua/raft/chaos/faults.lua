@@ -2,7 +2,7 @@
 --
 -- faults.lua - causes faults in member processes.
 --
--- These methods mirror those of the simulator (lua/raft/sim/world.lua). They
+-- These methods mirror those of the simulator (raft/sim/simulation.lua). They
 -- send signals to the processes, or fault commands to the members
 -- (core/uv/faults.h). The command for an ongoing fault is sent again when a
 -- member restarts. A fault that cannot be injected into real processes ends the

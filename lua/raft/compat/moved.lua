@@ -98,6 +98,7 @@ local moved = {
   ["raft.shrink_cut"] = "raft.shrink.cut",
   ["raft.shrink_rows"] = "raft.shrink.rows",
   ["raft.shrink_some"] = "raft.shrink.sample",
+  ["raft.sim.world"] = "raft.sim.simulation",
   ["raft.sim_client"] = "raft.scenario.client",
   ["raft.sim_cluster"] = "raft.scenario.cluster",
   ["raft.sim_faults"] = "raft.scenario.faults",

@@ -235,7 +235,7 @@ local GENERATION = 100
 --- Makes the history of a replay.
 ---@param rows table[] rows of the schedule, with 'op' in them
 ---@param operations table[] the simulator's client operations, see
---- world:operations
+--- simulation:operations
 ---@param workload Workload its model, initial and observe are used
 ---@return History
 function recorder.of(rows, operations, workload)

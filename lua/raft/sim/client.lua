@@ -2,7 +2,7 @@
 --
 -- client.lua - a client of a simulated cluster that is run step by step.
 --
---   local client = world:client()
+--   local client = simulation:client()
 --   local number = client:propose { "set", "x", 1 }
 --   local done = client:wait(number)      --> { number = 1, ok = true, … }
 --
@@ -13,7 +13,7 @@ local core = require "raft.core"
 local options = require "raft.support.options"
 
 ---@class SimClient
----@field world SimWorld
+---@field simulation Simulation
 ---@field number integer the client's number in the simulation, from 1
 local Client = {}
 Client.__index = Client
@@ -21,12 +21,12 @@ Client.__index = Client
 local MINUTE_MS = 60000
 
 --- Creates a client in a simulation.
----@param world SimWorld
+---@param simulation Simulation
 ---@param has_session boolean whether its commands are applied exactly once
 ---@return SimClient
-function Client.new(world, has_session)
-  return setmetatable({ world = world,
-                        number = world.handle:client(has_session) }, Client)
+function Client.new(simulation, has_session)
+  return setmetatable({ simulation = simulation,
+    number = simulation.handle:client(has_session) }, Client)
 end
 
 local SCHEMA = {
@@ -42,7 +42,7 @@ local KINDS = { linear = "read" }
 
 local function invoke(client, kind, value, timeout_us, max_age_us)
   local _, bytes = assert(core.encode(value))
-  return client.world.handle:invoke(client.number, kind, bytes, timeout_us,
+  return client.simulation.handle:invoke(client.number, kind, bytes, timeout_us,
     max_age_us)
 end
 
@@ -87,7 +87,7 @@ end
 ---@return table? done { number = 3, ok = true, code = "ok", result = 7 }; nil:
 --- no call has finished
 function Client:take()
-  local done = self.world.handle:take(self.number)
+  local done = self.simulation.handle:take(self.number)
   if done and #done.bytes > 0 then
     local _, result = core.decode(done.bytes)
     done.result = result
@@ -108,7 +108,7 @@ function Client:wait(number)
         "another call finished first")
       return done
     end
-    if not self.world:run_for(1000) then
+    if not self.simulation:run_for(1000) then
       return nil, "the run has ended"
     end
   end

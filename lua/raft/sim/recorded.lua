@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- recorded.lua - reads what a simulation has recorded, for the methods records,
--- operations and conversation of world.lua.
+-- operations and conversation of simulation.lua.
 
 local core = require "raft.core"
 

@@ -1,12 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- world.lua - a simulated cluster that a program runs step by step.
+-- simulation.lua - a simulated cluster that a program runs step by step.
 --
---   local world = sim.new { members = 3 }
---   world:start_all()
---   local leader = world:await_leader()
---   world:crash(leader)
---   world:run_for(1000 * 1000)            -- one simulated second
+--   local simulation = sim.new { members = 3 }
+--   simulation:start_all()
+--   local leader = simulation:await_leader()
+--   simulation:crash(leader)
+--   simulation:run_for(1000 * 1000)            -- one simulated second
 --
 -- Members are numbers from 1. Times are microseconds of the simulated clock,
 -- which moves only in the functions of the section "running".
@@ -17,52 +17,53 @@ local schedule = require "raft.schedule"
 local sim_options = require "raft.sim.options"
 
 ---@alias Side integer|integer[] members by number; 0: all clients
----@class SimWorld
+---@alias SimWorld Simulation the earlier name
+---@class Simulation
 ---@field handle raft.core.Sim
 ---@field members integer how many members start at the beginning
 ---@field read table? the options that the simulation was created with
-local World = {}
-World.__index = World
+local Simulation = {}
+Simulation.__index = Simulation
 
---- Wraps a raft.core simulation in a SimWorld object.
+--- Wraps a raft.core simulation in a Simulation object.
 ---@param read table? options as sim_options.read returns them
----@return SimWorld
-function World.of(handle, members, read)
+---@return Simulation
+function Simulation.of(handle, members, read)
   return setmetatable({ handle = handle, members = members, read = read },
-    World)
+    Simulation)
 end
 
 -- ---- running ---------------------------------------------------------------
 
 --- Starts the members and clients that the options ask for, and the random
---- faults. world:run() does this itself.
-function World:begin()
+--- faults. simulation:run() does this itself.
+function Simulation:begin()
   return self.handle:begin()
 end
 
 --- Runs the whole simulation: faults, then a fault-free phase in which the
 --- cluster must recover.
 ---@return boolean ok
-function World:run()
+function Simulation:run()
   return self.handle:run()
 end
 
 --- Runs for a time, in microseconds.
 ---@param us integer
 ---@return boolean goes_on false: the run has ended, for example by a violation
-function World:run_for(us)
+function Simulation:run_for(us)
   return self.handle:run_for(us)
 end
 
 --- Processes the next event.
 ---@return boolean goes_on false: the run has ended
-function World:step()
+function Simulation:step()
   return self.handle:step()
 end
 
 --- Ends all faults and runs until all members agree and every call is done.
----@return boolean ok false: the run has ended, see world:result().violation
-function World:settle()
+---@return boolean ok false: the run has ended; result().violation says why
+function Simulation:settle()
   return self.handle:settle()
 end
 
@@ -70,7 +71,7 @@ end
 ---@param condition fun(): boolean
 ---@param bound_us integer? gives up after this time; default: a minute
 ---@return boolean holds
-function World:run_until(condition, bound_us)
+function Simulation:run_until(condition, bound_us)
   local bound = self:now() + (bound_us or 60 * 1000 * 1000)
   while not condition() do
     if self:now() >= bound or not self:run_for(1000) then
@@ -83,7 +84,7 @@ end
 --- Runs until a member leads.
 ---@param bound_us integer? gives up after this time; default: a minute
 ---@return integer? id of the leader
-function World:await_leader(bound_us)
+function Simulation:await_leader(bound_us)
   self:run_until(function ()
     return self:leader() ~= nil
   end, bound_us)
@@ -91,7 +92,7 @@ function World:await_leader(bound_us)
 end
 
 --- Frees the simulation.
-function World:close()
+function Simulation:close()
   return self.handle:close()
 end
 
@@ -99,11 +100,11 @@ end
 
 --- Starts the process of a member.
 ---@param id integer
-function World:start(id)
+function Simulation:start(id)
   return self.handle:start(id)
 end
 
-function World:start_all()
+function Simulation:start_all()
   for id = 1, self.members do
     self:start(id)
   end
@@ -115,68 +116,68 @@ end
 ---@param keeps string? what survives of the unsynced data: "some" (decided by
 --- the seed, the default), "nothing", "everything", or "contents": the bytes
 --- of files, but no file creation, renaming or removal
-function World:crash(id, keeps)
+function Simulation:crash(id, keeps)
   return self.handle:crash(id, keeps)
 end
 
 --- Ends the process of a member; its disk loses nothing.
 ---@param id integer
-function World:kill(id)
+function Simulation:kill(id)
   return self.handle:kill(id)
 end
 
 --- Suspends the process of a member.
 ---@param id integer
-function World:pause(id)
+function Simulation:pause(id)
   return self.handle:pause(id)
 end
 
 --- Resumes the process of a paused member.
 ---@param id integer
-function World:resume(id)
+function Simulation:resume(id)
   return self.handle:resume(id)
 end
 
 -- ---- network ---------------------------------------------------------------
 
 --- Blocks messages in one direction. Cuts are counted, so each cut needs its
---- own world:mend. world:heal removes all cuts at once.
+--- own simulation:mend. simulation:heal removes all cuts at once.
 ---@param from Side
 ---@param to Side
-function World:cut(from, to)
+function Simulation:cut(from, to)
   return self.handle:cut(from, to)
 end
 
---- Undoes one call of world:cut.
+--- Undoes one call of simulation:cut.
 ---@param from Side
 ---@param to Side
-function World:mend(from, to)
+function Simulation:mend(from, to)
   return self.handle:mend(from, to)
 end
 
 --- Blocks messages between two groups, in both directions.
 ---@param one Side
 ---@param other Side
-function World:partition(one, other)
+function Simulation:partition(one, other)
   return self.handle:partition(one, other)
 end
 
---- Removes one partition that world:partition has set.
+--- Removes one partition that simulation:partition has set.
 ---@param one Side
 ---@param other Side
-function World:join(one, other)
+function Simulation:join(one, other)
   return self.handle:join(one, other)
 end
 
---- Removes all cuts and partitions, and the delays set by world:slow_link.
-function World:heal()
+--- Removes all cuts and partitions, and the delays set by simulation:slow_link.
+function Simulation:heal()
   return self.handle:heal()
 end
 
 --- Closes the connections between members; they are opened again.
 ---@param from Side
 ---@param to Side
-function World:reset(from, to)
+function Simulation:reset(from, to)
   return self.handle:reset(from, to)
 end
 
@@ -184,7 +185,7 @@ end
 ---@param from Side
 ---@param to Side
 ---@param us integer? how much longer each message takes; default: 0
-function World:slow_link(from, to, us)
+function Simulation:slow_link(from, to, us)
   return self.handle:slow_link(from, to, us)
 end
 
@@ -194,7 +195,7 @@ end
 ---@param id integer
 ---@param part string "disk" (writes and syncs) or "machine"
 ---@param nth integer? default: 1; 0: none
-function World:fail(id, part, nth)
+function Simulation:fail(id, part, nth)
   return self.handle:fail(id, part, nth)
 end
 
@@ -202,7 +203,7 @@ end
 ---@param id integer
 ---@param nth integer 0: none
 ---@param count integer? how many allocations fail in a row; default: 1
-function World:fail_memory(id, nth, count)
+function Simulation:fail_memory(id, nth, count)
   return self.handle:fail_memory(id, nth, count)
 end
 
@@ -210,27 +211,27 @@ end
 ---@param id integer
 ---@param which string "copy" fails only conversions that keep the old state in
 --- memory, "any" fails all, and "off" fails none
-function World:short_memory(id, which)
+function Simulation:short_memory(id, which)
   return self.handle:short_memory(id, which)
 end
 
 --- Delays every sync of a disk.
 ---@param id integer
 ---@param us integer? how much longer each sync takes; default: 0
-function World:slow(id, us)
+function Simulation:slow(id, us)
   return self.handle:slow(id, us)
 end
 
 --- Limits the free space of a disk.
 ---@param id integer
 ---@param bytes integer? nil: no limit
-function World:fill(id, bytes)
+function Simulation:fill(id, bytes)
   return self.handle:fill(id, bytes)
 end
 
 --- Replaces the disk of a stopped member by an empty one.
 ---@param id integer
-function World:wipe(id)
+function Simulation:wipe(id)
   return self.handle:wipe(id)
 end
 
@@ -242,7 +243,7 @@ end
 --- the position of the damage in it
 ---@return boolean is_damaged false: there was no old segment, or the disk has
 --- unsynced changes
-function World:rot(id, how, where)
+function Simulation:rot(id, how, where)
   return self.handle:rot(id, how, where)
 end
 
@@ -250,21 +251,21 @@ end
 --- loses data.
 ---@param id integer
 ---@param state string? "on" or "off" (the default)
-function World:lie(id, state)
+function Simulation:lie(id, state)
   return self.handle:lie(id, state)
 end
 
 --- Moves the wall clock of a member.
 ---@param id integer
 ---@param us integer negative: backwards
-function World:jump(id, us)
+function Simulation:jump(id, us)
   return self.handle:jump(id, us)
 end
 
 --- Makes the monotonic clock of a member run too fast.
 ---@param id integer
 ---@param ppm integer parts per million; negative: too slow; 0: correct
-function World:drift(id, ppm)
+function Simulation:drift(id, ppm)
   return self.handle:drift(id, ppm)
 end
 
@@ -274,25 +275,25 @@ end
 ---@param id integer the member that receives the request; 0: the leader
 ---@param voters Side
 ---@param learners Side?
-function World:set_members(id, voters, learners)
+function Simulation:set_members(id, voters, learners)
   return self.handle:set_members(id, voters, learners)
 end
 
 --- Asks a member to transfer its leadership.
 ---@param id integer the member that receives the request; 0: the leader
 ---@param to integer? the next leader; nil: any
-function World:transfer(id, to)
+function Simulation:transfer(id, to)
   return self.handle:transfer(id, to)
 end
 
 --- Asks a member to take a snapshot of its machine now.
 ---@param id integer
-function World:snapshot(id)
+function Simulation:snapshot(id)
   return self.handle:snapshot(id)
 end
 
 --- Asks a member to upgrade the state machine; needs the options format = 2 and
---- editions = 1. world:status shows the answer as upgrade_code and
+--- editions = 1. simulation:status shows the answer as upgrade_code and
 --- upgrade_text.
 ---@param id integer
 ---@param edition string a machine defined in core/sim/member/editions.c, such
@@ -300,14 +301,14 @@ end
 ---@param way string? "beside" (the default) builds the new machine while the
 --- old one is in memory; "close_first" frees the old one first
 ---@param timeout_us integer?
-function World:upgrade(id, edition, way, timeout_us)
+function Simulation:upgrade(id, edition, way, timeout_us)
   return self.handle:upgrade(id, edition, way, timeout_us)
 end
 
 --- Changes an option while the simulation runs.
 ---@param name string such as "loss"
 ---@param value any as in the options
-function World:set(name, value)
+function Simulation:set(name, value)
   self.handle:set(name, sim_options.value_of(name, value, 1))
 end
 
@@ -315,7 +316,7 @@ end
 
 ---@param given { session: boolean }? session = false: without a session
 ---@return SimClient
-function World:client(given)
+function Simulation:client(given)
   return Client.new(self, not (given and given.session == false))
 end
 
@@ -323,26 +324,26 @@ end
 
 --- Returns the simulated clock, in microseconds.
 ---@return integer
-function World:now()
+function Simulation:now()
   return self.handle:now()
 end
 
 --- Returns the member that leads in the highest term.
 ---@return integer? id nil: there is no leader
-function World:leader()
+function Simulation:leader()
   return self.handle:leader()
 end
 
 --- Returns the state of a member: role, term, commit index and more.
 ---@param id integer
 ---@return table
-function World:status(id)
+function Simulation:status(id)
   return self.handle:status(id)
 end
 
 --- Returns all members except the given ones.
 ---@return integer[]
-function World:others(...)
+function Simulation:others(...)
   local without, rest = {}, {}
   for _, id in ipairs { ... } do
     without[id] = true
@@ -357,14 +358,14 @@ end
 
 --- Returns the outcome of the run so far, as sim.run returns it.
 ---@return SimResult
-function World:result()
+function Simulation:result()
   return self.handle:result()
 end
 
 --- Returns the run so far as a schedule for sim.replay (see
 --- lua/raft/schedule.lua). Requires the option record = 1.
 ---@return Schedule
-function World:schedule()
+function Simulation:schedule()
   return schedule.of(self.handle, self.read)
 end
 
@@ -374,7 +375,7 @@ end
 ---@param first integer? number of the first record
 ---@param last integer? number of the last record
 ---@return table[]
-function World:records(pattern, first, last)
+function Simulation:records(pattern, first, last)
   return recorded.records(self.handle, pattern, first, last)
 end
 
@@ -383,7 +384,7 @@ end
 --- time of its call ('from'). An answered operation also has the time of the
 --- answer ('to'), a 'code' such as "ok", and the 'result'.
 ---@return table[]
-function World:operations()
+function Simulation:operations()
   return recorded.operations(self.handle)
 end
 
@@ -391,8 +392,8 @@ end
 --- event of member 2 in term 3.
 ---@param pattern string? a Lua pattern for the text, such as "^raft%."
 ---@return string[] lines
-function World:conversation(pattern)
+function Simulation:conversation(pattern)
   return recorded.lines(self.handle, pattern)
 end
 
-return World
+return Simulation

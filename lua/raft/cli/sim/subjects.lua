@@ -72,12 +72,12 @@ local function of_options(label, words, options, given)
     if not watch then
       return sim.run(mixed)
     end
-    local world = sim.new(mixed)
-    world:run()
-    local result = world:result()
-    result.nodes = world.members
-    watch(world.handle, result)
-    world:close()
+    local simulation = sim.new(mixed)
+    simulation:run()
+    local result = simulation:result()
+    result.nodes = simulation.members
+    watch(simulation.handle, result)
+    simulation:close()
     return result
   end
   local function replay(given_schedule)
