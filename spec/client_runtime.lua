@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- client_world.lua - runs a client of core/client, with the spec acting as its
--- network and clock.
+-- client_runtime.lua - runs a client of core/client, with the spec acting as
+-- its network and clock.
 --
 -- This module wraps the client of raft.probe (spec/probe/client.c). It returns
 -- the client's network operations and completed calls as Lua values.
@@ -18,20 +18,20 @@ local function decode(bytes)
   return select(2, assert(core.decode(bytes)))
 end
 
--- A World holds one client and decodes the client's actions into Lua values.
-local World = { encode = encode, decode = decode }
-World.__index = World
+-- A Runtime holds one client and decodes the client's actions into Lua values.
+local Runtime = { encode = encode, decode = decode }
+Runtime.__index = Runtime
 
-function World.new(options)
+function Runtime.new(options)
   options.addresses = options.addresses or { "a:1", "b:1", "c:1" }
   return setmetatable({ client = assert(probe.client(options)), said = {} },
-    World)
+    Runtime)
 end
 
 -- Returns the client's network operations since the last call. Each is a list
 -- of the operation's name, the endpoint's number, and the address (for
 -- "connect") or the request (for "send").
-function World:did()
+function Runtime:did()
   local list = {}
   for i, row in ipairs(self.client:done_with()) do
     local what, endpoint, bytes = row[1], row[2], row[3]
@@ -53,32 +53,32 @@ end
 
 -- Asserts that the client made exactly one network operation, of kind 'what'.
 -- Returns the operation's endpoint, and its address or request.
-function World:did_one(what)
+function Runtime:did_one(what)
   local list = self:did()
   assert.equal(1, #list)
   assert.equal(what, list[1][1])
   return list[1][2], list[1][3]
 end
 
-function World:answer(endpoint, id, result)
+function Runtime:answer(endpoint, id, result)
   self.client:message(endpoint, encode { 1, id, core.null, result })
 end
 
 --- Simulates a member that sends keep-alives for 'us' microseconds.
-function World:keep_alive(endpoint, us)
+function Runtime:keep_alive(endpoint, us)
   for _ = 1, us / 1e5 do
     self.client:advance(1e5)
     self.client:message(endpoint, encode { 2, "alive", {} })
   end
 end
 
-function World:refuse(endpoint, id, code, detail)
+function Runtime:refuse(endpoint, id, code, detail)
   local number = core.errors[code].number
   self.client:message(endpoint, encode { 1, id,
     { number, "refused", detail }, core.null })
 end
 
-function World:completed()
+function Runtime:completed()
   local list = self.client:completed()
   for _, row in ipairs(list) do
     if row.result ~= "" then
@@ -90,28 +90,28 @@ function World:completed()
   return list
 end
 
-function World:completed_one()
+function Runtime:completed_one()
   local list = self:completed()
   assert.equal(1, #list)
   return list[1]
 end
 
 -- Creates a client that is connected to one endpoint and has a session.
-function World.ready(options)
-  local world = World.new(options or {})
-  world.client:propose(encode "first")
-  local endpoint = world:did_one "connect"
-  world.client:connected(endpoint)
-  local _, open = world:did_one "send"
+function Runtime.ready(options)
+  local runtime = Runtime.new(options or {})
+  runtime.client:propose(encode "first")
+  local endpoint = runtime:did_one "connect"
+  runtime.client:connected(endpoint)
+  local _, open = runtime:did_one "send"
   assert.equal("open_session", open.method)
-  world:answer(endpoint, open.id, 50)
-  local _, propose = world:did_one "send"
+  runtime:answer(endpoint, open.id, 50)
+  local _, propose = runtime:did_one "send"
   assert.same({ "first", 50, 1, 1 }, { propose.params[1], propose.params[2],
     propose.params[3], propose.params[4] })
-  world:answer(endpoint, propose.id, "done")
-  local call = world:completed_one()
+  runtime:answer(endpoint, propose.id, "done")
+  local call = runtime:completed_one()
   assert.same({ "ok", "done" }, { call.code, call.result })
-  return world, endpoint
+  return runtime, endpoint
 end
 
-return World
+return Runtime
