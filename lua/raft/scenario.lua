@@ -234,6 +234,7 @@ function Scenario:check(nodes)
 end
 
 --- Returns whether a value is a scenario.
+---@param value any
 ---@return boolean
 function scenario.is(value)
   return getmetatable(value) == Scenario

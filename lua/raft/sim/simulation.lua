@@ -41,8 +41,7 @@ function Simulation:begin()
   return self.handle:begin()
 end
 
---- Runs the whole simulation: faults, then a fault-free phase in which the
---- cluster must recover.
+--- Runs the whole simulation: faults, then a quiet phase for recovery.
 ---@return boolean ok
 function Simulation:run()
   return self.handle:run()
@@ -104,6 +103,7 @@ function Simulation:start(id)
   return self.handle:start(id)
 end
 
+--- Starts the processes of the initial members, but not those of spares.
 function Simulation:start_all()
   for id = 1, self.members do
     self:start(id)
@@ -314,6 +314,7 @@ end
 
 -- ---- clients ---------------------------------------------------------------
 
+--- Creates a client of the simulated cluster.
 ---@param given { session: boolean }? session = false: without a session
 ---@return SimClient
 function Simulation:client(given)
@@ -342,6 +343,7 @@ function Simulation:status(id)
 end
 
 --- Returns all members except the given ones.
+---@param ... integer
 ---@return integer[]
 function Simulation:others(...)
   local without, rest = {}, {}
@@ -369,8 +371,7 @@ function Simulation:schedule()
   return schedule.of(self.handle, self.read)
 end
 
---- Returns the trace as a list of records, in the format that
---- lua/raft/trace.lua describes.
+--- Returns the trace as a list of records (see lua/raft/trace.lua).
 ---@param pattern string? a Lua pattern for the kind, such as "^raft%.role"
 ---@param first integer? number of the first record
 ---@param last integer? number of the last record
