@@ -137,6 +137,11 @@ describe("an earlier name means the same:", function ()
     end
   end)
 
+  it("the profiles handovers and transfers", function ()
+    assert.is_table(raft.sim.profiles.transfers)
+    assert.equal(raft.sim.profiles.transfers, raft.sim.profiles.handovers)
+  end)
+
   it("the arguments of simulated clients, one by one or as a table",
     function ()
       local function run(...)

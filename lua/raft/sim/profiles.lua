@@ -172,11 +172,12 @@ profiles.leases = leased {
 }
 
 --- Leaders transfer their leadership while links to them fail.
-profiles.handovers = leased {
+profiles.transfers = leased {
   operation_us = 2 * MS, delay_max_us = 6 * MS, fault_us = 25 * MS,
   fault_length_us = 60 * MS, transfer = 20, isolate = 10, one_way = 8,
   slow_link = 10, slow_link_us = 60 * MS,
 }
+profiles.handovers = profiles.transfers -- the earlier name
 
 --- Clocks that pass 2^31 or 2^32 milliseconds, or 2^52 microseconds, three
 --- seconds after the run begins.
@@ -329,7 +330,7 @@ profiles.swarm = { swarm = 1 }
 --- The order in which profiles are listed and run.
 profiles.names = {
   "quiet", "messages", "crashes", "partitions", "disks", "small",
-  "contested", "contested_five", "reads", "leases", "handovers",
+  "contested", "contested_five", "reads", "leases", "transfers",
   "clock_31", "clock_32", "clock_52",
   "tight", "bulk", "members", "priorities", "rots", "everything", "swarm",
   "full_disks", "set_backs", "upgrades", "slow", "extremes", "idle", "forwards",
