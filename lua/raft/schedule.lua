@@ -104,8 +104,10 @@ local source = require "raft.schedule.source"
 ---@field starts boolean?
 ---@field schedule table[]
 ---@field redraw boolean? true replays only the actions, and makes fresh random
---- decisions using the fault rates in the field 'weather'
----@field weather table<string, number>? the fault rates of the recorded run
+--- decisions using the schedule's fault rates
+---@field fault_rates table<string, number>? options such as 'loss', for redraw
+---@field weather table<string, number>? the earlier name of fault_rates, which
+--- recorded schedules have; fault_rates overrides it
 ---@field name string? for this and the following fields, see ScenarioOptions
 ---@field machine string?
 ---@field of string?
@@ -277,9 +279,9 @@ function schedule.of(handle, read)
   options.clients = has_begun and read.operation_us ~= 0
     and (read.clients or 3) or 0
   set_end(options, rows, handle:result(), read.start_us or 1000000)
-  return { nodes = nodes, seed = read.seed or 1, options = options,
-           starts = starts, schedule = schedule.show(rows),
-           weather = chances.of(read) }
+  return chances.set_rates({ nodes = nodes, seed = read.seed or 1,
+    options = options, starts = starts, schedule = schedule.show(rows) },
+    chances.of(read))
 end
 
 -- ---- writing ---------------------------------------------------------------

@@ -17,6 +17,7 @@
 -- shrink/chance.lua).
 
 local chance = require "raft.shrink.chance"
+local chances = require "raft.schedule.chances"
 local cut = require "raft.shrink.cut"
 local members = require "raft.shrink.members"
 local rows = require "raft.shrink.rows"
@@ -84,8 +85,8 @@ function Shrinker:try(candidate, is_smaller)
      or is_smaller and not is_smaller(recorded or candidate, self.best) then
     return false
   end
-  self.best = recorded or candidate
-  self.best.weather, self.cost = candidate.weather, events or 0
+  self.best = chances.set_rates(recorded or candidate, chances.rates(candidate))
+  self.cost = events or 0
   return true
 end
 
@@ -245,7 +246,7 @@ function Shrinker:all()
     end
     self:calm_down(3)
   end
-  if self.best.weather and self:has_many_decisions() then
+  if chances.rates(self.best) and self:has_many_decisions() then
     self:thin_out()
     self:calm_down(8)
   end
@@ -284,7 +285,8 @@ function shrink.run(schedule, run, given)
     return nil, "expected a schedule that fails, got one that passes"
   end
   self.name, self.best, self.events = name, recorded or schedule, events or 0
-  self.best.weather, self.cost = schedule.weather, self.events
+  self.cost = self.events
+  chances.set_rates(self.best, chances.rates(schedule))
   self:all()
   return self.best, { name = name, runs = self.runs, before = before,
                       rows = #self.best.schedule }

@@ -66,7 +66,10 @@ describe("sim: a schedule replayed", function ()
     end
     assert.not_equal(runs[1].trace_hash, runs[2].trace_hash)
     schedule.weather.loss = 400
-    assert.is_true(sim.replay(schedule).lost > 10 * runs[2].lost)
+    local lossy = sim.replay(schedule)
+    assert.is_true(lossy.lost > 10 * runs[2].lost)
+    schedule.fault_rates, schedule.weather = schedule.weather, { loss = 0 }
+    assert.equal(lossy.trace_hash, sim.replay(schedule).trace_hash)
   end)
 
   it("reproduces a failure at the same point", function ()

@@ -173,7 +173,7 @@ describe("shrink", function ()
     for i = 1, 40 do
       table.insert(whole.schedule, { at = i * 20000, "invoke", 1, "read", "x" })
     end
-    whole.weather = { delay_max_us = 3000, loss = 10 }
+    whole.fault_rates = { delay_max_us = 3000, loss = 10 }
     return whole
   end
 

@@ -5,8 +5,11 @@
 -- Fault rates are the options that affect only the simulator's random
 -- decisions, such as the loss rate or the maximum delay. An exact replay does
 -- not need them. With redraw = true, only the actions are replayed and fresh
--- random decisions are made, using the rates stored in the schedule's field
--- 'weather'.
+-- random decisions are made, using the rates stored in the schedule.
+--
+-- A caller gives the rates in the schedule's field 'fault_rates'. Recorded
+-- schedules have them under the earlier name 'weather', which existing programs
+-- read and change. Only this file uses the two fields.
 
 local core = require "raft.core"
 
@@ -49,6 +52,22 @@ function chances.of(options)
   return made
 end
 
+--- Returns the fault rates of a schedule, if it has any.
+---@param schedule Schedule
+---@return table<string, number>?
+function chances.rates(schedule)
+  return schedule.fault_rates or schedule.weather
+end
+
+--- Replaces the fault rates of a schedule.
+---@param schedule Schedule
+---@param rates table<string, number>?
+---@return Schedule schedule
+function chances.set_rates(schedule, rates)
+  schedule.weather, schedule.fault_rates = rates, nil
+  return schedule
+end
+
 --- Returns the simulator's options for the replay of a schedule.
 ---@param schedule Schedule
 ---@return table options
@@ -58,7 +77,7 @@ function chances.options(schedule)
     mixed[name] = value
   end
   if schedule.redraw then
-    for name, value in pairs(schedule.weather or {}) do
+    for name, value in pairs(chances.rates(schedule) or {}) do
       mixed[name] = value
     end
     mixed.redraw = 1

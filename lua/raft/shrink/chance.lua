@@ -95,7 +95,7 @@ end
 -- failures are just as likely when all messages take the same time.
 local function set_chance(candidate, number)
   candidate.options.bits_by_time = 1
-  candidate.redraw = candidate.weather and number % 2 == 0 or nil
+  candidate.redraw = chances.rates(candidate) and number % 2 == 0 or nil
   if not candidate.redraw then
     set_options(candidate, CALM[math.floor(number / 2) % #CALM + 1])
   end
@@ -160,10 +160,10 @@ function Shrinker:lower_rates()
   for _, name in ipairs(chances.names) do
     local best = self.best
     local calm = chances.calmest(name, best.options)
-    if calm and (best.weather[name] or 0) > calm then
-      local candidate = Shrinker.drawn(best)
-      candidate.weather = cut.shallow(best.weather)
-      candidate.weather[name] = calm
+    local rates = cut.shallow(chances.rates(best))
+    if calm and (rates[name] or 0) > calm then
+      rates[name] = calm
+      local candidate = chances.set_rates(Shrinker.drawn(best), rates)
       self:try_seeds(candidate, self:seeds())
     end
   end

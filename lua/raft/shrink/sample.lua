@@ -11,6 +11,7 @@
 -- reproduce the failure, but a short attempt takes less than a millisecond. An
 -- attempt that does reproduce it is much smaller than the original run.
 
+local chances = require "raft.schedule.chances"
 local cut = require "raft.shrink.cut"
 local random = require "raft.support.random"
 local rows = require "raft.shrink.rows"
@@ -154,7 +155,7 @@ function Shrinker:pick_some()
       best = self.best
       ends = self.events + math.min(EVENTS, RUNS * (self.cost + 1))
       actions = cut.without(best, rows.is_decision)
-      is_calm = not best.weather or #actions.schedule == #best.schedule
+      is_calm = not chances.rates(best) or #actions.schedule == #best.schedule
     end
     ---@cast actions Schedule
     if #actions.schedule <= FEW then
