@@ -12,8 +12,8 @@
 -- 'place' has the member's 'id', 'dir', 'host' and 'port', the number of
 -- members ('nodes') and the id of the 'leader'. For any member,
 -- place.host_of(id) returns its host, and place.port_of(id) returns the port at
--- which the starting member reaches it. place.door_of(id) returns a port at
--- which all other members reach it.
+-- which the starting member reaches it. place.shared_port_of(id) returns a port
+-- at which all other members reach it.
 --
 -- encode(command) returns the bytes of one client request.
 --
@@ -33,10 +33,10 @@
 -- 'bytes' to send. A member also gets its request whenever it starts.
 --
 -- Links between members can be cut if the driver sets 'cuts'. With the value
--- true, members must connect to each other at place.port_of(id). With "doors",
--- they use place.door_of(id), so each member has one address for all its peers.
--- A member listens for its peers on its client port plus the driver's
--- 'peer_port', which defaults to 0.
+-- true, members must connect to each other at place.port_of(id). With
+-- "shared_ports", they use place.shared_port_of(id), so each member has one
+-- address for all its peers. A member listens for its peers on its client port
+-- plus the driver's 'peer_port', which defaults to 0.
 --
 -- The results of these functions are checked, so that an error message can
 -- point to the faulty line of the driver.

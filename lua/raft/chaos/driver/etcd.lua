@@ -10,7 +10,7 @@ local values = require "raft.chaos.driver.values"
 
 local PEER_PORT = 1000 -- added to the client port to get the peer port
 
-local etcd = { name = "etcd", binaries = { "etcd" }, cuts = "doors",
+local etcd = { name = "etcd", binaries = { "etcd" }, cuts = "shared_ports",
                peer_port = PEER_PORT }
 
 local function url(host, port)
@@ -23,14 +23,14 @@ function etcd.start(place)
   local cluster = {}
   for id = 1, place.nodes do
     cluster[id] = ("m%d=%s"):format(id, url(place.host_of(id),
-      place.door_of(id)))
+      place.shared_port_of(id)))
   end
   local own = url(place.host, place.port)
   return { "etcd", "--name", "m" .. place.id, "--data-dir",
     place.dir .. "/etcd", "--listen-client-urls", own,
     "--advertise-client-urls", own, "--listen-peer-urls",
     url(place.host, place.port + PEER_PORT), "--initial-advertise-peer-urls",
-    url(place.host, place.door_of(place.id)), "--initial-cluster",
+    url(place.host, place.shared_port_of(place.id)), "--initial-cluster",
     table.concat(cluster, ","), "--initial-cluster-state", "new",
     "--heartbeat-interval", "50", "--election-timeout", "500" }
 end

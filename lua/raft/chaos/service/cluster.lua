@@ -61,15 +61,17 @@ end
 ---@param id integer
 ---@return table
 function ServiceCluster:place_of(id)
+  local function shared_port_of(other)
+    return self.proxy and self.proxy:port_of(nil, other)
+      or self:peer_port(other)
+  end
   return { id = id, dir = self.members[id].dir, host = self:host_of(id),
     port = self.port + id, nodes = self.nodes, leader = self.primary,
     host_of = function(other)
       return self:host_of(other)
     end,
-    door_of = function(other)
-      return self.proxy and self.proxy:port_of(nil, other)
-        or self:peer_port(other)
-    end,
+    shared_port_of = shared_port_of,
+    door_of = shared_port_of, -- the earlier name
     port_of = function(to, from)
       from = from or id
       return self.proxy and from ~= to and self.proxy:port_of(from, to)

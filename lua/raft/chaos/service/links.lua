@@ -112,6 +112,8 @@ end
 
 --- Creates the proxy between members.
 function ServiceCluster:new_proxy()
+  local cuts = self.driver.cuts
+  local shares_ports = cuts == "shared_ports" or cuts == "doors" -- earlier name
   return proxy.new { host = self.host, nodes = self.nodes,
     port = function(id)
       return self:peer_port(id)
@@ -119,7 +121,7 @@ function ServiceCluster:new_proxy()
     is_cut = function(from, to)
       return self:is_cut(from, to)
     end,
-    sender = self.driver.cuts == "doors" and function(link)
+    sender = shares_ports and function(link)
       return sender_of(self, link)
     end or nil }
 end
