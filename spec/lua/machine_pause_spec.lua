@@ -158,10 +158,51 @@ describe("the garbage collector of a forked machine", function()
     assert.is_true(finish(machine) == filled(2, MIB, "a"))
   end)
 
-  it("does not wait if that needs a quarter of the limit", function()
-    local machine, usual = settled { memory = 12 * MIB }
+  it("uses only a part of the free memory for waiting", function()
+    local machine, usual = settled { memory = 6 * MIB }
     fork(machine)
-    assert.near(1, cycle(machine) / usual, 0.1)
+    assert.near(0.2, (cycle(machine) - usual) / (6 * MIB - usual), 0.15)
+  end)
+
+  it("does not wait if a third of the limit is in use #once", function()
+    local machine, usual = settled { memory = 3.5 * MIB }
+    fork(machine)
+    assert.near(1, cycle(machine) / usual, 0.02)
+  end)
+end)
+
+describe("the garbage collector of a machine with many small tables", function()
+  local function with_tables()
+    local machine = open(nil, [[
+      function M:tables(count)
+        for n = 1, count do self.map[n] = { n } end
+      end
+      function M:litter(kib)
+        for _ = 1, kib * 16 do self.last = {} end
+      end]])
+    apply(machine, "tables", 50000)
+    cycle(machine)
+    return machine
+  end
+
+  it("frees only a part of the garbage during one command", function()
+    local machine = with_tables()
+    local bytes, most, most_freed = machine:status().bytes, 0, 0
+    repeat
+      local before = bytes
+      apply(machine, "litter", 4)
+      bytes = machine:status().bytes
+      most, most_freed = math.max(most, bytes),
+        math.max(most_freed, before - bytes)
+    until bytes < most * 0.75 and bytes > before
+    assert.is_true(most_freed < MIB, most_freed)
+  end)
+
+  it("keeps up with the commands", function()
+    local machine = with_tables()
+    local first = cycle(machine)
+    cycle(machine)
+    assert.near(1, cycle(machine) / first, 0.1)
   end)
 end)
 
@@ -192,6 +233,25 @@ describe("the pages that a child has shared #once", function()
       assert.is_true(faults < 300, faults)
     end)
   end
+
+  it("are copied by commands before the collector restarts", function()
+    local machine = open { memory = 32 * MIB }
+    apply(machine, "fill", 2000, 4000, "a")
+    cycle(machine)
+    cycle(machine)
+    fork(machine) -- no call of pull follows, which would copy pages too
+    local most, bytes, most_faults = 0, machine:status().bytes, 0
+    collectgarbage "stop" -- the pages of this Lua state are shared as well
+    repeat
+      local bytes_before, faults_before = bytes, page_faults()
+      apply(machine, "litter", 16)
+      most_faults = math.max(most_faults, page_faults() - faults_before)
+      bytes = machine:status().bytes
+      most = math.max(most, bytes)
+    until bytes < most * 0.75 and bytes > bytes_before
+    collectgarbage "restart"
+    assert.is_true(most_faults < 200, most_faults)
+  end)
 end)
 
 describe("a snapshot with a limit on its pause", function()

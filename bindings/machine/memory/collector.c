@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
 **
-** collector.c - postpones garbage collection while pages are shared. */
+** collector.c - keeps the pauses of garbage collection short. */
 
 #include "bindings/machine/memory/collector.h"
 
@@ -11,14 +11,51 @@
 ** that to matter, so its collection is not postponed. */
 #define OBSERVED_BYTES ((uint64_t)1024 * 1024)
 #define PART_PAGES 256 /* this many page faults take about a millisecond */
+/* Lua 5.4 marks or sweeps this many objects for every 16 bytes that it
+** allocates (incstep in lgc.c). With the default of 100, one batch of commands
+** can sweep a million objects. With 16, a cycle still advances faster than in
+** the earlier versions of Lua. */
+#define STEP_MULTIPLIER 16
+
+void machine_collector_configure (lua_State *L) {
+#if LUA_VERSION_NUM == 504
+  (void)lua_gc (L, LUA_GCINC, 0, STEP_MULTIPLIER, 0); /* 0: unchanged */
+#else
+  (void)L;
+#endif
+}
 
 static bool is_observed (const struct lua_machine *self) {
   return self->options.sandbox
          && self->bytes - self->compact.bytes >= OBSERVED_BYTES;
 }
 
+/* Copies up to 'pages' shared pages. Returns true if some may be left. */
+static bool copy_pages (struct lua_machine *self, uint64_t pages) {
+  struct machine_collector *collector = &self->collector;
+  collector->shared_pages
+    -= pages < collector->shared_pages ? pages : collector->shared_pages;
+  return machine_heap_unshare (&self->heap, (size_t)pages);
+}
+
+/* If the memory use has covered a tenth of the remaining way to 'restart_at',
+** this copies a tenth of the remaining pages. */
+static void keep_pace (struct lua_machine *self) {
+  struct machine_collector *collector = &self->collector;
+  uint64_t from = collector->paced_bytes;
+  if (collector->shared_pages > 0 && from < self->bytes
+      && self->bytes < collector->restart_at) {
+    double share = (double)(self->bytes - from)
+                   / (double)(collector->restart_at - from);
+    collector->paced_bytes = self->bytes;
+    (void)copy_pages (self,
+                      1 + (uint64_t)(share * (double)collector->shared_pages));
+  }
+}
+
 void machine_collector_observe (lua_State *L, struct lua_machine *self) {
   struct machine_collector *collector = &self->collector;
+  keep_pace (self);
   if (collector->sentinel == NULL || self->bytes < collector->least) {
     collector->least = collector->most = self->bytes;
   } else if (self->bytes > collector->most) {
@@ -39,23 +76,36 @@ static uint64_t with_garbage (const struct lua_machine *self, unsigned times) {
   return least + times * (least > maps ? least - maps : 0);
 }
 
-/* Garbage collection is postponed only if the live data plus the allowed
-** garbage fit into a quarter of the memory limit. Nearer to the limit, garbage
-** could make a command fail, because Lua 5.1, LuaJIT and the string buffers of
-** later versions do not collect garbage when an allocation fails. */
+/* Returns the memory use up to which garbage collection may be postponed, or 0.
+** Garbage could make a command fail, because Lua 5.1, LuaJIT and the string
+** buffers of later versions do not collect it when an allocation fails. So the
+** postponement takes only a quarter of the memory that the next cycle would
+** leave free. During a cycle, Lua 5.3 allocates as much again as is live. */
+static uint64_t ceiling_of (const struct lua_machine *self) {
+  uint64_t limit = self->options.memory_bytes;
+  uint64_t due = with_garbage (self, 1), most = with_garbage (self, 2);
+  uint64_t start = due > self->bytes ? due : self->bytes;
+  uint64_t peak = start + (most - due), ceiling;
+  if (start >= most || peak >= limit) {
+    return 0;
+  }
+  ceiling = start + (limit - peak) / 4;
+  return ceiling < most ? ceiling : most;
+}
+
 void machine_collector_hold (struct lua_machine *self) {
-  uint64_t ceiling = with_garbage (self, 2);
-  machine_heap_share (&self->heap);
-  if (is_observed (self) && ceiling > self->bytes
-      && ceiling > with_garbage (self, 1)
-      && ceiling <= self->options.memory_bytes / 4) {
-    self->collector.restart_at = ceiling;
+  struct machine_collector *collector = &self->collector;
+  uint64_t ceiling = is_observed (self) ? ceiling_of (self) : 0;
+  collector->shared_pages = machine_heap_share (&self->heap);
+  collector->paced_bytes = self->bytes;
+  if (ceiling != 0) {
+    collector->restart_at = ceiling;
     (void)lua_gc (self->L, LUA_GCSTOP, 0);
   }
 }
 
 bool machine_collector_unshare (struct lua_machine *self) {
-  if (machine_heap_unshare (&self->heap, PART_PAGES)) {
+  if (copy_pages (self, PART_PAGES)) {
     return true;
   }
   machine_collector_release (self);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** collector.h - postpones garbage collection while pages are shared with a
-** forked child.
+** collector.h - makes Lua collect garbage in short steps, and postpones that
+** work while pages are shared with a forked child.
 **
 ** Lua's collector marks all keys and values of a table in one step, writing to
 ** each object. Right after a fork, these writes would make the kernel copy
@@ -31,17 +31,25 @@ struct machine_collector {
   uint64_t most;  /* highest memory use since 'least' was last set */
   /* The memory use at which the collector restarts; 0: it is not stopped. */
   uint64_t restart_at;
+  /* While the collector is stopped, commands copy the shared pages in
+  ** proportion to the memory that they allocate. */
+  uint64_t shared_pages; /* pages that are left to copy */
+  uint64_t paced_bytes;  /* the memory use when commands last copied pages */
 };
 
 RAFT_HIDDEN_BEGIN
 
+/* Sets the size of the collector's steps in a new Lua state. */
+void machine_collector_configure (lua_State *L);
 /* Samples the memory use, from which the time of the next collection cycle is
-** estimated. Called at the start of each protected call. May raise a memory
-** error. */
+** estimated. While the collector is stopped, also copies enough shared pages
+** that none is left when it restarts. Called at the start of each protected
+** call. May raise a memory error. */
 void machine_collector_observe (lua_State *L, struct lua_machine *self);
 /* Call this function in the parent after a fork. It stops the collector, unless
 ** the Lua state is small, unsandboxed or too close to its memory limit. The
-** collector restarts by itself once the garbage is twice the live data. */
+** collector restarts by itself once the garbage is twice the live data, or
+** earlier if the memory limit requires it. */
 void machine_collector_hold (struct lua_machine *self);
 /* Writes to a few heap pages after a fork, so that their copy-on-write faults
 ** happen now and not during garbage collection. Returns true if it should be

@@ -211,10 +211,11 @@ void machine_heap_clear (struct machine_heap *heap) {
 
 /* ---- snapshots --------------------------------------------------------- */
 
-void machine_heap_share (struct machine_heap *heap) {
+size_t machine_heap_share (struct machine_heap *heap) {
   heap->shared = heap->chunks;
   heap->shared_at = 0;
   machine_large_share (&heap->large);
+  return heap->bytes / SYSTEM_PAGE_BYTES + heap->large.pages;
 }
 
 bool machine_heap_unshare (struct machine_heap *heap, size_t pages) {

@@ -66,8 +66,9 @@ void machine_heap_clear (struct machine_heap *heap);
 void machine_heap_abandon (struct machine_heap *heap);
 
 /* Notes that the process has forked. From then on, the first write to each page
-** causes a page fault, even after the child has ended. */
-void machine_heap_share (struct machine_heap *heap);
+** causes a page fault, even after the child has ended. Returns the number of
+** pages that machine_heap_unshare has to write to. */
+size_t machine_heap_share (struct machine_heap *heap);
 /* Writes to up to 'pages' pages that have been copy-on-write since the last
 ** fork. This spreads out the page faults, which would otherwise all occur in
 ** one garbage collection step. Returns true if it should be called again. */

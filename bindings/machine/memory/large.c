@@ -44,6 +44,12 @@ static struct large_list *list_of (struct large_blocks *blocks,
   return head->size >= LARGE_GIANT_BYTES ? &blocks->giant : &blocks->ordinary;
 }
 
+/* Returns how many pages of a block machine_large_unshare writes to. */
+static size_t pages_of (const struct large_head *head) {
+  return head->size >= LARGE_GIANT_BYTES
+           ? (head->size + SYSTEM_PAGE_BYTES - 1) / SYSTEM_PAGE_BYTES : 1;
+}
+
 static void unshare_next (struct large_list *list, struct large_head *head) {
   list->shared = head;
   list->shared_at = 0;
@@ -57,6 +63,7 @@ static void add_block (struct large_blocks *blocks, struct large_head *head) {
     head->next->previous = head;
   }
   list->first = head;
+  blocks->pages += pages_of (head);
 }
 
 static struct large_head *remove_block (struct large_blocks *blocks,
@@ -70,6 +77,7 @@ static struct large_head *remove_block (struct large_blocks *blocks,
   if (head->next != NULL) {
     head->next->previous = head->previous;
   }
+  blocks->pages -= pages_of (head);
   return head;
 }
 

@@ -26,6 +26,7 @@ struct large_list {
 struct large_blocks {
   struct large_list ordinary;
   struct large_list giant; /* kept apart so that searching them is fast */
+  size_t pages; /* pages that machine_large_unshare writes to after a fork */
 };
 
 RAFT_HIDDEN_BEGIN
