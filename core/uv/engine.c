@@ -584,6 +584,8 @@ void real_engine_run (void *argument) {
   struct real_server *server = argument;
   server->runner.loop = &server->loop;
   server->runner.loop_time = &server->loop_time;
+  /* One AppendEntries brings a follower new entries and commits earlier ones.
+  ** The disk goes first, because the leader waits only for the new entries. */
   server->runner.workers[0] = &server->disk.worker;
   server->runner.workers[1] = &server->apply.worker;
   start (server);

@@ -14,18 +14,17 @@
 
 /* ---- code shared by the runner and standby threads ---------------------- */
 
-/* Returns a worker (disk or state machine) that has short jobs to be performed
-** between loop iterations, or NULL. The workers take turns, so that a worker
-** that always has jobs cannot starve the other. */
-static struct real_worker *next_worker (const struct real_runner *runner) {
-  struct real_worker *next = NULL;
+/* Returns the first worker that has short jobs to be performed between loop
+** iterations, or NULL. The worker 'except' is left out. */
+static struct real_worker *find_worker (const struct real_runner *runner,
+                                        const struct real_worker *except) {
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
-    if (real_worker_has_inline_jobs (runner->workers[i])
-        && (next == NULL || next == runner->last_served)) {
-      next = runner->workers[i];
+    struct real_worker *worker = runner->workers[i];
+    if (worker != except && real_worker_has_inline_jobs (worker)) {
+      return worker;
     }
   }
-  return next;
+  return NULL;
 }
 
 /* Makes uv_run return in two cases: short jobs are waiting to run between loop
@@ -34,7 +33,7 @@ static struct real_worker *next_worker (const struct real_runner *runner) {
 ** still handles the events that have arrived, but does not wait for more
 ** (libuv's "Design overview"). */
 void real_runner_on_iteration_end (struct real_runner *runner) {
-  if (runner->is_runner_waiting || next_worker (runner) != NULL) {
+  if (runner->is_runner_waiting || find_worker (runner, NULL) != NULL) {
     uv_stop (runner->loop);
   }
 }
@@ -91,12 +90,22 @@ static bool regain_loop (struct real_runner *runner) {
   return is_alive;
 }
 
+/* Returns the worker to serve next, or NULL. A worker that had to wait for the
+** other is served first, so that neither can starve. */
+static struct real_worker *choose_worker (struct real_runner *runner) {
+  struct real_worker *worker = runner->passed_over;
+  if (worker == NULL || !real_worker_has_inline_jobs (worker)) {
+    worker = find_worker (runner, NULL);
+  }
+  runner->passed_over = find_worker (runner, worker);
+  return worker;
+}
+
 static void run_loop_and_jobs (void *argument) {
   struct real_runner *runner = argument;
   while (run_loop (runner, true)) {
-    struct real_worker *worker = next_worker (runner);
+    struct real_worker *worker = choose_worker (runner);
     if (worker != NULL) {
-      runner->last_served = worker;
       runner->inline_runs++;
       real_worker_claim (worker);
       leave_loop (runner);

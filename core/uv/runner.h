@@ -40,10 +40,11 @@ struct real_runner {
   /* The caller sets the next three fields. */
   uv_loop_t *loop;
   struct real_loop_time *loop_time;
+  /* If both workers get a job at the same time, the first is served first. */
   struct real_worker *workers[REAL_RUNNER_WORKERS];
 
   bool allows_inline; /* the runner thread was the last to run the loop */
-  const struct real_worker *last_served;
+  struct real_worker *passed_over; /* had jobs when the other was served */
   uint64_t inline_runs; /* how often the runner thread has performed jobs */
   uint64_t takeovers;   /* how often the standby thread continued the loop */
   _Atomic bool is_runner_waiting; /* the runner thread wants the loop back */

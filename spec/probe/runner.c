@@ -11,6 +11,7 @@
 **   l  the job is not declared short
 **   b  the job blocks until the loop has submitted the next job
 **   q  the job blocks until the loop has no timer: only its end wakes the loop
+**   u  first job of the second plan: submitted when another job has completed
 **   x  the job blocks until its worker was abandoned
 **   z  the job sleeps for 3 ms
 ** Other jobs return at once. */
@@ -86,6 +87,7 @@ static void perform_planned (void *owner, void *argument) {
 
 static void complete_planned (void *owner, void *job) {
   struct plan *plan = owner;
+  struct plan *second = &plan->trial->plans[1];
   char *order = plan->trial->order;
   order[strlen (order)] = ((struct planned_job *)job)->letter;
   if (!uv_is_active ((uv_handle_t *)&plan->trial->tick)) {
@@ -93,6 +95,9 @@ static void complete_planned (void *owner, void *job) {
   }
   if (++plan->completed == plan->submitted) {
     submit_next (plan);
+  }
+  if (second->submitted == 0 && second->jobs[0].letter == 'u') {
+    submit_next (second);
   }
 }
 
@@ -111,7 +116,7 @@ static void on_trial_tick (uv_timer_t *tick) {
   bool is_over = true;
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
     struct plan *plan = &trial->plans[i];
-    if (plan->submitted == 0) {
+    if (plan->submitted == 0 && plan->jobs[0].letter != 'u') {
       submit_next (plan);
     } else if (plan->blocked == 'b') {
       submit_next (plan);

@@ -15,7 +15,7 @@ describe("the runner #tsan", function ()
     local order
     for _ = 1, 200 do
       order = probe.runner_jobs(first, second)
-      assert.equal(first, (order:lower():gsub("t", "")))
+      assert.equal(first, (order:lower():gsub("[tu]", "")))
       if order:find(pattern) then
         break
       end
@@ -29,6 +29,10 @@ describe("the runner #tsan", function ()
 
   it("serves the workers in turns", function ()
     assert_order("^STSTST$", "sss", "ttt")
+  end)
+
+  it("serves the first worker first if both get a job at once", function ()
+    assert_order("^SSUS$", "sss", "u")
   end)
 
   it("continues the loop while a job blocks, and keeps the order", function ()
