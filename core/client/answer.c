@@ -8,8 +8,9 @@
 ** response could redirect the client away from the leader that it has found
 ** since.
 **
-** Invariant: a call ends with a refusal (raft_error_is_refusal) only if each of
-** its attempts was refused. */
+** Invariant: a call ends with a refusal (an error that means "not applied", see
+**            raft_error_is_refusal) only if each of its attempts was
+**            refused. */
 
 #include <string.h>
 
@@ -55,9 +56,9 @@ static void on_not_leader (struct client *client,
     hint = CLIENT_NO_ENDPOINT; /* this read does not need the leader */
   } else if (hint != CLIENT_NO_ENDPOINT
              && client->endpoints[hint].silent_until > client->now) {
-    /* This member may not have noticed yet that its leader has failed. The
-    ** client keeps asking this member, and checks in the background whether the
-    ** leader responds again. */
+    /* The member names a leader that has stopped responding, and may not have
+    ** noticed that yet. The client keeps asking the member that answered, and
+    ** checks in the background whether the leader responds again. */
     client_probe (client, hint);
     hint = CLIENT_NO_ENDPOINT;
   } else if (client->target == endpoint) {
@@ -114,7 +115,8 @@ static bool is_worth_another_try (const struct client *client,
       return request->kind != CLIENT_INVOKE
              && (request->kind != CLIENT_PROPOSE
                  || !client->options.no_session);
-    /* Another member may be more up to date, so each is tried once. */
+    /* Another member may be more up to date, so the client tries each member
+    ** once. */
     case RAFT_ETOO_STALE:
       return request->kind == CLIENT_QUERY
              && request->tries < client->endpoint_count;
@@ -190,9 +192,9 @@ static bool is_last_attempt (const struct client_call *request,
 }
 
 /* The session has expired on all members, so this attempt was not applied. If
-** all earlier attempts were refused, the command is sent again in a new
-** session. Resending is unsafe after an unanswered attempt, which may have been
-** applied before the session expired. */
+** all earlier attempts were refused, the client sends the command again in a
+** new session. Resending is unsafe after an unanswered attempt, which may have
+** been applied before the session expired. */
 static void session_expired (struct client *client,
                              struct client_call *request,
                              unsigned endpoint) {

@@ -37,8 +37,9 @@ void client_request_move (struct client *client, struct client_call *request,
   }
 }
 
-/* Returns the next id whose slot is free. The id 0 is reserved for
-** close_session and for probes, whose responses are ignored. */
+/* Returns the next id whose slot is free. The id 0 is reserved for requests
+** whose results the client ignores: close_session, and the status request of
+** client_probe. */
 static uint32_t next_id (struct client *client) {
   do {
     client->last_id++;

@@ -26,13 +26,13 @@ struct client_link {
   struct client_link *previous;
 };
 
-/* One call. The caller sets all fields to zero, sets 'done' and optionally
+/* One call. The application sets all fields to zero, sets 'done' and optionally
 ** 'owner' and 'deadline_us', and keeps the struct valid until 'done' is
 ** called. */
 struct client_call {
   void (*done) (struct client_call *call);
   void *owner;
-  raft_time deadline_us; /* relative to now; 0: the client's default */
+  raft_time deadline_us; /* time allowed for the call; 0: client's default */
   /* The result, valid during 'done': */
   /* 0 or an error code. RAFT_EAPPLY_FAILED: the machine raised an error, and
   ** 'result' is its message. */
@@ -57,7 +57,7 @@ struct client_call {
   /* the read options of a CLIENT_QUERY; the query itself is in 'block' */
   struct wire_query query;
   uint64_t checksum;
-  /* the session that 'sequence' belongs to; 0: none assigned */
+  /* the session that 'sequence' belongs to; 0: none assigned yet */
   uint64_t session;
   uint64_t sequence;
   raft_time deadline;
@@ -65,8 +65,8 @@ struct client_call {
   raft_time sent_at;       /* time of the last attempt */
   raft_time check_at;      /* when to check the connection for silence */
   raft_time silence_us;    /* how long the connection may be silent */
-  /* The endpoint of the last attempt. A CLIENT_INVOKE request may be sent only
-  ** to this endpoint. */
+  /* The endpoint (index of a member's address) of the last attempt. For
+  ** CLIENT_INVOKE, the only endpoint to which the request may be sent. */
   unsigned endpoint;
   unsigned tries;
   unsigned unresolved_tries; /* attempts neither answered nor refused */

@@ -381,9 +381,9 @@ raft_time client_silence_end (const struct client *client,
   return since + request->silence_us + 2 * at->connect_us;
 }
 
-/* Returns whether the client may close the connection. The connection stays
-** open while it carries a request that cannot be sent again, because the
-** response may still arrive. */
+/* Returns whether the client may close the connection. It must not while a
+** request that cannot be sent again waits there, because the response may still
+** arrive. */
 static bool may_hang_up (const struct client *client, unsigned endpoint) {
   const struct client_call *request = client_first (client, CLIENT_SENT);
   while (request != NULL && (request->endpoint != endpoint
@@ -396,8 +396,9 @@ static bool may_hang_up (const struct client *client, unsigned endpoint) {
 
 /* Doubles the silence timeout of the requests sent to this endpoint. Members of
 ** older versions send no keep-alives, so a slow response can only arrive if the
-** next attempt waits longer. Because that wait is wasted if the member is dead,
-** the client also avoids the endpoint for a while (see CLIENT_AVOID_US). */
+** next attempt waits longer. Because that longer wait is wasted if the member
+** is dead, the client also avoids the endpoint for a while (see
+** CLIENT_AVOID_US). */
 static void be_patient (struct client *client, unsigned endpoint) {
   struct client_call *request = client_first (client, CLIENT_SENT);
   for (; request != NULL; request = client_next (client, request)) {

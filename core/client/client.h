@@ -3,14 +3,16 @@
 ** client.h - a client that finds the leader and retries calls. Its errors
 ** distinguish calls that had no effect from calls with an unknown outcome.
 **
-** The client has no sockets and no threads of its own; the runtime provides
-** connections through struct port_dial. It runs on one thread.
+** The client runs on one thread, and has no sockets or threads of its own. The
+** runtime provides connections through struct port_dial. An "endpoint" is a
+** member's address, identified by its index in the client's list of addresses.
 **
 ** Invariant: each accepted call completes exactly once, at its deadline at the
 ** latest.
 **
-** A proposal is sent again only within its session, in which members recognise
-** duplicates (Diss. 6.3). If the deadline passes while an attempt may still be
+** If an attempt of a proposal may have been applied, the client sends the
+** proposal again only in the same session, so that members recognise the
+** duplicate (Diss. 6.3). If the deadline passes while an attempt may still be
 ** applied, the call fails with RAFT_ETIMEOUT. The outcome is then unknown and
 ** nothing is rolled back. */
 
@@ -65,9 +67,9 @@ int client_new (struct client **client, const struct client_options *options);
 void client_free (struct client *client);
 
 /* These two functions start a call. 'command' and query->question are encoded
-** values and are copied. If the function returns an error, 'done' is never
-** called.
-** Errors: RAFT_ENOMEM, RAFT_EOVERLOADED, RAFT_ECLOSED, RAFT_ETOO_LARGE. */
+** values, which the client copies. If a function returns an error, call->done
+** is never called. Errors: RAFT_ENOMEM, RAFT_EOVERLOADED, RAFT_ECLOSED,
+** RAFT_ETOO_LARGE. */
 int client_propose (struct client *client, struct client_call *call,
                     struct wire_view command);
 int client_query (struct client *client, struct client_call *call,
@@ -90,15 +92,17 @@ void client_on_connected (struct client *client, unsigned endpoint);
 void client_on_disconnected (struct client *client, unsigned endpoint,
                              enum net_down why, const char *reason);
 /* The connection has ended because one side refused the other's certificate, so
-** the member has read nothing. 'reason' must outlive the client. */
+** the member has read none of the requests sent on it. 'reason' must outlive
+** the client. */
 void client_on_denied (struct client *client, unsigned endpoint,
                        const char *reason);
-/* Reports activity on the connection, which restarts its silence timeout: part
-** of a message arrived, or the member's host has accepted part of a request. */
+/* Reports activity on the connection, so that the client does not give it up as
+** silent: part of a message arrived, or the member's host has accepted part of
+** a request. */
 void client_on_progress (struct client *client, unsigned endpoint);
-/* One complete MessagePack object was received. If it is malformed or is a
-** request, the connection is closed. A notification, such as a keep-alive, only
-** shows that the member is alive. */
+/* Handles one complete MessagePack object from a member. If the object is
+** malformed or is a request, the client closes the connection. A notification,
+** such as a keep-alive, only shows that the member is alive. */
 void client_on_message (struct client *client, unsigned endpoint,
                         const uint8_t *data, size_t size);
 void client_on_time (struct client *client);

@@ -8,11 +8,12 @@
 **
 ** Functions that handle an event only move requests between lists. At the end
 ** of each event, client_leave sends waiting requests and then completes
-** finished ones. Completion comes last because the caller may do anything in
-** 'done', including freeing the client.
+** finished ones. Completion comes last because the application may do anything
+** in the callback 'done', including freeing the client.
 **
 ** A "request" is either a call that the application has started, or the
-** client's own call that opens a session.
+** client's own call that opens a session. An "endpoint" is a member's address
+** and the connection to it.
 **
 ** Invariant: a request is in exactly one list until it completes. Each request
 ** gets a new id, so that late responses to an earlier request are
@@ -29,10 +30,12 @@
 ** session. */
 #define CLIENT_SLOTS (CLIENT_OUTSTANDING_MAX + 1)
 /* How long a connection may be silent while a request waits for its response,
-** in addition to two round trips. Members send keep-alives at a shorter
-** interval. The maximum is low so that the client soon gives up on a failed
-** leader. A request's timeout doubles whenever an attempt times out, because
-** members of older versions send no keep-alives and may just be slow. */
+** in addition to two round trips. This timeout starts at a quarter of the time
+** allowed for the call, clamped between the minimum and maximum below. Members
+** send keep-alives at a shorter interval. The maximum is low so that the client
+** soon gives up on a failed leader. A request's timeout doubles whenever an
+** attempt times out, because members of older versions send no keep-alives and
+** may just be slow. */
 #define CLIENT_SILENCE_MIN (250 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_MAX (400 * RAFT_MILLISECOND)
 #define CLIENT_SILENCE_DOUBLED_MAX (30 * RAFT_SECOND)
@@ -41,11 +44,13 @@
 ** remaining time, so that the request can still try that member again in case
 ** it is the leader. */
 #define CLIENT_AVOID_US (1600 * RAFT_MILLISECOND)
-/* If a call expires after its last attempt has been unanswered for this long,
-** it fails with a timeout instead of the error of an earlier attempt. */
+/* If a call reaches its deadline when its last attempt has been unanswered for
+** at least this long, the call fails with a timeout instead of the error of an
+** earlier attempt. */
 #define CLIENT_SLOW_US (100 * RAFT_MILLISECOND)
 /* The timeout for connecting. TCP, TLS and the greeting need a round trip each,
-** so the timeout grows if the latency to the cluster is high. */
+** so the timeout grows up to CLIENT_DIAL_MAX_US if the latency to the cluster
+** is high. */
 #define CLIENT_DIAL_US RAFT_SECOND
 #define CLIENT_DIAL_MAX_US (2 * RAFT_SECOND)
 /* maximum number of times that the pause between retries is doubled */
@@ -127,7 +132,8 @@ raft_time client_clamp (raft_time value, raft_time lo, raft_time hi);
 ** connection. */
 raft_time client_silence_end (const struct client *client,
                               const struct client_call *request);
-/* Returns when a sent request expires or has to be checked for silence. */
+/* Returns the time at which a sent request reaches its deadline or its
+** connection has to be checked for silence, whichever is earlier. */
 raft_time client_sent_due (const struct client *client,
                            const struct client_call *request);
 
@@ -210,8 +216,9 @@ void client_reader_drop (struct client *client, unsigned endpoint);
 ** failure is still running. Returns whether the endpoint is already
 ** connected. */
 bool client_dial (struct client *client, unsigned endpoint);
-/* Connects to a silent endpoint in the background and asks for its status. Any
-** response shows that the endpoint can be used again. */
+/* Connects in the background to an endpoint that has stopped responding, and
+** asks for its status. Any response shows that the endpoint can be used
+** again. */
 void client_probe (struct client *client, unsigned endpoint);
 void client_endpoint_connected (struct client *client, unsigned endpoint);
 /* Records that the endpoint has failed. The client prefers other endpoints for
@@ -256,7 +263,8 @@ void client_on_answer (struct client *client, unsigned endpoint,
 
 /* ---- denied.c ----------------------------------------------------------- */
 
-/* See client_on_denied. */
+/* Handles a connection that ended because a certificate was refused. Implements
+** client_on_denied. */
 void client_deny (struct client *client, unsigned endpoint, const char *reason);
 
 RAFT_HIDDEN_END

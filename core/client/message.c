@@ -3,14 +3,15 @@
 ** message.c - encodes a client's requests.
 **
 ** The body of a request (its command, question or params) is copied once, into
-** the middle of a block. Each attempt writes the rest of the message around the
-** body, and the network sends a slice of that block:
+** the middle of a memory block. Each attempt writes the rest of the message
+** around the body, and the network sends a slice of that block:
 **
 **   | unused | [0, id, "propose", [ | body | session, sequence, … ]] | unused |
 **   0                               HEAD_MAX
 **
-** Rule: a block does not change while the network holds a slice of it. The
-**       request gets a new block instead. */
+** Rule: a block does not change while the network holds a slice of it. If the
+**       request is sent again during that time, its body is copied to a new
+**       block. */
 
 #include <string.h>
 
@@ -80,8 +81,9 @@ static int encode_propose (struct client *client,
   uint64_t first = client_first_unacknowledged (client);
   propose.session = request->session;
   propose.sequence = request->sequence;
-  /* If this request belongs to a session that the client has since replaced, it
-  ** is treated as the only unanswered request of that old session. */
+  /* 'first' refers to the client's current session. A request of an older
+  ** session therefore gives its own sequence number as the first unacknowledged
+  ** one. */
   propose.first_unacknowledged
     = request->session == 0 ? 0
       : request->session == client->session && first < request->sequence

@@ -103,11 +103,12 @@ static raft_time longest_wait (const struct client *client) {
   return last - client->now;
 }
 
-/* Opens a session if any proposal is waiting for one, and cancels the attempt
-** once no proposal is waiting. The open_session request uses the shortest
-** silence timeout among the waiting proposals. If its timeout has grown after
-** unanswered attempts, the longer value is kept, unless all waiting proposals
-** would expire before it ends. */
+/* Starts an open_session request if any proposal is waiting for a session, and
+** cancels that request once no proposal is waiting. The request uses the
+** shortest silence timeout (how long its connection may stay silent) among the
+** waiting proposals. But if unanswered attempts have doubled the request's
+** timeout, it keeps the longer value, unless all waiting proposals would reach
+** their deadlines before that timeout ends. */
 static void pump_session (struct client *client) {
   const struct client_call *waits;
   struct client_call *open = &client->open;

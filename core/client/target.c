@@ -3,8 +3,9 @@
 ** target.c - chooses the endpoint for each request: the leader if it is known,
 ** otherwise one endpoint after another.
 **
-** An endpoint that failed is avoided for a while, twice as long after each
-** further failure, unless there is no other. */
+** An endpoint is a member's address. After an endpoint has failed, the client
+** does not reconnect to it for a while and prefers the others. This pause
+** doubles with each further failure. */
 
 #include <string.h>
 
@@ -21,7 +22,8 @@ raft_time client_pause (struct client *client, unsigned tries) {
   return pause / 2 + chance % (pause / 2 + 1);
 }
 
-/* Returns a pause that is at least as long as the member asked for. */
+/* Like client_pause, but returns at least 'hint', the wait that a member has
+** asked for. */
 raft_time client_pause_hinted (struct client *client, unsigned tries,
                                raft_time hint) {
   raft_time pause = client_pause (client, tries);
@@ -90,8 +92,8 @@ static void send_probe (struct client *client, unsigned endpoint) {
 }
 
 /* The time taken to connect serves as an estimate of the round trip. That time
-** is ignored for a probe of an unresponsive member, because the probe may have
-** waited for an outage to end. */
+** is ignored if client_probe started the connection to an unresponsive member,
+** because connecting may have waited for an outage to end. */
 void client_endpoint_connected (struct client *client, unsigned endpoint) {
   struct client_endpoint *at = &client->endpoints[endpoint];
   at->state = ENDPOINT_CONNECTED;
@@ -109,7 +111,8 @@ void client_endpoint_connected (struct client *client, unsigned endpoint) {
 
 /* A member that stopped responding is skipped while another member is
 ** connected. If the skipped member is in fact the leader, the connected member
-** will say so, and the client will probe it. */
+** will say so, and the client will check in the background whether the leader
+** responds again (client_probe). */
 static bool is_avoided (const struct client *client, unsigned endpoint) {
   if (client->endpoints[endpoint].silent_until <= client->now) {
     return false;

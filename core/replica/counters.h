@@ -13,7 +13,7 @@
 
 /* The last error or warning. */
 struct replica_trouble {
-  enum raft_trace_kind kind; /* NONE: there was none */
+  enum raft_trace_kind kind; /* RAFT_TRACE_NONE: no error or warning yet */
   uint64_t fields[3];
   raft_time time;
   struct raft_detail text;   /* the trace record's text; may be empty */

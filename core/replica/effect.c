@@ -87,10 +87,10 @@ static void perform_role (struct replica *replica,
   }
 }
 
-/* Updates the member list after the engine's configuration has changed. If the
-** cause was a received or truncated entry, the PERSIST effect has already done
-** that. Only a configuration that this leader appended still has to be decoded
-** from the entry cache. */
+/* Updates the member list after the engine's configuration has changed. If it
+** changed because entries were received or truncated, the list was already
+** updated during the PERSIST effect. Only a configuration that this leader
+** appended still has to be decoded from the entry cache. */
 static void perform_configuration (struct replica *replica,
                                    const struct raft_effect *effect) {
   raft_index index = effect->as.configuration.index;
@@ -138,7 +138,7 @@ static void perform_one (struct replica *replica,
       break;
     case RAFT_EFFECT_SEND:
     case RAFT_EFFECT_TRACE:
-      break; /* see replica_perform */
+      break; /* replica_perform handles these two itself */
     case RAFT_EFFECT_TRANSFER:
       if (effect->as.transfer.status != RAFT_OK) {
         replica_pause_release (replica);

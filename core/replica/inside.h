@@ -2,13 +2,14 @@
 **
 ** inside.h - struct replica, and the functions shared with subdirectories.
 **
-** Each subdirectory owns a private part of the state. The directories may read
-** the fields of struct replica, and change them through functions only.
+** Each subdirectory owns a private part of the state. Code in a subdirectory
+** may read the fields of struct replica, but changes them only by calling
+** functions.
 **
 ** Rule: a completion (a durable write, entries read from the log, an answer of
-**       the machine) is only recorded when it arrives. replica_process_pending
-**       turns it into an event for the engine. If there is no memory for the
-**       event, it is passed to the engine later, and nothing is lost.
+**       the machine) does not go to the engine at once. Its callback records
+**       it, and replica_process_pending turns it into an event. If memory runs
+**       out, that function tries again later, so no completion is lost.
 ** Rule: raft_step is never called while the engine's effects are being
 **       performed.
 ** Invariant: when control returns to the runtime, every effect of the last step
@@ -38,7 +39,7 @@
 /* How long a removed member keeps running, so that its last messages are
 ** sent. */
 #define REPLICA_LEAVE_US (500 * RAFT_MILLISECOND)
-/* Maximum number of bytes of a reason that is quoted in another message. */
+/* When one error message quotes another, it quotes at most this many bytes. */
 #define REPLICA_REASON_SHOWN 120
 /* Retry delay that is suggested to clients with the error 'overloaded'. */
 #define REPLICA_RETRY_HINT_MS 50
@@ -60,8 +61,8 @@ struct replica {
   raft_time now;         /* when the current call from the runtime began */
   /* When to retry after running out of memory; RAFT_TIME_MAX: never. */
   raft_time retry_at;
-  /* No module of the member has pending work before this time (pending.c). It
-  ** is 0 if the modules have to be checked again. */
+  /* No module of the member has pending work before this time (pending.c). The
+  ** value 0 makes replica_process_pending check all modules again. */
   raft_time settled_until;
 
   /* Which callbacks to invoke when the outermost call from the runtime ends. */
@@ -114,8 +115,9 @@ static inline bool replica_is_running (const struct replica *replica) {
 ** replica_leave. */
 void replica_enter (struct replica *replica);
 void replica_leave (struct replica *replica);
-/* Replaces replica_enter in a frequent call that usually leaves no pending
-** work. If it does leave work, the call must use replica_unsettle. */
+/* A cheaper replica_enter for frequent events, such as heartbeats: the
+** following replica_leave need not check the modules for pending work. A caller
+** that does create such work must call replica_unsettle. */
 static inline void replica_enter_routine (struct replica *replica) {
   if (replica->depth == 0) {
     replica->now = replica->options.clock->now (replica->options.clock);
@@ -123,9 +125,10 @@ static inline void replica_enter_routine (struct replica *replica) {
   replica->depth++;
 }
 
-/* Stops the member: answers all waiting requests, then reports 'stopped'. A
-** member that is still opening passes the error to the callback 'opened'
-** instead. If 'text' is NULL, the standard text of 'status' is used. */
+/* Stops the member: answers all waiting requests, then schedules the runtime's
+** callback 'stopped'. A member that is still opening passes the error to the
+** callback 'opened' instead. If 'text' is NULL, the standard text of 'status'
+** is used. */
 void replica_stop (struct replica *replica, int status, const char *text);
 void replica_trace (struct replica *replica, enum raft_trace_kind kind,
                     uint64_t a, uint64_t b, uint64_t c);
@@ -146,8 +149,8 @@ void replica_on_log_opened (struct replica *replica, int status,
 /* Sets the initial commit index of a member that is opening, to the end of its
 ** snapshot or to the last compacted entry. */
 void replica_commit_from (struct replica *replica, raft_index index);
-/* Creates the engine and reports 'opened'. Called once the log, the state
-** machine and the snapshot are ready. */
+/* Creates the engine and schedules the runtime's callback 'opened'. Called once
+** the log, the state machine and the snapshot are ready. */
 void replica_open_engine (struct replica *replica);
 
 /* ---- step.c: events in, effects out ----------------------------------- */
@@ -178,8 +181,8 @@ static inline struct raft_buffer *replica_message_begin (
 }
 
 /* Sends the contents of the buffer to a member. 'status' is the result of
-** encoding it. If memory runs out, the message is dropped, as if the network
-** had lost it. */
+** encoding the message; after an error nothing is sent. If memory runs out, the
+** message is dropped, as if the network had lost it. */
 void replica_message_send (struct replica *replica, raft_id to,
                            enum net_class class_, int status);
 /* Copies 'data' into a memory block that many small messages share. The caller
@@ -191,8 +194,8 @@ int replica_message_copy (struct replica *replica, struct raft_slice *copy);
 
 /* ---- effect.c: performing the engine's effects ------------------------ */
 void replica_perform (struct replica *replica);
-/* Returns an array of 'count' entries, valid until the next call. Returns NULL
-** if memory runs out. */
+/* Returns a scratch array with room for 'count' entries, valid until the next
+** call. Returns NULL if memory runs out. */
 struct raft_entry *replica_entries (struct replica *replica, size_t count);
 /* Initialises an entry with the id of its Raft group, and with the term, index,
 ** time and random number that an APPEND effect assigns to it. 'i' is the
@@ -209,8 +212,8 @@ bool replica_process_stall (struct replica *replica);
 raft_time replica_stall_deadline (const struct replica *replica);
 
 /* ---- status.c --------------------------------------------------------- */
-/* replica_status_encode appends the status page to 'out' as a map. If 'state'
-** is NULL, the state hash is left out. */
+/* replica_status_encode appends the status page to 'out' as a map. The page
+** includes 'state', a hash of the machine's state, unless that is NULL. */
 struct replica_state_hash { raft_index index; uint64_t hash; };
 int replica_status_encode (struct replica *replica, struct raft_buffer *out,
                            const struct replica_state_hash *state);

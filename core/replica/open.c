@@ -14,8 +14,8 @@
 #include "replica/inside.h"
 
 /* Stops a member that failed to open. If the log is reported as corrupt and a
-** snapshot was unusable, the message names the snapshot first, because it is
-** the likely reason for missing entries. */
+** snapshot was unusable, the error message names the snapshot first, because
+** the unusable snapshot is the likely reason why entries are missing. */
 static void stop_opening (struct replica *replica, int status,
                           const struct raft_detail *detail) {
   const char *refused = replica_opening_error (replica);

@@ -36,8 +36,8 @@ static void step_measured (struct replica *replica, struct raft_event *event) {
   (void)raft_step (replica->raft, event);
 }
 
-/* Estimates the duration of a sync. Uses the age of the pending sync once it
-** exceeds the duration of the completed syncs. */
+/* Estimates how long a disk sync takes. Returns the mean duration of the latest
+** completed syncs, or the age of the pending sync if that is greater. */
 static raft_time measure_sync (struct replica *replica) {
   struct replica_probes *probes = &replica->probes;
   struct wal_syncs log = replica_log_syncs (replica);
@@ -57,8 +57,9 @@ static raft_time measure_sync (struct replica *replica) {
 /* Estimates the time needed to apply the rest of the log. The age of the oldest
 ** unapplied commit is not enough, because the commit index is unknown after a
 ** start. So the result is at least APPLY_ENTRY_US per unapplied entry. A member
-** that expects the pause of a snapshot counts as replaying its log, so that its
-** priority does not bring leadership back too early. */
+** that gave up leadership because a snapshot will pause its machine
+** (snapshot/pause.c) adds RAFT_REPLAYING_US. It then seems too busy to lead,
+** and does not get leadership back too early because of its high priority. */
 static raft_time measure_backlog (const struct replica *replica) {
   struct raft_indexes raft = raft_get_indexes (replica->raft);
   raft_time assumed, waited;
@@ -140,7 +141,8 @@ void replica_on_probe (struct replica *replica, raft_id from,
   } else if (event.as.measured.has_round_trip
              && raft_round_trip_has_jumped (replica->raft, from)) {
     /* After a partition or a pause, all answers that were held up arrive
-    ** together, and the link appears slow. A new probe shows whether it is. */
+    ** together, and the link appears slow. A new probe shows whether it really
+    ** is slow. */
     measure_own (replica);
     send_probe (replica, from, replica->now, false);
   }

@@ -14,10 +14,11 @@ struct replica_probes {
   raft_time due;         /* when to send probes; 0: no link was up yet */
   raft_time since;       /* when the first probe was sent */
   uint64_t syncs;        /* the log's sync count at the last measurement */
+  /* The total duration of those 'syncs' syncs. */
   raft_time synced_us;
   raft_time sync_us;     /* mean duration of the most recent syncs */
-  /* Number of consecutive checks that found this member's clock or the log's
-  ** time far from the majority's clocks. */
+  /* Number of consecutive checks in which this member's clock was far from the
+  ** clocks of the majority, or the log's timestamps were far ahead of them. */
   unsigned wrong_clocks;
   bool has_to_wake;      /* see replica_wake_soon */
 };
@@ -30,9 +31,10 @@ void replica_probes_on_time (struct replica *replica);
 raft_time replica_probes_deadline (const struct replica *replica);
 void replica_on_probe (struct replica *replica, raft_id from,
                        const struct wire_probe *probe);
-/* Makes an idle follower check that its leader is alive. Called when a client
-** asks this member for the leader, which suggests that the leader may be down.
-** May be called while the engine's effects are being performed. */
+/* Makes an idle follower (one whose leader has paused its heartbeats) check
+** that the leader is alive. Called when a client asks this member for the
+** leader, which suggests that the leader may be down. May be called while the
+** engine's effects are being performed. */
 void replica_wake_soon (struct replica *replica);
 /* Adds timeouts and clocks to the status page. */
 void replica_probes_map (const struct replica *replica, struct status_map *map);

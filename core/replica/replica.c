@@ -41,8 +41,8 @@ static void process_close (struct replica *replica) {
   }
 }
 
-/* Calls one pending callback. Returns false if there was none, or it freed the
-** member. */
+/* Calls one pending callback of the runtime. Returns false if none was pending,
+** or if the callback freed the member. */
 static bool report_one (struct replica *replica) {
   bool gone = false;
   bool *outer = replica->gone;

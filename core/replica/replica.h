@@ -7,10 +7,10 @@
 ** network, machine and clock through core/port, and has no files, sockets or
 ** threads of its own.
 **
-** Rule: all calls for one member come from one thread, within one guard
-**       (base/panic.h). At the end of each loop iteration the runtime calls
-**       replica_flush, so that the requests received in one iteration form one
-**       batch.
+** Rule: all calls for one member come from one thread, within one guard, which
+**       catches failed assertions (base/panic.h). At the end of each loop
+**       iteration the runtime calls replica_flush, so that the requests
+**       received in one iteration form one batch.
 ** Invariant: each accepted request is answered once, unless its connection has
 **            ended.
 **
@@ -62,12 +62,14 @@ struct replica_options {
   raft_time election_us;
   raft_time election_spread_us;
   raft_time check_quorum_us;
-  raft_time idle_after_us;      /* 0: never idle */
+  /* Idle time after which a leader pauses its heartbeats; 0: never. */
+  raft_time idle_after_us;
   struct raft_limits limits;
   uint64_t group;
-  uint64_t hash_interval;       /* entries between two comparisons of the
-                                   result hash; 0: 256 */
-  /* If 'protocol' is 0, the version of this build is used. */
+  /* Members compare a hash of their results every this many entries; 0: 256. */
+  uint64_t hash_interval;
+  /* The protocol and features that the member announces to its peers. If
+  ** version.protocol is 0, it announces those of this build. */
   struct wire_version version;
   /* Ignore the local state and wait for the leader's snapshot
   ** (--replace-state). */
@@ -83,8 +85,8 @@ struct replica_options {
   /* Called when opening has finished. After a failure, 'detail' gives the
   ** reason, with file and offset. */
   void (*opened) (void *owner, int status, const struct raft_detail *detail);
-  /* The member has stopped after an error (disk, damaged log, machine,
-  ** divergence, removal). It answers no requests any more. */
+  /* Called when the member has stopped after an error (disk, damaged log,
+  ** machine, divergence, removal). It answers no requests any more. */
   void (*stopped) (void *owner, int status, const struct raft_detail *detail);
 };
 
@@ -100,7 +102,9 @@ struct replica_status {
   raft_index snapshot;           /* index of the newest snapshot; 0: none */
   raft_time snapshot_time;       /* wall time of that snapshot's last entry */
   uint64_t snapshots_taken;      /* since the process started */
-  uint64_t features_agreed;      /* features in use (members/features.c) */
+  /* Bit set of the features that the members agreed to use
+  ** (members/features.c). */
+  uint64_t features_agreed;
   /* Active version of the machine's code; 0: the log has none yet. */
   uint64_t machine_version;
   uint64_t machine_version_hash;
@@ -112,8 +116,8 @@ struct replica_status {
                                     committed but not applied; 0: none */
   bool stalled;
   bool leaving;                  /* removed from the cluster, will stop */
-  bool ordered;                  /* a configuration change, a transfer or an
-                                    upgrade is pending */
+  /* A configuration change, a leadership transfer or an upgrade is pending. */
+  bool ordered;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -128,8 +132,8 @@ void replica_open (struct replica *replica);
 /* ---- events from the runtime ------------------------------------------ */
 
 /* Fills in the greeting, the first message that this member sends on a
-** connection. 'answered' is the peer whose greeting is being answered, or 0.
-** Call this only after the 'opened' callback. */
+** connection. 'answered' is the peer whose greeting this one answers, or 0 if
+** this member greets first. Call this only after the 'opened' callback. */
 void replica_greeting (const struct replica *replica, raft_id answered,
                        struct wire_greeting *greeting);
 
@@ -145,7 +149,7 @@ struct replica_origin {
 ** configuration, or not the member we connected to), RAFT_ECLOSED (this member
 ** is not open, or stops because its directory is an older copy). If
 ** refusal->code is set and the other member opened the connection, the runtime
-** sends it *refusal. */
+** sends *refusal to that member. */
 int replica_check_greeting (struct replica *replica,
                             const struct wire_greeting *greeting,
                             const struct replica_origin *origin,
@@ -178,8 +182,8 @@ void replica_on_round_trip (struct replica *replica, raft_id member,
 void replica_on_unreachable (struct replica *replica, raft_id member,
                              const char *address, enum raft_reason reason);
 
-/* Traces a warning of the runtime, which the status then shows as the last
-** error. */
+/* Adds a warning from the runtime to the trace. The status page then shows
+** 'why' as the last error. */
 void replica_warn (struct replica *replica, const char *why);
 /* Counts and traces a connection or request that the runtime has refused
 ** because of the sender's identity, or because of a limit on unauthenticated
@@ -212,7 +216,8 @@ int replica_on_request (struct replica *replica, uint64_t connection,
 ** connections. */
 int replica_on_admin (struct replica *replica, uint64_t connection,
                       const uint8_t *data, size_t size);
-/* Called when a connection has closed. Its requests are no longer answered. */
+/* Called when a connection has closed. The member sends no answers to the
+** requests that came over it. */
 void replica_on_disconnect (struct replica *replica, uint64_t connection);
 
 /* Call this when replica_deadline has passed. An earlier call is harmless. */
@@ -231,10 +236,10 @@ int replica_snapshot (struct replica *replica);
 
 /* ---- closing ---------------------------------------------------------- */
 
-/* Answers all waiting requests ('closed' if nothing was proposed, else
-** 'unknown'), closes log and machine, then calls 'done'. Call this even after
-** the callback 'stopped', because requests to disk and machine may still be
-** pending. */
+/* Fails all waiting requests, closes log and machine, then calls 'done'. A
+** request gets the error 'unknown' if it was already proposed, else 'closed'.
+** Call this even after the callback 'stopped', because requests to disk and
+** machine may still be pending. */
 void replica_close (struct replica *replica, void (*done) (void *owner));
 /* Frees the member. Call this after replica_close has called 'done', or when no
 ** pending disk or machine request can complete any more. */
@@ -246,8 +251,8 @@ void replica_get_status (const struct replica *replica,
                          struct replica_status *status);
 /* Returns the engine, for checks in the simulator. NULL before 'opened'. */
 const struct raft *replica_raft (const struct replica *replica);
-/* Returns the log's last durable write (wal/wal.h), for checks in the
-** simulator. */
+/* Returns the position of the log's last durable write (wal/wal.h), for checks
+** in the simulator. */
 struct wal_position replica_position (const struct replica *replica);
 /* Returns whether the disk is full, as far as the log knows. */
 bool replica_is_full (const struct replica *replica);

@@ -2,13 +2,14 @@
 **
 ** stall.c - detects that the disk or the machine is too slow for a leader.
 **
-** It watches the age of the oldest entry that is committed but not applied,
-** and the age of the pending sync. If either age exceeds its limit, the stall
-** is traced, shown in the status page and reported to the engine, which then
-** transfers leadership.
+** This file watches the age of the oldest entry that is committed but not
+** applied, and the age of the pending sync. If either age exceeds its limit,
+** the stall is traced, shown in the status page and reported to the engine,
+** which then transfers leadership.
 **
-** Each commit is recorded with its time. All commits within a short time share
-** a record, so that REPLICA_MARKS records span the time limit
+** To know the age of an unapplied entry, the member records the time of each
+** commit in a ring of REPLICA_MARKS records. Commits that are close in time
+** share a record, so that the ring can span the whole age limit,
 ** apply_stall_us. */
 
 #include <string.h>

@@ -18,11 +18,12 @@ struct replica_mark {
 struct replica_stall {
   uint32_t mark_first;
   uint32_t mark_count;
-  /* When to check again whether the pending disk sync has exceeded
-  ** sync_stall_us; RAFT_TIME_MAX: never. */
+  /* When to check again whether the pending disk sync has taken so long
+  ** (limits.sync_stall_us) that it counts as a stall; RAFT_TIME_MAX: never. */
   raft_time sync_check;
   /* Age of the oldest unapplied commit at the last check. */
   raft_time apply_age;
+  /* Whether applying is stalled, and whether a disk sync is. */
   bool is_apply;
   bool is_sync;
   bool is_reported;          /* the engine knows of the stall */

@@ -2,8 +2,9 @@
 **
 ** status_map.h - builds a map with text keys in canonical encoding.
 **
-** Keys are added in any order and sorted, as the canonical encoding requires
-** (wire/value.h). Out of memory is reported once, by map_end. */
+** The caller adds keys in any order. The map sorts them, as the canonical
+** encoding requires (wire/value.h). If memory runs out, only map_end reports
+** it. */
 
 #ifndef RAFT_REPLICA_STATUS_MAP_H
 #define RAFT_REPLICA_STATUS_MAP_H
@@ -31,7 +32,7 @@ RAFT_HIDDEN_BEGIN
 
 void map_init (struct status_map *map, struct raft_memory *memory);
 /* Adds the value just written to map->values under 'key', which must be a
-** constant string. 'status' is the result of writing it. */
+** constant string. 'status' is the result of writing the value. */
 void map_add (struct status_map *map, const char *key, int status);
 void map_number (struct status_map *map, const char *key, uint64_t number);
 void map_boolean (struct status_map *map, const char *key, bool yes);

@@ -3,11 +3,11 @@
 ** step.c - turns messages, timers and completed I/O into engine events.
 **
 ** Rule: memory that an event's effects will need is reserved before the step,
-**       so that an effect never fails halfway. This covers a leader's no-op,
-**       cache slots and the memory for a batch of encoded entries. If an effect
-**       still fails, for example because the log has no memory for a write, the
-**       member stops. Otherwise it would acknowledge data that it has not
-**       stored. */
+**       so that an effect never fails halfway. The member reserves memory for a
+**       new leader's no-op, for slots in the entry cache, and for a batch of
+**       encoded entries. If an effect still fails, for example because the log
+**       has no memory for a write, the member stops. Otherwise it would
+**       acknowledge data that it has not stored. */
 
 #include <string.h>
 
@@ -76,7 +76,7 @@ static void step_message (struct replica *replica,
     event.as.message = message->message;
     status = replica_step (replica, &event);
     if (began_hold && replica->leader != RAFT_ID_NONE) {
-      replica_pause_release (replica); /* the message has begun no election */
+      replica_pause_release (replica); /* no election began after all */
     }
   }
   replica_log_received (replica);
@@ -190,9 +190,9 @@ void replica_on_time (struct replica *replica) {
   replica_leave (replica);
 }
 
-/* The engine evicts the metadata of its oldest entries at the limit
-** cached_bytes. This function evicts the bytes of the same entries, except
-** those that the machine has not received yet. */
+/* The engine evicts the metadata of its oldest entries when its cache reaches
+** limits.cached_bytes. This function evicts the bytes of the same entries,
+** except those that the machine has not received yet. */
 static void flush_cache (struct replica *replica) {
   raft_index next = replica_apply_next (replica);
   raft_index below;
@@ -207,15 +207,16 @@ static void flush_cache (struct replica *replica) {
 }
 
 /* Returns whether replica_flush has work. A pending configuration change counts
-** as work, because a step that the engine has refused as busy is retried in
-** each loop iteration. */
+** as work, because the engine may have refused a step of that change as busy,
+** and the member retries such a step in each loop iteration. */
 static bool has_to_flush (const struct replica *replica) {
   return replica_has_requests (replica) || replica_log_is_cache_full (replica)
          || replica_is_changing (replica);
 }
 
 /* Processes pending work if the clock has advanced since the last call into the
-** member. Otherwise that call has already done all work that is due. */
+** member. If the clock has not advanced, that call has already done all work
+** that is due. */
 static void follow_clock (struct replica *replica) {
   struct port_clock *clock = replica->options.clock;
   if (replica->now != clock->now (clock)) {

@@ -19,7 +19,8 @@ RAFT_HIDDEN_BEGIN
 int replica_admit_command (struct session_table *table,
                            const struct wire_entry *entry,
                            struct session_record **record, bool *is_fresh);
-/* Closes the entry's session. Errors: RAFT_EDENIED, RAFT_ESESSION_EXPIRED. */
+/* Closes the entry's session. Errors: RAFT_EDENIED (another client owns the
+** session), RAFT_ESESSION_EXPIRED (there is no such session). */
 int replica_admit_close (struct session_table *table,
                          const struct wire_entry *entry);
 /* If the table has more sessions than its limit allows, expires the least

@@ -273,9 +273,10 @@ static int get_key (struct session_table *table, struct session_reader *reader,
   return record->has_result == image.has_result ? RAFT_OK : RAFT_ENOMEM;
 }
 
-/* wire_cursor_array rejects an array whose element count exceeds the bytes left
-** in the buffer. Not all keys may have arrived yet, so the header of a long
-** array (0xdd) is decoded here. */
+/* Decodes the number of idempotency keys. wire_cursor_array rejects an array
+** whose element count exceeds the bytes left in the buffer. Not all keys may
+** have arrived yet, so this function decodes the MessagePack header of a long
+** array (0xdd) itself. */
 static int get_key_count (struct session_reader *reader,
                           struct wire_cursor *cursor) {
   int status = RAFT_OK;

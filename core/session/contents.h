@@ -49,11 +49,14 @@ struct replica_meta {
   struct raft_slice first;    /* the first entry of the cluster's log */
   raft_index configuration_index;
   struct wire_configuration configuration;
-  /* Hash of all results (replica/machine/result_hash.h). */
+  /* Running hash of the results of all commands
+  ** (replica/machine/result_hash.h). */
   uint64_t hash;
+  /* 'hash' lacks some results, so members do not compare it. */
   bool is_hash_partial;
-  uint64_t agreed;            /* features in use
-                                 (replica/members/features.c) */
+  /* Bit set of the features that the members agreed to use
+  ** (replica/members/features.c). */
+  uint64_t agreed;
   /* The encoded versions of the machine's code; empty if there are none. */
   struct raft_slice machine;
   struct session_table sessions;
@@ -139,9 +142,9 @@ int replica_meta_encode_more (struct replica_meta_writer *writer,
 /* Appends a large result without copying it. Errors: RAFT_ENOMEM. */
 int replica_meta_share (struct replica_meta_writer *writer,
                         struct raft_slice result);
-/* Sets *data to the next encoded bytes, at most one block of the file, and
-** frees the bytes that were returned earlier. Returns false if no bytes are
-** left. */
+/* Sets *data to the next encoded bytes, at most one block of the snapshot file.
+** They are valid until the next call, which may free them. Returns false if no
+** bytes are left. */
 bool replica_meta_take (struct replica_meta_writer *writer,
                         struct wire_view *data);
 
@@ -153,8 +156,8 @@ void replica_meta_reader_free (struct replica_meta_reader *reader);
 ** metadata. The decoded session table gets the same limits as the table 'like',
 ** but holds all sessions and results of the snapshot, even beyond those limits.
 ** If 'meta' is NULL, the metadata is skipped. Errors: RAFT_ENOMEM,
-** RAFT_EMALFORMED (also if the snapshot belongs to another cluster). After an
-** error *meta has to be freed. */
+** RAFT_EMALFORMED (also if the snapshot's cluster id is not 'cluster'). After
+** an error the caller must free *meta. */
 int replica_meta_read (struct replica_meta_reader *reader,
                        struct wire_view *data, uint64_t cluster,
                        const struct session_table *like,

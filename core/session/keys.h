@@ -3,8 +3,9 @@
 ** keys.h - idempotency keys, which prevent duplicate commands without a
 ** session.
 **
-** Keys are scoped by client name. The first log entry that uses a key says how
-** long the key is kept, so members need not be configured with equal limits.
+** Keys are scoped by client name: two clients may use the same key. The first
+** log entry that uses a key says how long the key is kept, so all members
+** expire it at the same entry, even if they are configured differently.
 **
 ** Invariant: whether a key is known depends on the log alone. Expiry is checked
 **            against the time of the entry being applied, so it does not matter
@@ -23,8 +24,8 @@
 #define SESSION_KEY_BYTES 160
 
 struct session_key {
-  /* Must be the first field, because a pointer to it is cast to the key. Its
-  ** session_id is 0. */
+  /* Must be the first field, because a pointer to it is cast to struct
+  ** session_key. record.session_id is 0. */
   struct session_record record;
   struct session_key *next;
   /* The command's checksum, to detect reuse of the key for another command. */
@@ -39,8 +40,8 @@ struct session_key {
 RAFT_HIDDEN_BEGIN
 
 /* Reserves memory for the key of an entry. Call this function, in log order,
-** for each entry of a batch that has a key. Errors: RAFT_ENOMEM, which cancels
-** all reservations. */
+** for each entry that has a key, before applying a batch of entries. Errors:
+** RAFT_ENOMEM, which cancels all reservations. */
 int replica_keys_reserve (struct session_table *table,
                           const struct wire_entry *entry);
 /* Looks up the key of an entry. Entries must be passed in the same order as to

@@ -21,7 +21,7 @@
 #define SESSION_POOL_BYTES 8192
 /* Limits the work of one call of replica_session_sweep. Each record counts as
 ** 1, and so does every 4 KiB of its result. A call thus frees up to about 2
-** MiB, which is more than most batches add. */
+** MiB, more than most batches of commands add to the table. */
 #define SESSION_SWEEP_WORK 512
 /* Number of sessions and pools freed by one call of
 ** replica_session_table_free_some. */

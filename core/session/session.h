@@ -15,14 +15,14 @@
 ** Sessions expire for three reasons. The limit on their number is checked when
 ** a session is opened. Their idle time is checked at each entry, using the
 ** times in the log instead of a member's clock. The limit on the size of stored
-** results is checked in replica_session_trim. The size of a result is known
-** only at the end of a batch, and batches differ between members. So trimming
-** happens at fixed indexes (SESSION_TRIM_ENTRIES), where every member ends a
-** batch.
+** results is checked in replica_session_trim. A member applies entries in
+** batches and learns the sizes of the results only at the end of a batch, but
+** batches differ between members. So the size limit is checked only at
+** multiples of SESSION_TRIM_ENTRIES, where every member ends a batch.
 **
-** The cost of an entry does not depend on the size of the table. An expired
-** session stops counting towards the limits at once, but its memory is freed
-** gradually (replica_session_sweep). */
+** The time needed to process an entry does not depend on the size of the table.
+** An expired session stops counting towards the limits at once, but its memory
+** is freed gradually (replica_session_sweep). */
 
 #ifndef RAFT_SESSION_SESSION_H
 #define RAFT_SESSION_SESSION_H
@@ -52,7 +52,8 @@ struct session;
 
 /* An applied command of a session. */
 struct session_record {
-  /* Must be the first field, because a pointer to it is cast to the record. */
+  /* Must be the first field, because a pointer to it is cast to struct
+  ** session_record. */
   struct session_link link;
   /* The next record in the same list: the session's records (in the order
   ** applied), the free list, or the table's 'limbo' list. */
@@ -70,13 +71,15 @@ struct session_record {
 };
 
 struct session {
-  /* Must be the first field, because a pointer to it is cast to the session. */
+  /* Must be the first field, because a pointer to it is cast to struct
+  ** session. */
   struct session_link link;
   /* The next session in the table (least recently used first), or in the list
   ** of dropped or free sessions. */
   struct session *newer;
   struct session *older;
   uint64_t id;           /* index of the entry that opened it */
+  /* The lowest sequence number whose result the client still needs. */
   uint64_t first_unacknowledged;
   raft_time used;        /* time of its last entry */
   struct session_record *oldest; /* records in order of application */
@@ -161,14 +164,15 @@ void replica_session_table_free (struct session_table *table);
 bool replica_session_table_free_some (struct session_table *table);
 
 /* Reserves memory for the given numbers of new sessions and commands, so that
-** the following calls cannot fail. Errors: RAFT_ENOMEM, which leaves the table
-** unchanged. */
+** replica_session_open and replica_session_command cannot run out of memory.
+** Errors: RAFT_ENOMEM, which leaves the table unchanged. */
 int replica_session_table_reserve (struct session_table *table, size_t sessions,
                                    size_t commands);
 
-/* Advances the table to the time of the next entry, of any kind. Returns the id
-** of a session that has expired, or 0 if none has. Call this function
-** repeatedly until it returns 0, and only then process the entry. */
+/* Advances the table's clock to 'time', the timestamp of the next log entry,
+** whatever its kind. Returns the id of a session that has expired, or 0 if none
+** has. Call this function repeatedly until it returns 0, and only then process
+** the entry. */
 uint64_t replica_session_time (struct session_table *table, raft_time time);
 
 /* Opens a session for the entry with index 'id'. If the table is full, expires
@@ -245,7 +249,8 @@ static inline bool replica_session_is_swept (
 }
 
 /* If the stored results exceed their size limit, expires the least recently
-** used session and returns its id. Call this function until it returns 0. */
+** used session and returns its id. Returns 0 once they are within the limit.
+** Call this function until then. */
 uint64_t replica_session_trim (struct session_table *table);
 
 /* Returns a hash of the sessions and their records, so that tests can compare

@@ -131,8 +131,8 @@ void replica_log_received (struct replica *replica) {
 
 /* ---- writing entries --------------------------------------------------- */
 
-/* Called for each entry in log order, because one AppendEntries may contain
-** several configurations. */
+/* One AppendEntries may contain several configurations, so a follower calls
+** this for each of them, in log order. */
 void replica_log_take_configuration (struct replica *replica,
                                      raft_index index) {
   struct raft_slice entry = replica_cache_get (&replica->log->cache, index);

@@ -3,8 +3,8 @@
 ** cache.h - the latest entries as bytes, by index.
 **
 ** Invariant: the cache holds at least the entries that the engine regards as
-** cached. The engine decides when entries are truncated and when
-**            the oldest may be dropped.
+**            cached. The engine decides when entries are truncated and when the
+**            oldest may be dropped.
 **
 **   index   …  41  42  43  44  45
 **              |-- count = 5 ---|      slot of i: i modulo capacity
@@ -28,7 +28,7 @@ struct replica_cache {
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates an empty cache; the next entry is 'first'. */
+/* Creates an empty cache. The first entry pushed gets the index 'first'. */
 void replica_cache_init (struct replica_cache *cache,
                          struct raft_memory *memory, raft_index first);
 void replica_cache_free (struct replica_cache *cache);
@@ -40,9 +40,10 @@ int replica_cache_reserve (struct replica_cache *cache, size_t count);
 ** reserved a slot. */
 void replica_cache_push (struct replica_cache *cache,
                          struct raft_slice entry);
-/* Removes the entries from 'from' on. The next entry is 'from'. */
+/* Removes the entries with index 'from' or higher. The next entry pushed gets
+** the index 'from'. */
 void replica_cache_truncate (struct replica_cache *cache, raft_index from);
-/* Removes all entries. The next entry is 'first'. */
+/* Removes all entries. The next entry pushed gets the index 'first'. */
 void replica_cache_restart (struct replica_cache *cache, raft_index first);
 /* Removes the entries before 'below'. */
 void replica_cache_evict (struct replica_cache *cache, raft_index below);

@@ -2,9 +2,10 @@
 **
 ** inside.h - private declarations of a member's log module.
 **
-** Each log write has a sequence number, its ticket. Besides the writes that the
-** engine requests, these include writes that record a peer's incarnation or
-** reset the log after a snapshot (see members/members.h).
+** Each log write has a sequence number, its ticket. Not only the writes that
+** the engine requests get a ticket, but also those that record a peer's
+** incarnation or reset the log after a snapshot (see members/members.h). Three
+** fields of struct replica_log hold tickets, always in this order:
 **
 **   stepped <= durable <= ticket */
 
@@ -19,7 +20,7 @@
 ** machine. */
 #define REPLICA_LOADS (RAFT_MEMBERS_MAX * 3 + 1)
 
-/* export.c: entries that are read for an operator. */
+/* The state of an operator's request for log entries (export.c). */
 struct replica_export {
   bool is_busy; /* the disk read 'load' is pending */
   struct wal_load load;
@@ -42,7 +43,7 @@ struct replica_log {
   /* The engine has been told that writes up to this ticket are durable. */
   uint64_t stepped;
   /* Ticket of a write whose term and vote are durable while its entries are
-  ** still pending; 0 if there is nothing to report. */
+  ** still pending. It is reset to 0 once the engine has been told. */
   uint64_t voted;
   raft_time write_since;   /* start of the wait for the next durable write */
   bool is_full;

@@ -20,7 +20,7 @@ struct replica_log *replica_log_new (const struct replica *replica) {
   return log;
 }
 
-/* Entries that were read from the log are released before the log. */
+/* Releases the entries that were read from disk before it frees the log. */
 void replica_log_free (struct replica *replica) {
   struct raft_memory *memory = replica->memory;
   struct replica_log *log = replica->log;
@@ -89,7 +89,7 @@ int replica_log_open (struct replica *replica) {
   options.place = replica->options.place;
   if ((replica_version (replica)->features & WIRE_FEATURE_POSITION) != 0) {
     struct port_clock *clock = replica->options.clock;
-    /* This random id identifies the process in the log. It must not be 0. */
+    /* The start number identifies this process in the log. It must not be 0. */
     options.start = clock->random (clock) | 1;
   }
   options.limits = replica->options.limits;

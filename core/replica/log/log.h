@@ -45,12 +45,13 @@ void replica_log_map (const struct replica *replica, struct status_map *map);
 /* Returns the state that was recovered when the log was opened. */
 const struct wal_recovered *replica_recovered (const struct replica *replica);
 /* Returns whether the recovered log contains a snapshot's last entry, given by
-** 'index' and 'term', or starts right after it. If not, the log is left over
-** from an interrupted snapshot installation. */
+** 'index' and 'term', or starts right after it. If neither is true, the log is
+** left over from an interrupted snapshot installation. */
 bool replica_log_goes_on (const struct replica *replica, raft_index index,
                           raft_term term);
-/* Ignores the recovered entries that are covered by the snapshot that the
-** member starts from. If 'is_kept' is false, ignores all recovered entries. */
+/* Makes the recovered log begin after the snapshot that the member starts from,
+** which 'head' describes. If 'is_kept' is false, the entries after the snapshot
+** are dropped too. Only the state in memory changes. */
 void replica_log_begin_after (struct replica *replica,
                               const struct wal_snapshot_head *head,
                               bool is_kept);
@@ -77,14 +78,20 @@ bool replica_log_is_full (const struct replica *replica);
 /* A log position identifies a durable write batch (wal/wal.h). Members exchange
 ** positions to detect that a directory was replaced by an older copy. */
 struct wal_position replica_log_position (const struct replica *replica);
+/* Returns the latest position that the peer 'member' has reported. */
 struct wal_position replica_log_noted (const struct replica *replica,
                                        raft_id member);
+/* Returns false if this log has lost the batch at 'position'. */
 bool replica_log_has_position (const struct replica *replica,
                                const struct wal_position *position);
+/* Records a position that the peer 'member' has reported. */
 void replica_log_note (struct replica *replica, raft_id member,
                        const struct wal_position *position);
+/* Prevents this log from ever being opened again, because it has lost the batch
+** 'missing', which the peer 'member' knows of. Errors: RAFT_ENOMEM. */
 int replica_log_retire (struct replica *replica, raft_id member,
                         const struct wal_position *missing);
+/* Removes the segments that hold only entries up to 'index'. */
 void replica_log_compact (struct replica *replica, raft_index index);
 
 /* ---- append.c: entries ------------------------------------------------ */
@@ -109,7 +116,8 @@ void replica_log_received (struct replica *replica);
 /* Performs the PERSIST effect. */
 void replica_log_persist (struct replica *replica,
                           const struct raft_effect *effect);
-/* If a cached entry is a configuration, makes it the latest one. */
+/* If the cached entry at 'index' is a configuration, makes it this member's
+** latest configuration. */
 void replica_log_take_configuration (struct replica *replica,
                                      raft_index index);
 /* Returns the bytes of an entry. The slice's data is NULL if it is not
@@ -117,9 +125,8 @@ void replica_log_take_configuration (struct replica *replica,
 struct raft_slice replica_log_cached (const struct replica *replica,
                                       raft_index index);
 /* Sets *entries to the entries of an AppendEntries message, valid until the
-** next call. 'ticket' names the LOAD that read them, or is 0 if they are in the
-** cache.
-** Errors: RAFT_ENOMEM. */
+** next call. 'ticket' identifies the LOAD effect that read them from disk, or
+** is 0 if they are in the cache. Errors: RAFT_ENOMEM. */
 int replica_log_entries (struct replica *replica,
                          const struct raft_message_append *append,
                          uint64_t ticket, const struct raft_slice **entries);
@@ -127,7 +134,7 @@ int replica_log_entries (struct replica *replica,
 void replica_log_evict (struct replica *replica, raft_index below);
 
 /* ---- export.c --------------------------------------------------------- */
-/* Serves the request 'read_log'. */
+/* Serves an operator's request 'read_log', which returns applied entries. */
 void replica_admin_read_log (struct replica *replica,
                              const struct replica_caller *caller,
                              struct wire_view params);

@@ -88,8 +88,8 @@ static int load_describe (struct replica *replica,
   return RAFT_OK;
 }
 
-/* Prefers the log's own error message, which names the file, to the standard
-** text of the error code. */
+/* Stops the member after a failed read. Prefers the log's own error message,
+** which names the file, to the standard text of the error code. */
 static void load_damaged (struct replica *replica,
                           const struct replica_load *load) {
   replica_stop (replica, RAFT_ECORRUPT,
@@ -135,8 +135,8 @@ bool replica_process_loads (struct replica *replica) {
       moved = load->state != LOAD_WANTED || moved;
     } else if (load->state == LOAD_READ) {
       /* RAFT_EINVALID means that the entries are no longer in the log. The
-      ** engine ignores that if it no longer needs them, and otherwise reports a
-      ** corrupt log. */
+      ** engine still gets a LOADED event. It ignores the missing entries if it
+      ** no longer needs them, and otherwise reports a corrupt log. */
       if (load->wal.status != RAFT_OK && load->wal.status != RAFT_EINVALID) {
         load_damaged (replica, load);
       } else {

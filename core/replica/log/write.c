@@ -129,7 +129,8 @@ static bool process_durable (struct replica *replica) {
   return true;
 }
 
-/* Term and vote may be durable while a full disk delays the entries. */
+/* Tells the engine that the term and vote of a write are durable, although a
+** full disk still delays that write's entries. */
 static bool process_voted (struct replica *replica) {
   struct raft_event event;
   if (replica->log->voted == 0) {

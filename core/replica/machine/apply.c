@@ -31,9 +31,9 @@
 
 static const uint8_t apply_nil[1] = { 0xc0 };
 
-/* Returns whether an entry is applied as a batch of its own, because it may
-** change the state machine's code and the session limits, or start a
-** snapshot. */
+/* Returns whether an entry must be applied as a batch of its own. That holds
+** for entries that may change the state machine's code and the session limits,
+** or start a snapshot. */
 static bool is_own_batch (struct raft_slice entry) {
   uint8_t kind = wire_entry_kind (entry.data);
   return kind == RAFT_ENTRY_VERSION || kind == RAFT_ENTRY_SWITCH
@@ -97,8 +97,9 @@ static int plan_reserve (struct replica *replica, raft_index end) {
   return replica_session_table_reserve (table, sessions, commands);
 }
 
-/* Expires the sessions that have been idle for too long at an entry's time.
-** Called before the entry's own session is looked up. */
+/* Expires the sessions that have been idle for too long at 'time', the
+** timestamp of the entry being applied. Called before the entry's own session
+** is looked up. */
 static void plan_time (struct replica *replica, raft_time time) {
   uint64_t expired;
   while ((expired = replica_session_time (&replica->machine->sessions, time))
@@ -233,9 +234,10 @@ static void keep_result (struct replica *replica,
                          struct apply_outcome *outcome) {
   struct session_table *sessions = &replica->machine->sessions;
   if (plan->session == 0) {
-    /* The command has an idempotency key. The leader checks the key_bytes limit
-    ** before it knows the sizes of the results, so the total can overshoot.
-    ** Results are stored up to twice that limit. */
+    /* The command has an idempotency key. The limit key_bytes bounds the memory
+    ** for keys and their results. The leader checks it before it knows the
+    ** sizes of the results, so the total can overshoot. Once the total reaches
+    ** twice the limit, results are no longer stored. */
     if (sessions->keys.bytes / 2 < replica->options.limits.key_bytes) {
       replica_keys_keep (sessions, plan->record, outcome->status,
                          (struct wire_view){ outcome->data, outcome->size });

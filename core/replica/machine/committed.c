@@ -3,11 +3,11 @@
 ** committed.c - the committed entries that wait to be applied.
 **
 ** These entries were either read from disk or are in the cache. While the cache
-** keeps an entry, it has to keep all later entries too. The resulting memory
-** use is a problem for a new member, which may have to receive a long log
-** before it gets the state machine's code and can apply anything. In that case
-** this file takes its own references to the waiting entries ("pins" them), and
-** the cache can evict as usual. */
+** keeps an entry, it has to keep all later entries too. A new member may have
+** to receive a long log before it gets the state machine's code and can apply
+** anything, so its cache would grow with that log. To prevent this, this file
+** takes its own references to the waiting entries ("pins" them), and the cache
+** can evict as usual. */
 
 #include <string.h>
 

@@ -2,12 +2,13 @@
 **
 ** divergence.c - finds and stops members whose results differ.
 **
-** At regular indexes each follower sends its result hash to the leader. The
+** Each member keeps a running hash of the results of all commands, its result
+** hash. At regular indexes each follower sends this hash to the leader. The
 ** leader counts these hashes and its own, but ignores those of learners. If a
 ** majority of the voters has the same hash, the leader sends that hash back. A
 ** member with a different hash stops, after stepping down if it is the leader.
 ** If no hash can reach a majority, it is unknown which results are right: then
-** all keep serving, and the leader reports it in its status.
+** all members keep serving, and the leader's status shows the divergence.
 **
 **   follower ── hash at index 256 ──► leader ── hash of the majority ──► all */
 
@@ -18,8 +19,10 @@
 
 _Static_assert (DIGEST_SENT == WIRE_TRAIL_MAX, "a trail is sent as it is");
 
-/* Sends a result hash. Unless 'trail' is NULL, the hashes at the preceding
-** indexes are sent too. */
+/* Sends the result hash in 'source' to member 'to'. 'trail' is sent too, unless
+** it is NULL. It holds the hash after each of the last entries up to
+** source->index, from which the receiver can find the first entry that
+** differs. */
 static void send_point (struct replica *replica, raft_id to,
                         const struct digest_point *source,
                         const struct digest_trail *trail) {
@@ -89,10 +92,11 @@ static void accept_verdict (struct replica *replica,
   }
 }
 
-/* Sends the majority's hash to all members that have reported theirs. Later
-** calls send it only to 'newest', the member that has just reported. A member
-** with a different hash also gets the majority's preceding hashes, so that it
-** can find the first entry that differs. */
+/* The first call for a poll sends the majority's hash to all members that have
+** reported theirs. Later calls send it only to 'newest', the member that has
+** just reported. A member with a different hash also gets the majority's hash
+** after each of the last entries up to poll->index, so that it can find the
+** first entry that differs. */
 static void report_verdict (struct replica *replica, struct digest_poll *poll,
                             raft_id newest) {
   struct digest_point verdict = { poll->index, poll->hash };
@@ -108,8 +112,9 @@ static void report_verdict (struct replica *replica, struct digest_poll *poll,
   poll->is_reported = true;
 }
 
-/* Called when no hash can reach a majority. Compares the hashes of two members
-** to find where the results begin to differ. */
+/* Called when no hash can reach a majority. Finds where the results begin to
+** differ, by comparing this member's per-entry hashes with another member's.
+** 'newest' holds the hashes that were just reported. */
 static void note_undecidable (struct replica *replica,
                               const struct digest_poll *poll,
                               const struct digest_trail *newest) {

@@ -9,9 +9,9 @@
 #include "replica/machine/machine.h"
 #include "replica/machine/result_hash.h"
 
-/* Maximum number of entries in one request to the state machine. A request
-** never extends past an index at which the session table's size limit is
-** enforced. */
+/* Maximum number of entries in one request to the state machine. All members
+** trim the session table at each multiple of SESSION_TRIM_ENTRIES, so a request
+** must not extend past such an index. */
 #define REPLICA_APPLY_ENTRIES SESSION_TRIM_ENTRIES
 
 /* How one entry of the batch gets its result. */
@@ -39,7 +39,7 @@ struct replica_apply {
   raft_index next;      /* the next entry to apply */
   raft_index end;       /* end (exclusive) of the committed entries; next ==
                            end: there are none */
-  /* The load that holds the entries, or NULL if they are in the cache. */
+  /* The disk read that holds the entries to apply; NULL if they are cached. */
   struct replica_load *load;
   /* References that keep the waiting entries alive after the cache has evicted
   ** them (committed.c), or NULL. */
@@ -51,9 +51,11 @@ struct replica_apply {
   /* The applied index has yet to be reported to the engine. */
   bool must_report;
   raft_index done;      /* results up to here (exclusive) are handled */
-  /* This loop iteration has not yet handled its share of results. */
+  /* Each loop iteration handles only a limited portion of the results. Set
+  ** while the current iteration may still handle its portion. */
   bool has_part;
-  /* This loop iteration has not yet freed its share of expired sessions. */
+  /* Set while the current loop iteration may still free a portion of the
+  ** expired sessions. */
   bool may_continue;
   uint32_t count;       /* number of entries passed to the machine */
   struct machine_request request;
@@ -64,8 +66,8 @@ struct replica_apply {
 
 /* The state that the files in replica/machine share. */
 struct replica_machine {
-  /* The request that opens or closes the machine. Its 'owner' is NULL unless it
-  ** is pending. */
+  /* The request that opens or closes the machine. Its 'owner' is set only while
+  ** the request is pending. */
   struct machine_request life;
   void (*opened) (struct replica *replica, struct wire_view code);
   bool is_open;
@@ -82,7 +84,8 @@ struct replica_machine {
   raft_index applied;        /* all results up to here are handled */
   raft_time applied_time;    /* time of that entry */
   struct session_table sessions;
-  bool is_diverged;          /* results differ, and no majority agrees */
+  /* Members have different results, and no majority has the same ones. */
+  bool is_diverged;
   /* These fields must come last. To save time, replica_machine_new zeroes this
   ** struct only up to apply.plans, and initialises the rest selectively. */
   struct replica_apply apply;
@@ -116,8 +119,8 @@ void replica_committed_release (struct replica *replica);
 void replica_committed_unpin (struct replica *replica);
 
 /* ---- divergence.c ----------------------------------------------------- */
-/* Called when the result hash has reached an index at which members compare
-** it. */
+/* Reports this member's result hash to the leader. Called after applying an
+** index at which members compare their hashes. */
 void replica_report_hash (struct replica *replica);
 
 RAFT_HIDDEN_END

@@ -46,7 +46,8 @@ static raft_index last_known (const struct replica *replica) {
   return chosen > last ? chosen : last;
 }
 
-/* Returns whether the machine's own database is newer than the restored backup.
+/* Returns whether the machine's own database, which includes the entries up to
+** 'held', is newer than the backup from which this member was restored.
 ** Restoring a backup creates a snapshot followed by one new configuration
 ** entry. If the database already includes that entry's index, it got there by
 ** applying a different entry, in the old cluster. */
@@ -57,8 +58,8 @@ static bool is_past_backup (const struct replica *replica, raft_index held) {
          && held == replica_last (replica);
 }
 
-/* Checks that the log reaches the index up to which the state machine has
-** stored its own state. */
+/* Records the machine's answer to MACHINE_OPEN. Fails if opening failed, or if
+** the state that the machine keeps on disk is ahead of the log. */
 static int take_machine (struct replica *replica,
                          const struct machine_request *request,
                          struct raft_detail *detail) {
@@ -266,8 +267,9 @@ void replica_machine_adopt (struct replica *replica,
   machine->digest.is_partial = meta->is_hash_partial;
   replica_versions_adopt (replica, meta->machine);
   if (meta->machine.size == 0) {
-    /* The snapshot has no code version that fixes the session limit, so this
-    ** member's option applies. It may have been lowered since the snapshot. */
+    /* The limit on the number of sessions is normally stored with a code
+    ** version. This snapshot has no version, so the limit in this member's
+    ** options applies, and that may have been lowered since the snapshot. */
     replica_machine_expire_excess (replica);
   }
 }

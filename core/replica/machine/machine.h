@@ -2,7 +2,10 @@
 **
 ** machine.h - applies entries to a member's state machine, and tracks client
 ** sessions and the hashes of results. Other directories call these functions;
-** the state, struct replica_machine, is private (inside.h). */
+** the state, struct replica_machine, is private (inside.h).
+**
+** The "result hash" is a running hash of the results of all commands. Members
+** compare it to detect that their machines have diverged (divergence.c). */
 
 #ifndef RAFT_REPLICA_MACHINE_MACHINE_H
 #define RAFT_REPLICA_MACHINE_MACHINE_H
@@ -30,10 +33,11 @@ void replica_machine_submit (struct replica *replica,
 /* Returns NULL if memory runs out. */
 struct replica_machine *replica_machine_new (const struct replica *replica);
 void replica_machine_free (struct replica *replica);
-/* Opens or reopens the state machine. 'done' receives the code from the source
-** file that this member was started with (port/machine.h). If opening fails,
-** the member stops before 'done' is called. A member that has no code yet keeps
-** running, with the machine unopened. */
+/* Opens or reopens the state machine with the code of 'version'. 'done'
+** receives the code from the source file that this member was started with
+** (port/machine.h). If opening fails, the member stops before 'done' is called.
+** A member that has neither a version nor a source file keeps running, with the
+** machine unopened. */
 void replica_machine_open (struct replica *replica,
                            const struct machine_version *version,
                            void (*done) (struct replica *replica,
@@ -64,23 +68,26 @@ raft_index replica_last_command (const struct replica *replica);
 /* Returns whether the state that the machine keeps on disk was written by a
 ** later code version than the one now running. */
 bool replica_machine_is_ahead (const struct replica *replica);
+/* Records that the machine now runs the code with this version number and this
+** hash of its sources. */
 void replica_machine_switched (struct replica *replica, uint64_t version,
                                uint64_t hash);
 void replica_machine_set_limits (struct replica *replica,
                                  struct wire_session_limits limits);
-/* Expires the least recently used sessions until a newly lowered limit is
-** met. */
+/* Expires the least recently used sessions until their number is within the
+** limit, which may just have been lowered. */
 void replica_machine_expire_excess (struct replica *replica);
 
 /* ---- machine.c: starting from a snapshot ------------------------------ */
-/* Returns whether the machine has to be restored from a snapshot. A machine
-** that persists its own state may already be ahead of the snapshot. */
+/* Returns whether the machine has to be restored from the snapshot at 'index'.
+** A machine that persists its own state may already be ahead of the
+** snapshot. */
 bool replica_machine_needs (const struct replica *replica, raft_index index);
-/* Records that a restore or reset has discarded the machine's own stored
-** state. */
+/* Records that the state which the machine kept on disk is gone, because the
+** machine was reset or restored from a snapshot. */
 void replica_machine_was_reset (struct replica *replica);
 /* Records that the machine's state includes 'index', so that applying continues
-** with the next entry. */
+** with the next entry. 'time' is the timestamp of the entry at 'index'. */
 void replica_machine_continue (struct replica *replica, raft_index index,
                                raft_time time);
 /* Takes over the sessions, result hash and code versions of a snapshot. *old
@@ -88,18 +95,18 @@ void replica_machine_continue (struct replica *replica, raft_index index,
 void replica_machine_adopt (struct replica *replica,
                             const struct replica_meta *meta,
                             struct session_table *old);
-/* Called when the result hash continues from a snapshot at 'index'. A machine
-** whose own stored state is newer skips the entries that this state already
-** includes. The hash then lacks their results, and is excluded from
-** comparisons. */
+/* Called when the result hash continues from a snapshot at 'index'. If the
+** machine keeps a newer state on disk, the member skips the commands that this
+** state already includes. The hash then lacks their results, so this function
+** excludes it from comparisons between members. */
 void replica_machine_hash_from (struct replica *replica, raft_index index);
 /* Fills in the result hash and the code versions for a snapshot. */
 void replica_machine_describe (const struct replica *replica,
                                struct replica_meta *meta);
 
 /* ---- apply.c, committed.c --------------------------------------------- */
-/* Queues committed entries for applying. 'ticket' identifies the LOAD that read
-** them, or is 0 if they are in the cache. */
+/* Queues committed entries for applying. 'ticket' identifies the LOAD effect
+** that read them from disk, or is 0 if they are in the cache. */
 void replica_apply (struct replica *replica, raft_index first, uint32_t count,
                     uint64_t ticket);
 /* Drops committed entries that the snapshot being installed covers. Returns
@@ -126,7 +133,8 @@ raft_index replica_apply_next (const struct replica *replica);
 bool replica_answer_applied (struct replica *replica,
                              const struct replica_caller *caller,
                              uint64_t session, uint64_t sequence);
-/* Frees the buffer of a completed machine request if the buffer is large. */
+/* Frees the output buffer of a completed machine request if the buffer is
+** large. A small buffer is kept for reuse. */
 void replica_request_done (struct machine_request *request);
 
 /* ---- divergence.c ----------------------------------------------------- */
@@ -138,7 +146,8 @@ void replica_on_result_hash (struct replica *replica, raft_id from,
 ** between 'first' and 'last'. A leader steps down first. */
 void replica_stop_diverged (struct replica *replica, raft_index first,
                             raft_index last, const char *why);
-/* Returns whether results differ between members, and no majority agrees. */
+/* Returns whether this leader has found that members have different results,
+** and that no majority has the same ones. */
 bool replica_is_diverged (const struct replica *replica);
 
 RAFT_HIDDEN_END

@@ -2,10 +2,12 @@
 **
 ** result_hash.h - compares the results of members by hashes.
 **
-** Each member hashes all its results. At indexes that are multiples of an
-** interval (points) it reports the hash to the leader. It also keeps the
-** hashes at the latest indexes (the trail), which show the first entry whose
-** result differs. These functions do no I/O.
+** Each member keeps a running hash of the results of all commands. At each
+** multiple of an interval (a comparison index, or "point") it reports that hash
+** to the leader, which collects the reports in a "poll". A member also keeps
+** the value that the hash had after each recent entry (the "trail"). Comparing
+** two members' trails shows the first entry whose result differs. These
+** functions do no I/O.
 **
 ** Rule: a point is decided when a majority of the voters has reported the same
 **       hash; members with another hash are wrong. It is undecidable when no
@@ -21,9 +23,10 @@
 ** latest such indexes are tracked. */
 #define DIGEST_POINTS 8
 
-/* Number of per-index hashes kept: enough for 8 intervals of 256 entries. */
+/* Number of recent entries for which the hash is kept: enough for 8 intervals
+** of 256 entries. */
 #define DIGEST_KEPT 2048
-#define DIGEST_SENT 256  /* Number of per-index hashes sent in one message. */
+#define DIGEST_SENT 256  /* Maximum number of hashes in a trail that is sent. */
 
 /* The result hashes at the 'count' consecutive log indexes that end at 'last'.
 ** Each hash takes 8 bytes, in little-endian order. */
@@ -38,8 +41,8 @@ struct digest_trail {
 struct digest_difference {
   raft_index lo;
   raft_index hi;
-  /* This member's hash at 'hi'. 'own' and 'other' are both 0 if no difference
-  ** was found among the hashes that are still kept. */
+  /* This member's and the other member's hash at 'hi'. Both are 0 if no
+  ** difference was found among the hashes that are still kept. */
   uint64_t own;
   uint64_t other;
 };
@@ -60,10 +63,12 @@ struct digest_poll {
   raft_index index; /* 0: none */
   enum digest_state state;
   uint64_t hash;    /* the majority's hash, if decided */
-  /* The majority's hash was sent to all members that had sent theirs. */
+  /* Set once the leader has sent the majority's hash to the members that had
+  ** reported theirs. */
   bool is_reported;
-  /* The per-entry hashes leading up to 'index'. They are the majority's once a
-  ** majority agrees, and until then those of the first member that sent any. */
+  /* The trail that ends at 'index'. At first this is the first trail that a
+  ** member reported. Once the poll is decided, a trail that ends with the
+  ** majority's hash replaces it. */
   struct digest_trail trail;
   uint32_t count;
   struct replica_digest_report reports[RAFT_MEMBERS_MAX];
@@ -72,13 +77,14 @@ struct digest_poll {
 struct replica_digest {
   uint64_t interval;   /* number of entries between two comparisons */
   uint64_t hash;       /* running hash of all results so far */
-  /* Set if the hash lacks some results, because the machine's own stored state
-  ** already included their commands. Such a hash is not compared. */
+  /* Set if the hash lacks some results, because the member skipped commands
+  ** that the machine's state on disk already included. Such a hash is not
+  ** compared. */
   bool is_partial;
   /* The last index at which this member's hash matched the majority's. */
   raft_index compared;
-  /* The index from which members' results differ without any majority. The
-  ** actual difference may have begun earlier. */
+  /* Set when no hash can reach a majority: the first index at which members'
+  ** results are known to differ. The difference may have begun earlier. */
   raft_index diverged;
   /* This member's hashes at the latest comparison indexes. */
   struct digest_point points[DIGEST_POINTS];
@@ -94,8 +100,8 @@ RAFT_HIDDEN_BEGIN
 
 void replica_digest_init (struct replica_digest *digest, uint64_t interval);
 
-/* Adds the result of one command: its status, and its value if the status is
-** 0. */
+/* Adds the result of the command at 'index' to the running hash: its status,
+** and its value ('data') if the status is 0. */
 void replica_digest_result (struct replica_digest *digest, raft_index index,
                             int status, const uint8_t *data, size_t size);
 /* Records that all results up to 'index' were added. Returns whether members
@@ -114,17 +120,18 @@ void replica_digest_trail (const struct replica_digest *digest,
 struct digest_difference
 replica_digest_difference (const struct replica_digest *digest,
                            const struct digest_trail *trail);
-/* Stores a member's per-entry hashes ('trail') in 'poll' if none are stored
-** yet, or if they are the first to end with the majority's hash. */
+/* Stores in 'poll' the trail that a member has reported together with 'hash'.
+** Does so only if the poll has no trail yet, or if this is the first trail that
+** ends with the majority's hash. */
 void replica_digest_store_trail (struct digest_poll *poll, uint64_t hash,
                                  const struct digest_trail *trail);
 
 /* Discards the hashes collected from all members. Called when the leader
 ** changes. */
 void replica_digest_polls_clear (struct replica_digest *digest);
-/* Records the hash that a member has reported. Returns the state of the
-** comparison at 'index'. Returns NULL if the index is too old or not a
-** comparison index, or if the member is not a voter. */
+/* Records the hash that a member has reported. Returns the poll for 'index'.
+** Returns NULL if the index is too old or not a comparison index, or if the
+** member is not a voter. */
 struct digest_poll *replica_digest_report (struct replica_digest *digest,
                                            const struct raft_id_set *voters,
                                            raft_id member, raft_index index,

@@ -27,8 +27,8 @@ struct replica_requests {
   struct replica_reads reads;
   struct replica_outcomes proposed, queried;
   struct replica_denials denials;
-  /* The last term in which this member warned that log entries in stored format
-  ** 1 cannot store client names. */
+  /* This member warns once per term that log entries in stored format 1 cannot
+  ** hold client names. This is the term of its last warning. */
   raft_term warned_term;
   struct raft_buffer value;  /* the answer being encoded */
   uint64_t *ids;             /* ids of the reads passed to the engine */
@@ -43,15 +43,17 @@ struct replica_requests {
 RAFT_HIDDEN_BEGIN
 
 /* ---- access.c --------------------------------------------------------- */
-/* Answers and traces a call of a client that lacks 'right'. */
+/* Refuses a call of 'method' because the client's role lacks 'right', and
+** traces the denial. */
 void replica_answer_denied (struct replica *replica,
                             const struct replica_caller *caller,
                             const struct raft_client *client,
                             const char *method, enum raft_right right);
 
 /* ---- sender.c --------------------------------------------------------- */
-/* Returns whether this client may receive the result of an earlier attempt in a
-** session, without a new log entry being appended. */
+/* Returns whether the leader may answer a retry from 'client' with the result
+** of an earlier attempt in 'session', instead of appending a new entry. It must
+** not if another client may own that session. */
 bool replica_sender_may_join (const struct replica *replica, uint64_t session,
                               struct wire_view client);
 /* Checks the session, client name and idempotency key of an entry that the

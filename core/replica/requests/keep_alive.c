@@ -6,9 +6,10 @@
 ** be gone. So while a request has no answer, the member sends [2, "alive", []]
 ** to clients whose greeting asks for it, at the interval that they chose.
 **
-** A former leader does not keep such clients waiting, because the new leader
-** may have the results much sooner. It answers 'unknown' to all commands that
-** are safe to repeat, and the clients resend them to the new leader. */
+** A member that is no longer the leader does not keep those clients waiting,
+** because the new leader may have the results much sooner. It answers 'unknown'
+** to all commands that are safe to repeat, and the clients resend them to the
+** new leader. */
 
 #include "replica/inside.h"
 #include "replica/requests/inside.h"

@@ -27,9 +27,9 @@
 **   version        []
 **   open_snapshot, read_log  [index]
 **
-** Rule: all limits are checked before a request is stored. A request above a
-**       limit is refused at once. The error 'overloaded' says when to try
-**       again. */
+** Rule: the member checks all limits before it stores a request, and at once
+**       refuses a request that exceeds one. The error 'overloaded' says when to
+**       try again. */
 
 #include <string.h>
 
@@ -61,7 +61,8 @@ static void service_withdraw (struct service_request *request) {
   request->caller.bytes = 0;
 }
 
-/* Refuses a request. If it is too large, the error message states the limit. */
+/* Refuses a request with the error 'status'. If its value of 'size' bytes is
+** too large, the error message states the limit. */
 static void service_refuse (struct replica *replica,
                             const struct service_request *request,
                             int status, size_t size) {
@@ -225,8 +226,8 @@ static struct replica_read *add_read (struct replica *replica,
   int status = RAFT_OK;
   if (replica_snapshot_awaited (replica) > 0
       || replica_code_is_missing (replica)) {
-    /* This member cannot serve reads, because it lacks the state or the
-    ** code. */
+    /* This member cannot serve reads, because it still waits for a snapshot or
+    ** for the machine's code. */
     status = replica->role == RAFT_LEADER ? RAFT_EBUSY
                                           : RAFT_ENOT_LEADER;
   } else if (replica_reads_waiting (&replica->requests->reads)
@@ -347,9 +348,9 @@ static void serve_status (struct replica *replica,
   replica_answer_end (replica, &request->caller, status);
 }
 
-/* A backup begins like a read, so that it includes every command that was
-** acknowledged before the request. A "stale" backup skips that step and uses
-** the state that this member has. */
+/* A backup first waits for a read index, like a query, so that it includes
+** every command that was acknowledged before the request. A "stale" backup
+** waits for no read index, and uses whatever state this member has. */
 static void serve_backup (struct replica *replica,
                           struct service_request *request) {
   static const uint8_t stale[] = { 0x91, 0xa5, 's', 't', 'a', 'l', 'e' };

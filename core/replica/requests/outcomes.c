@@ -22,8 +22,8 @@ void replica_outcomes_add (struct replica_outcomes *outcomes, int status,
 }
 
 /* Common outcomes are listed even while their count is 0. Prometheus computes
-** rates from differences between samples, so it would miss the first events of
-** a counter that appears only with them. */
+** rates from differences between samples, so it would miss the first events if
+** their counter were absent from the earlier sample. */
 static bool is_usual_outcome (int status) {
   return status == RAFT_OK || status == RAFT_EAPPLY_FAILED
          || status == RAFT_ENOT_LEADER || status == RAFT_EOVERLOADED;

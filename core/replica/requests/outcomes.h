@@ -25,7 +25,7 @@ void replica_outcomes_add (struct replica_outcomes *outcomes, int status,
                            raft_time took);
 /* Adds three values to the status: the number of requests per outcome, the
 ** histogram of their durations, and the sum of those durations. 'counts',
-** 'buckets' and 'total' are the keys to use. */
+** 'buckets' and 'total' are the keys of these values, in that order. */
 void replica_outcomes_map (const struct replica_outcomes *outcomes,
                            struct status_map *map, const char *counts,
                            const char *buckets, const char *total);

@@ -112,8 +112,8 @@ void replica_connection_remove (struct replica_calls *calls,
   calls->connection_count--;
   hole = (size_t)(slot - table);
   memset (slot, 0, sizeof *slot);
-  /* Moves the following elements into the hole, unless that would put one
-  ** before the slot that it hashes to. */
+  /* A lookup stops at a free slot, so fill the hole with a following element,
+  ** unless that would put the element before the slot that it hashes to. */
   for (at = (hole + 1) & mask; table[at].number != 0; at = (at + 1) & mask) {
     size_t home = connection_home (calls->connection_slots, table[at].number);
     if (((at - home) & mask) >= ((at - hole) & mask)) {

@@ -2,8 +2,8 @@
 **
 ** pending.h - connections of clients and their pending requests.
 **
-** Invariant: the requests that wait for an entry are sorted by index, with one
-**            per index. */
+** Invariant: the requests that wait for the result of a log entry are sorted by
+**            the entry's index. There is at most one such request per index. */
 
 #ifndef RAFT_REPLICA_REQUESTS_PENDING_H
 #define RAFT_REPLICA_REQUESTS_PENDING_H
@@ -26,7 +26,7 @@ struct replica_connection {
   /* The client has sent a greeting, so error responses to it may include
   ** details such as the leader's address. */
   bool greeted;
-  bool text_errors;  /* errors are plain strings */
+  bool text_errors;  /* the client wants errors as plain strings */
   bool busy_errors;  /* the client retries after the error 'busy' */
 };
 
@@ -35,6 +35,7 @@ struct replica_proposal {
   struct replica_caller caller;
   uint64_t session;
   uint64_t sequence;
+  /* The lowest sequence number whose result the client still needs. */
   uint64_t first_unacknowledged;
   uint64_t checksum;
   /* Offset in 'payloads' of the command, client name and idempotency key. */
@@ -43,6 +44,7 @@ struct replica_proposal {
   uint8_t kind;        /* enum raft_entry_kind */
   uint8_t client_size;
   uint8_t key_size;
+  /* The leader has verified that the sender owns the session (sender.c). */
   bool is_from_owner;
 };
 
@@ -93,8 +95,8 @@ struct replica_connection *replica_connection_make (
 void replica_connection_remove (struct replica_calls *calls,
                                 uint64_t number);
 
-/* Adds a proposal with a copy of the entry fields that the client chooses.
-** Errors: RAFT_ENOMEM. */
+/* Queues a proposal. Copies only the fields of *entry that come from the
+** request, such as kind, session and payload. Errors: RAFT_ENOMEM. */
 int replica_calls_propose (struct replica_calls *calls,
                            const struct replica_caller *caller,
                            const struct wire_entry *entry);
@@ -109,7 +111,8 @@ int replica_calls_reserve (struct replica_calls *calls, size_t count);
 /* Adds a waiting request. The caller must have reserved memory for it. */
 void replica_calls_push (struct replica_calls *calls,
                          const struct replica_call *call);
-/* Returns the waiting request number 'position' in log order, starting at 0. */
+/* Returns the waiting request at 'position'. The requests are in log order, and
+** the first has position 0. */
 struct replica_call *replica_calls_at (const struct replica_calls *calls,
                                        size_t position);
 /* Returns the waiting request with the lowest or highest index. Returns NULL if

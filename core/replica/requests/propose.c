@@ -3,10 +3,11 @@
 ** propose.c - passes proposals to the engine in batches, encodes their entries,
 ** and finds the requests that wait for the results.
 **
-** The proposals of one loop iteration are one event, or several if they exceed
-** the limits of one AppendEntries message. The engine accepts or refuses each
-** event as a whole, so splitting lets a nearly overloaded leader accept some
-** proposals. The entries of one event are encoded once, into one block. */
+** The proposals of one loop iteration go to the engine as one PROPOSE event, or
+** as several if they exceed the limits of one AppendEntries message. The engine
+** accepts or refuses each event as a whole, so splitting lets a nearly
+** overloaded leader accept some proposals. The entries of one event are encoded
+** once, into one memory block. */
 
 #include <stdio.h>
 #include <string.h>
@@ -30,8 +31,8 @@ static uint32_t weight_of (const struct replica_proposal *proposal) {
          + proposal->key_size;
 }
 
-/* Returns how many proposals, starting at 'first', fit into one PROPOSE
-** event. */
+/* Returns how many proposals, starting at 'first', fit into one PROPOSE event.
+** Sets *bytes to their total size. */
 static size_t batch_size (const struct replica *replica, size_t first,
                           size_t *bytes) {
   const struct replica_calls *calls = &replica->requests->calls;
@@ -93,7 +94,8 @@ static int batch_step (struct replica *replica) {
   return replica_step (replica, &event);
 }
 
-/* Appends a cause, such as "disk full on member 2". */
+/* Appends to the error message 'text' one reason why no majority can write,
+** such as "disk full on member 2". */
 static void add_cause (char *text, size_t size, const char *before,
                        raft_id member, const char *after) {
   size_t used = strlen (text);
@@ -264,7 +266,8 @@ bool replica_take_call (struct replica *replica, raft_index index,
     raft_assert (call == NULL || call->index > index);
     return false;
   }
-  /* Had the entry been replaced, its request would have failed already. */
+  /* The terms must match: if another leader's entry had replaced the proposed
+  ** one, replica_fail_truncated would have removed the request. */
   raft_assert (call->term == term);
   *caller = call->caller;
   replica_calls_pop_oldest (calls);
@@ -324,9 +327,9 @@ static void fail_retries (struct replica *replica, raft_index first) {
   }
 }
 
-/* The entries were truncated here, but another member may still have them, win
-** an election and commit them (Paper Fig. 8). So the answer is 'unknown'. With
-** a session the client can safely repeat the request. */
+/* This member has truncated the entries, but another member may still have
+** them, win an election and commit them (Paper Fig. 8). So the answer is
+** 'unknown'. With a session the client can safely repeat the request. */
 void replica_fail_truncated (struct replica *replica, raft_index first) {
   struct replica_calls *calls = &replica->requests->calls;
   const struct replica_call *call;

@@ -3,11 +3,12 @@
 ** query.c - serves clients' read-only queries.
 **
 ** Rule (Diss. 6.4): the machine gets a linear read after the engine has
-**            confirmed leadership, and after all entries up to the confirmed
-**            index are applied. The same holds for stale reads with a maximum
-**            age. Stale reads without one go to the machine at once.
+**       confirmed leadership, and after all entries up to the confirmed index
+**       are applied. A stale read with a maximum age also waits for a confirmed
+**       index to be applied, but the engine may reuse an index that is recent
+**       enough. Stale reads without a maximum age go to the machine at once.
 ** Rule: the machine has at most READS_ASKED_MAX queries at a time. Further
-**       queries are queued, up to the limit 'reads'. */
+**       queries are queued, up to limits.reads pending reads in total. */
 
 #include <string.h>
 
@@ -52,9 +53,10 @@ static void refuse_intake (struct replica *replica, int status) {
   }
 }
 
-/* Fills a READ event with the oldest new reads that have the same kind and
-** maximum age. They are moved to the READ_ROUND list before raft_step is
-** called, because its effects may answer them. */
+/* Fills a READ event with reads from the front of the READ_INTAKE list, as long
+** as they have the same kind and maximum age, and returns their number. Moves
+** them to the READ_ROUND list already now, because the effects of the event may
+** answer them. */
 static uint32_t take_alike (struct replica *replica,
                             struct raft_event *event) {
   struct replica_reads *reads = &replica->requests->reads;
@@ -76,8 +78,9 @@ static uint32_t take_alike (struct replica *replica,
   return count;
 }
 
-/* Returns whether a follower can request a read index from the leader. The
-** builds of both members must support that message. */
+/* Returns false if a read of this kind makes this follower request a read index
+** from the leader, but the build of either member does not support that
+** request. */
 static bool may_ask (struct replica *replica, enum raft_read_kind kind) {
   return (kind != RAFT_READ_FOLLOWER && kind != RAFT_READ_STALE)
          || replica->role == RAFT_LEADER || replica->leader == RAFT_ID_NONE

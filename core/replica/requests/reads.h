@@ -2,9 +2,10 @@
 **
 ** reads.h - pending reads, in one list per state.
 **
-** Invariant: each read is in one list. Its id contains the slot and how often
-**            the slot was used, so a late answer to an earlier read is
-**            recognised.
+** Invariant: each read is in one list. A read's id contains the number of its
+**            array slot and how often that slot was used. So a late answer of
+**            the engine is not mistaken for the answer to a newer read in the
+**            same slot.
 **
 ** A read passes through the states of enum read_state in order. It waits for
 ** the engine to provide a read index, then for that index to be applied, and
@@ -25,7 +26,7 @@
 enum read_state {
   READ_FREE,
   READ_INTAKE,   /* received in this loop iteration */
-  READ_ROUND,    /* the engine confirms leadership */
+  READ_ROUND,    /* waits for the engine to provide a read index */
   READ_APPLYING, /* waits until 'index' is applied */
   READ_READY,    /* can go to the machine */
   READ_ASKED,
@@ -89,7 +90,7 @@ uint32_t replica_reads_add (struct replica_reads *reads, enum read_state state,
                             struct raft_slice question);
 struct replica_read *replica_reads_at (const struct replica_reads *reads,
                                        uint32_t slot);
-/* Moves a read to the end of another list. */
+/* Moves a read to the end of the list for 'state'. */
 void replica_reads_move (struct replica_reads *reads, uint32_t slot,
                          enum read_state state);
 /* Frees a read's slot and its query, without answering the client. */

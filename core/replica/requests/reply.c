@@ -3,9 +3,9 @@
 ** reply.c - answers to clients and operators.
 **
 ** An answered request no longer counts towards its connection's limits. If
-** there is no memory for the answer, the connection is closed. The client then
-** repeats the request, or reports 'unknown', and need not wait for its
-** timeout. */
+** there is no memory for the answer, the member closes the connection, so that
+** the client need not wait for its timeout. The client then repeats the
+** request, or reports its outcome as unknown. */
 
 #include <string.h>
 

@@ -39,9 +39,9 @@ RAFT_HIDDEN_BEGIN
 /* Returns NULL if memory runs out. */
 struct replica_requests *replica_requests_new (const struct replica *replica);
 void replica_requests_free (struct replica *replica);
-/* Fails all waiting requests when the member stops. The error is 'closed' if
-** nothing was proposed. Otherwise it is 'unknown', because the entry may still
-** be committed. */
+/* Fails all waiting requests when the member stops. A request for which no
+** entry was appended gets the error 'closed'. The others get 'unknown', because
+** the entry may still be committed. */
 void replica_requests_fail (struct replica *replica);
 bool replica_is_connected (const struct replica *replica,
                            const struct replica_caller *caller);
@@ -60,26 +60,28 @@ int replica_propose (struct replica *replica, uint8_t kind,
 ** any queued proposals. Errors: those of raft_step. */
 int replica_propose_now (struct replica *replica, uint8_t kind,
                          const uint8_t *payload, size_t size);
-/* Passes this loop iteration's proposals to the engine, unless the leader is
-** holding them back while it logs a new version of the machine's code. */
+/* Passes this loop iteration's proposals to the engine, unless they are being
+** held back: while the leader logs a version of the machine's code, or while
+** leadership is transferred for a snapshot (snapshot/pause.c). */
 void replica_flush_proposals (struct replica *replica);
 /* Encodes the entries of the proposals that the engine has accepted. */
 void replica_append_proposals (struct replica *replica,
                                const struct raft_effect *effect);
-/* Called when an entry has its result. Returns true and sets *caller if a
-** request waits for that result. */
+/* Called when the entry with this index and term has its result. If a request
+** waits for that result, removes the request, sets *caller and returns true.
+** The request must then be answered. */
 bool replica_take_call (struct replica *replica, raft_index index,
                         raft_term term, struct replica_caller *caller);
-/* Like replica_take_call, for requests that repeat the command of this entry.
-** Call it until it returns false. */
+/* Like replica_take_call, for clients' retries of the command in the entry at
+** 'index'. Call it until it returns false. */
 bool replica_take_retry (struct replica *replica, raft_index index,
                          uint64_t session, uint64_t sequence,
                          struct replica_caller *caller);
 /* Called on a new leader. Finds the unapplied commands in its log, so that a
 ** client's retry can wait for the existing entry. */
 void replica_inherit_commands (struct replica *replica);
-/* Answers 'unknown' to the requests for the truncated entries from 'first'
-** on. */
+/* Called when the log is truncated from index 'first' on. Answers 'unknown' to
+** the requests that wait for those entries. */
 void replica_fail_truncated (struct replica *replica, raft_index first);
 /* Answers 'unknown' to all requests that wait for an entry. Called when a
 ** snapshot has replaced the log, and when the member stops. */
@@ -100,7 +102,7 @@ bool replica_is_querying (const struct replica *replica);
 void replica_keep_alive_on_time (struct replica *replica);
 
 /* ---- reply.c: answers ------------------------------------------------- */
-/* Sends one encoded value; it is copied. */
+/* Answers with one encoded value, which this function copies. */
 void replica_answer_value (struct replica *replica,
                            const struct replica_caller *caller,
                            const uint8_t *data, size_t size);
@@ -124,13 +126,14 @@ void replica_answer_error (struct replica *replica,
                            const char *text);
 /* Sends the error for a proposal or a read that was not accepted. During a
 ** leadership transfer the engine refuses them with 'busy', which not all
-** clients retry. That error is therefore sent as 'overloaded' to clients,
-** unless their greeting says that they handle 'busy'. */
+** clients retry. This function therefore sends 'overloaded' instead, unless the
+** client's greeting says that it handles 'busy'. */
 void replica_answer_refused (struct replica *replica,
                              const struct replica_caller *caller, int status,
                              const char *text);
-/* A value is encoded into the buffer that replica_answer_begin returns, and
-** replica_answer_end sends it. 'status' is the result of encoding. */
+/* To answer with a value, encode it into the buffer that replica_answer_begin
+** returns, then call replica_answer_end with the result of encoding as
+** 'status'. If that is an error, the client gets the error. */
 struct raft_buffer *replica_answer_begin (struct replica *replica);
 void replica_answer_end (struct replica *replica,
                          const struct replica_caller *caller, int status);

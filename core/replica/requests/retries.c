@@ -101,8 +101,9 @@ struct replica_command *replica_commands_find (
   return slot->session != 0 ? slot : NULL;
 }
 
-/* Later commands move into the freed slot, unless that would put one before the
-** slot that it hashes to. */
+/* A lookup stops at a free slot, so a command from a following slot moves into
+** the freed one, unless that would put the command before the slot that it
+** hashes to. */
 void replica_commands_remove (struct replica_commands *commands,
                               struct replica_command *command) {
   struct replica_command *slots = commands->slots;

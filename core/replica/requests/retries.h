@@ -6,9 +6,10 @@
 ** session and sequence. If the first attempt is still in the log, the leader
 ** adds no second entry: the request waits for the result of the first one.
 **
-** The table is an optimisation. A command may be missing from it, for example
-** after memory ran out. Its retry is then appended as a second entry, and its
-** session recognises the duplicate when it is applied (Diss. 6.3). */
+** The table of these commands is only an optimisation. A command may be missing
+** from it, for example after memory ran out. Its retry is then appended as a
+** second entry, and its session recognises the duplicate when it is applied
+** (Diss. 6.3). */
 
 #ifndef RAFT_REPLICA_REQUESTS_RETRIES_H
 #define RAFT_REPLICA_REQUESTS_RETRIES_H
@@ -55,12 +56,13 @@ struct replica_command *replica_commands_find (
   uint64_t sequence);
 void replica_commands_remove (struct replica_commands *commands,
                               struct replica_command *command);
-/* Lets a request wait for the command. Errors: RAFT_ENOMEM. */
+/* Adds the retry of 'caller' to the requests that wait for the command's
+** result. Errors: RAFT_ENOMEM. */
 int replica_command_join (struct replica_commands *commands,
                           struct replica_command *command,
                           const struct replica_caller *caller);
-/* Removes one request that waits for the command. Returns false if there is
-** none. */
+/* Removes one request that waits for the command, and copies its sender to
+** *caller. Returns false if there is none. */
 bool replica_command_take (struct replica_commands *commands,
                            struct replica_command *command,
                            struct replica_caller *caller);

@@ -3,14 +3,16 @@
 ** sender.c - what an entry says about its client: the name and the idempotency
 ** key. Both need stored format 2.
 **
-** A name is stored when a session is opened, and with each command that has no
-** session. If the leader has verified that a command is from its session's
-** owner, the entry records only that fact. Otherwise the entry contains the
-** name, and each member compares it with the owner's name when applying the
-** entry.
+** The client's name is stored in the entry that opens a session, which makes
+** that client the session's owner, and in each command that has no session. If
+** the leader has verified that a command of a session is from the owner, the
+** entry records only that fact. If the leader could not verify it, the entry
+** contains the sender's name, and each member compares it with the owner's name
+** when applying the entry.
 **
-** Rule: a leader that is about to use stored format 2 makes named clients retry
-**       their commands, because an entry in format 1 cannot store the name. */
+** Rule: while a leader is about to switch to stored format 2, it refuses the
+**       commands of named clients as 'overloaded', so that they retry after the
+**       switch. An entry in format 1 cannot store the name. */
 
 #include "replica/inside.h"
 #include "replica/requests/inside.h"
