@@ -26,10 +26,11 @@ struct real_admin {
 
 RAFT_HIDDEN_BEGIN
 
-/* Writes the path of the socket in the given directory to 'path', which has
-** 'capacity' bytes. Socket paths have a short maximum length. Where the system
-** has /proc/self/fd, the path therefore uses the descriptor 'directory' and is
-** always short enough; elsewhere it starts with 'place', the directory's path.
+/* Writes the path of admin.sock to 'path', which has 'capacity' bytes.
+** 'directory' and 'place' are the descriptor and the path of the member's
+** directory. Socket paths have a short maximum length. Where the system has
+** /proc/self/fd, the socket's path therefore goes through the descriptor and is
+** always short enough; elsewhere it starts with 'place'.
 ** Errors: RAFT_EINVALID: the path is too long. */
 int real_admin_path (int directory, const char *place, char *path,
                      size_t capacity);

@@ -15,8 +15,8 @@
 #include "base/panic.h"
 #include "uv/clock.h"
 
-/* How long one loop iteration may wait for events. The wait is kept short so
-** that the application can handle signals promptly. */
+/* The longest that one loop iteration may wait for events. The wait is kept
+** short so that the application can handle signals promptly. */
 #define ITERATION_MAX (100 * RAFT_MILLISECOND)
 
 /* ---- completed calls ---------------------------------------------------- */
@@ -41,8 +41,8 @@ static void push_done (struct real_call *call) {
 }
 
 /* Copies the result of a completed call. If memory runs out, a command ends
-** with RAFT_ERESULT_LOST, which tells the caller that the command was applied
-** even though its result is missing. */
+** with RAFT_ERESULT_LOST, which tells the application that the command was
+** applied even though its result is missing. */
 static void on_done (struct client_call *inner) {
   struct real_call *call = (struct real_call *)(void *)inner;
   call->result.size = 0;
@@ -179,7 +179,8 @@ static int perform (struct client *client, const struct event *event) {
   return RAFT_OK;
 }
 
-/* Handles a failed assertion. The outcome of all pending calls is unknown. */
+/* Handles a failed assertion: makes the client unusable, and ends all pending
+** calls with RAFT_EUNKNOWN, since they may or may not have taken effect. */
 static void become_broken (struct real_client *caller, const char *what) {
   caller->is_broken = true;
   caller->client = NULL;
@@ -324,8 +325,9 @@ static void run_for (struct real_client *caller, raft_time wait_us) {
   (void)uv_timer_stop (&caller->timer);
 }
 
-/* If the application has not run the loop for a while, responses that arrived
-** in time may still be unread. They are read before timeouts are checked. */
+/* Runs one loop iteration and handles timeouts. If the application has not run
+** the loop for a while, responses that arrived in time may still be unread. So
+** this function reads them before it lets any call time out. */
 static void turn (struct real_client *caller, raft_time wait_us) {
   if (is_due (caller)) {
     (void)uv_run (&caller->loop, UV_RUN_NOWAIT);

@@ -2,12 +2,15 @@
 **
 ** client.h - a client with real sockets, on an event loop without a thread.
 **
-** The user calls real_client_run to let the loop make progress. User code
-** never runs inside the loop: completed calls wait in a list until they are
-** taken. All functions must be called from one thread at a time.
+** This wraps the client logic of core/client. A "call" is one command, query or
+** other request to the cluster. The application calls real_client_run to let
+** the loop make progress. Application code never runs inside the loop:
+** completed calls wait in a list until real_client_take returns them. All
+** functions must be called from one thread at a time.
 **
-** Invariant: real_client_take returns each accepted call exactly once, even if
-** the client was closed or failed in the meantime. */
+** Invariant: real_client_take returns each successfully started call exactly
+** once, even if the client was closed or an assertion failed in the
+** meantime. */
 
 #ifndef RAFT_UV_CLIENT_H
 #define RAFT_UV_CLIENT_H
@@ -58,7 +61,8 @@ struct real_client {
   struct real_call *spare;
   uint64_t calls;            /* number of calls that were allocated */
   bool has_loop;
-  /* The application polls real_client_descriptor, so it must be woken. */
+  /* Set once the application has called real_client_descriptor. From then on
+  ** the client signals 'wake' whenever real_client_run has new work. */
   bool is_watched;
   bool blocks_pipe_signal;   /* the client has blocked SIGPIPE */
   bool is_broken;            /* an assertion failed: 'client' is unusable */
@@ -77,13 +81,15 @@ int real_client_init (struct real_client *caller,
 
 /* These functions start a call and store the call's number in *number. A
 ** deadline of 0 selects the client's default.
-** Errors: those of client_propose; RAFT_ECLOSED after closing or a failure. */
+** Errors: those of client_propose; RAFT_ECLOSED after real_client_close or a
+** failed assertion. */
 int real_client_propose (struct real_client *caller, struct wire_view command,
                          raft_time deadline_us, uint64_t *number);
 int real_client_query (struct real_client *caller,
                        const struct wire_query *query, raft_time deadline_us,
                        uint64_t *number);
-/* Sends a request to one specific member. */
+/* Sends a request to one specific member. 'endpoint' is that member's index in
+** real_client_options.addresses. */
 int real_client_invoke (struct real_client *caller, unsigned endpoint,
                         const char *method, struct wire_view params,
                         raft_time deadline_us, uint64_t *number);
@@ -94,8 +100,8 @@ bool real_client_cancel (struct real_client *caller, uint64_t number);
 ** event. */
 void real_client_run (struct real_client *caller, raft_time wait_us);
 
-/* Returns the oldest completed call, or NULL. The caller must release the call
-** with real_client_recycle. */
+/* Returns the oldest completed call, or NULL. The application must release the
+** call with real_client_recycle. */
 struct real_call *real_client_take (struct real_client *caller);
 void real_client_recycle (struct real_client *caller,
                           struct real_call *call);

@@ -2,7 +2,7 @@
 **
 ** clock.h - implements port/clock.h with the clocks of this computer.
 **
-** The clock of real_clock_init has no state and may be used on any thread.
+** A clock set up by real_clock_init has no state and may be used on any thread.
 ** Random numbers come from the kernel. */
 
 #ifndef RAFT_UV_CLOCK_H

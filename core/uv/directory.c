@@ -2,8 +2,9 @@
 **
 ** directory.c - creates and recovers directories synchronously.
 **
-** Disk requests are queued and then performed one after another on the caller's
-** thread. */
+** The code that creates or recovers a directory (core/replica) submits
+** asynchronous disk requests. This file queues them, and then performs them one
+** after another on the caller's thread. */
 
 #include "uv/directory.h"
 
@@ -275,8 +276,8 @@ static int sync_parent (const char *path) {
   return status;
 }
 
-/* Creates a new directory. Fails if it exists, since another process may be
-** working in it. */
+/* Creates the directory 'into'. Fails if it already exists, since another
+** process may be working in it. */
 static int make_new (const char *into, struct raft_detail *detail) {
   int directory, status;
   if (mkdir (into, 0777) == 0) {

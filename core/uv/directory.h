@@ -24,17 +24,18 @@ int real_directory_create (const char *path, raft_id id,
                            const struct raft_limits *limits,
                            struct raft_detail *detail);
 
-/* Creates the directory of a member that joins an existing cluster. 'first' is
-** the first log entry of the cluster.
+/* Creates 'path' as the directory of member 'id', which joins an existing
+** cluster. 'first' is the first log entry of the cluster.
 ** Errors: those of replica_join, with an explanation in *detail. */
 int real_directory_join (const char *path, raft_id id,
                          struct raft_slice first,
                          const struct raft_limits *limits,
                          struct raft_detail *detail);
 
-/* Reads the directory 'from', which is locked but not changed, and describes
-** its contents in *survivor. 'is_interrupted' may be NULL; otherwise it is
-** called before each step, and once it returns true it must keep doing so.
+/* Locks and reads 'from', the directory of a surviving member, without changing
+** it, and describes its contents in *survivor. 'is_interrupted', which may be
+** NULL, is called before each disk operation, and cancels the work by returning
+** true. Once it has returned true, it must always return true.
 ** Errors: those of replica_recover, with an explanation in *detail;
 ** RAFT_ECANCELLED: interrupted. */
 int real_directory_inspect (const char *from, const struct raft_limits *limits,
@@ -44,9 +45,9 @@ int real_directory_inspect (const char *from, const struct raft_limits *limits,
 
 /* Creates the directory 'into' from the contents of 'from' and describes the
 ** result in *survivor. 'into' must not exist, but its parent must. After an
-** error everything that was created is removed. If the process is killed, a
-** file remains that marks the directory as unfinished (wal/record.h), and no
-** member will start from it.
+** error, the function removes everything that it has created. If the process is
+** killed midway, a file remains that marks 'into' as unfinished (wal/record.h),
+** and no member will start from that directory.
 ** Errors: as real_directory_inspect; RAFT_EEXISTS. */
 int real_directory_recover (const char *from, const char *into,
                             const struct raft_limits *limits,
@@ -67,8 +68,8 @@ int real_directory_restore (const struct real_restore *restore,
                             struct replica_survivor *survivor,
                             struct raft_detail *detail);
 
-/* Syncs the file 'path', renames it to 'target' in the same directory, and
-** syncs that directory.
+/* Gives a finished file its final name, durably: syncs the file 'path', renames
+** it to 'target' in the same directory, and syncs that directory.
 ** Errors: those of the disk, with an explanation in *detail. */
 int real_directory_publish (const char *path, const char *target,
                             struct raft_detail *detail);

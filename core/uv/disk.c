@@ -2,8 +2,8 @@
 **
 ** disk.c - file operations with system calls.
 **
-** Interrupted calls are repeated and partial writes are continued. Only a
-** failed sync is never repeated, because the kernel may have dropped the
+** This file repeats interrupted calls and continues partial writes. But it
+** never repeats a failed sync, because the kernel may have dropped the
 ** unwritten data, and a second sync would then report success (Rebello et al.,
 ** USENIX ATC 2020). */
 
@@ -72,9 +72,10 @@ static int make_error (int number) {
   return number == ENOTDIR ? RAFT_EEXISTS : real_disk_error (number);
 }
 
-/* Makes the name of the directory 'path' durable. It is no error if the parent
-** cannot be synced at all, because access is denied (EACCES, EPERM) or its
-** file system has no such operation (EINVAL, EROFS, ENOTSUP, ENOSYS). */
+/* Syncs the parent of the directory 'path', so that the entry for 'path' is
+** durable. It is no error if the parent cannot be synced at all, because access
+** is denied (EACCES, EPERM) or its file system has no such operation (EINVAL,
+** EROFS, ENOTSUP, ENOSYS). */
 static int sync_name (const char *path) {
   const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
   int own = open (path, flags);
@@ -104,8 +105,9 @@ static int make_parent (const char *path) {
   return status;
 }
 
-/* Creates the directory and its missing parents. The name of the directory is
-** synced even if it exists, since the user may have created it just now. */
+/* Creates the directory and its missing parents. The directory's entry in its
+** parent is synced even if the directory already exists, since the user may
+** have created it just now. */
 static int do_make (struct real_disk *disk) {
   char *path = disk->path;
   for (size_t i = 1; path[i] != '\0'; i++) {
@@ -127,7 +129,7 @@ static int do_make (struct real_disk *disk) {
 }
 
 /* Returns the process that holds the lock of the directory, or 0 if unknown.
-** On Linux it is listed in /proc/locks: "1: FLOCK  ADVISORY  WRITE 4711
+** Linux lists it in /proc/locks, here as 4711: "1: FLOCK  ADVISORY  WRITE 4711
 ** 08:02:131 0 EOF". */
 static uint64_t lock_holder (const struct real_disk *disk) {
   char line[256];
@@ -252,9 +254,9 @@ static int do_list (struct real_disk *disk, struct fs_request *request) {
 /* Turns off copy-on-write for a file (attribute C in chattr(1)). Otherwise
 ** btrfs needs a new block for every overwrite, which fails on a full disk even
 ** if the file has preallocated blocks. The attribute only takes effect on empty
-** files. It also disables btrfs checksums, but our files have their own. Errors
-** are ignored, because the log writer can cope with a full disk by waiting for
-** free space (wal/writer.c). */
+** files. It also disables btrfs checksums, but our files have their own. A
+** failure to set the attribute is ignored, because the log writer can cope with
+** a full disk by waiting for free space (wal/writer.c). */
 static void overwrite_in_place (int file) {
 #ifdef __linux__
   struct statfs about;
@@ -420,9 +422,9 @@ static uint64_t link_count (int descriptor) {
   return fstat (descriptor, &about) == 0 ? about.st_nlink : 1;
 }
 
-/* Any writes and syncs of a deleted file still succeed, but its data is lost
-** when it is closed (unlink(2)). The link count detects this case, and is not
-** affected by renaming the file. */
+/* Writes and syncs of a deleted file still succeed, but the data is lost when
+** the file is closed (unlink(2)). A link count of 0 reveals the deletion.
+** Merely renaming the file does not change the count. */
 int real_disk_check_linked (struct real_disk *disk, int descriptor) {
   if (link_count (descriptor) == 0) {
     disk->was_removed = true;
@@ -492,8 +494,8 @@ void real_disk_perform (struct real_disk *disk, struct fs_request *request) {
         renameat (directory, request->name, directory, request->target));
       break;
     /* real_unlink removes a file while holding it open. NFS would rename such a
-    ** file to .nfsXXXX instead of removing it, so a plain unlinkat is used on
-    ** network file systems. */
+    ** file to .nfsXXXX instead of removing it, so a plain unlinkat is used if
+    ** the directory has a lock file, as it does on network file systems. */
     case FS_REMOVE:
       request->status = of_call (
         disk->remote_lock >= 0
@@ -547,8 +549,9 @@ void real_disk_free (struct real_disk *disk) {
   }
   if (disk->directory >= 0) {
     /* A forked child inherits the descriptor and would keep the lock after we
-    ** close our copy. LOCK_UN releases the lock for both processes (flock(2)),
-    ** so a child must not call it, or the parent would lose its lock. */
+    ** close our copy, so we unlock explicitly. LOCK_UN releases the lock for
+    ** both processes (flock(2)), so only the process that took the lock may use
+    ** LOCK_UN. */
     if (disk->locked_by == getpid ()) {
       (void)flock (disk->directory, LOCK_UN);
     }

@@ -2,13 +2,14 @@
 **
 ** disk.h - implements port/fs.h for a member's directory.
 **
-** A thread performs the requests in order. Offline commands such as 'recover'
-** do not start the thread; they call real_disk_perform, which blocks.
+** One thread, the "disk thread", performs the file requests (struct fs_request)
+** in order. Offline commands such as 'recover' do not start the thread; they
+** call real_disk_perform, which blocks.
 **
-** An flock on the directory itself ensures that only one process uses it at a
-** time. Unlike a lock file, this leaves nothing behind if the user names the
-** wrong directory. Only network file systems also need a lock file
-** (remote_lock.h).
+** An flock on the directory itself ensures that only one process uses the
+** directory at a time. Unlike a lock file, the flock leaves nothing behind if
+** the user names the wrong directory. Only network file systems also need a
+** lock file (remote_lock.h).
 **
 ** All operations are POSIX calls relative to the directory's descriptor. They
 ** do not use uv_fs_*, whose thread pool could reorder writes and syncs. */
@@ -59,8 +60,9 @@ struct real_disk {
   struct fs_request measuring;
   bool is_measuring;
   void *owner;
-  /* The owner sets this callback. It must call request->done, and catch any
-  ** assertion that fails in that call (base/panic.h). */
+  /* Called on the event loop's thread for each finished request. The code that
+  ** starts the disk thread sets this callback, which must call request->done,
+  ** and catch any assertion that fails in that call (base/panic.h). */
   void (*complete) (void *owner, struct fs_request *request);
 };
 
@@ -76,20 +78,20 @@ int real_disk_init (struct real_disk *disk, const char *path);
 void real_disk_free (struct real_disk *disk);
 
 /* Performs one request synchronously and sets its results. Does not call
-** 'done'. */
+** request->done. */
 void real_disk_perform (struct real_disk *disk, struct fs_request *request);
 
-/* Returns the id of the process that holds the lock, or 0 if there is none or
-** if the system does not report it. Does not take the lock. */
+/* Returns the id of the process that holds the lock on the directory, or 0 if
+** there is none or if the system does not report it. Does not take the lock. */
 uint64_t real_disk_holder (struct real_disk *disk);
 
-/* If a disk error occurred because the files were removed or the file system is
-** read-only, adds that cause to the message in *detail. */
+/* If the error 'status' occurred because the member's files were removed or the
+** file system is read-only, adds that cause to the message in *detail. */
 void real_disk_explain (const struct real_disk *disk, int status,
                         struct raft_detail *detail);
 
-/* Returns RAFT_EIO if this open file or directory was removed, and RAFT_OK
-** otherwise. May block. */
+/* Returns RAFT_EIO if the file or directory that is open as 'descriptor' was
+** removed, and RAFT_OK otherwise. May block. */
 int real_disk_check_linked (struct real_disk *disk, int descriptor);
 
 /* Asks the disk thread to check that the directory still exists, unless a check

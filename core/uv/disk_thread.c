@@ -1,14 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** disk_thread.c - performs file operations as jobs of a worker. */
+** disk_thread.c - performs file operations as jobs of a worker
+** (thread/worker.h). */
 
 #include <sys/statvfs.h>
 
 #include "base/limit.h"
 #include "uv/disk.h"
 
-/* How much of the log is read ahead. The size is limited because the event loop
-** handles no other events while it verifies these bytes. */
+/* How many bytes of the log are read ahead at a time. The size is limited
+** because the event loop handles no other events while it verifies the bytes
+** that were read. */
 #define READ_AHEAD_BYTES (512 * RAFT_KIB)
 #define SHORT_WRITE_BYTES (256 * RAFT_KIB)
 
@@ -17,9 +19,9 @@ static void submit (struct port_fs *port, struct fs_request *request) {
   real_worker_submit (&disk->worker, request);
 }
 
-/* Converts a number of blocks to bytes. The result is capped, because some
-** network file systems report sizes that a Lua 5.1 number cannot represent
-** exactly. */
+/* Converts a number of blocks to bytes. The result is capped, because the
+** member's status shows it, and some network file systems report sizes that a
+** Lua 5.1 number cannot represent exactly. */
 static uint64_t bytes_of (uint64_t blocks, uint64_t block_bytes) {
   uint64_t bytes = blocks * block_bytes;
   return bytes < RAFT_INDEX_MAX ? bytes : RAFT_INDEX_MAX;
@@ -64,9 +66,10 @@ static bool can_wait (const void *job, const void *next) {
          && sync->file == done->file;
 }
 
-/* Returns whether a job is expected to finish quickly. That is true of small
-** writes, and of a sync that is submitted together with its write, as the log's
-** syncs are. Other syncs may have much more data to flush. */
+/* Returns whether a job is expected to be quick enough to run on the event
+** loop's thread. Small writes are, and so is a sync that is submitted right
+** after its write (the job 'previous'), as the log's syncs are. Other syncs may
+** have much more data to flush. */
 static bool is_short (void *owner, const void *job, const void *previous) {
   const struct fs_request *request = job;
   uint64_t size = 0;

@@ -5,9 +5,8 @@
 **   wait ─► data, completions, timers ─► member ─► end of the iteration:
 **           append proposals, handle notices, send, set the timer
 **
-** This thread gets a higher priority than the disk and apply threads, where
-** the system allows it, so that a busy state machine does not delay
-** heartbeats.
+** Where the system allows it, this thread gets a higher priority than those of
+** the disk and the state machine, so that they do not delay heartbeats.
 **
 ** The member closes in this order: stop accepting connections, fail waiting
 ** requests, finish the current sync or abandon it after a time limit, join the
@@ -138,8 +137,8 @@ static void abandon (struct real_server *server,
   set_end_status (server, RAFT_ETIMEOUT, why);
 }
 
-/* Ends the disk and apply threads. They still perform their queued jobs, but
-** the completion callbacks of those jobs are not called. */
+/* Ends the threads of the disk and the state machine. They still perform their
+** queued jobs, but the completion callbacks of those jobs are not called. */
 static void end_threads (struct real_server *server) {
   struct raft_detail why;
   if (server->has_disk_thread) {
@@ -231,8 +230,8 @@ void real_server_fail (struct real_server *server, int status,
 
 /* ---- loop iterations ---------------------------------------------------- */
 
-/* Reports that the member's own log contains no address for it. Either it was
-** not added to the configuration yet, or it was removed. */
+/* Stops the member because its log has no address for it to listen at. Either
+** the member was not added to the configuration yet, or it was removed. */
 static void fail_unlisted (struct real_server *server,
                            const struct replica_status *status) {
   raft_index index = status->raft.configuration_index;
@@ -355,7 +354,7 @@ static void on_iteration_end (uv_prepare_t *prepare) {
   real_runner_on_iteration_end (&server->runner);
 }
 
-/* ---- requests from the host --------------------------------------------- */
+/* ---- requests from the application -------------------------------------- */
 
 static void call_request (struct real_server *server, void *argument) {
   const struct raft_buffer *request = argument;
@@ -496,8 +495,7 @@ static void come_first (void) {
 #endif
 }
 
-/* Starts everything that has to be started on this thread. The handles of the
-** loop were initialised by real_server_start. */
+/* Starts the timers, HTTP, the other threads and the member itself. */
 static void start (struct real_server *server) {
   struct raft_detail detail;
   int status;
@@ -584,8 +582,8 @@ void real_engine_run (void *argument) {
   struct real_server *server = argument;
   server->runner.loop = &server->loop;
   server->runner.loop_time = &server->loop_time;
-  /* One AppendEntries brings a follower new entries and commits earlier ones.
-  ** The disk goes first, because the leader waits only for the new entries. */
+  /* One AppendEntries can give a follower entries to sync and entries to apply.
+  ** The disk's jobs run first, because the leader waits only for the sync. */
   server->runner.workers[0] = &server->disk.worker;
   server->runner.workers[1] = &server->apply.worker;
   start (server);

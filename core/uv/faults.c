@@ -14,7 +14,7 @@
 #define STANDARD_INPUT 0
 
 struct command {
-  const char *name; /* the first argument of "set" */
+  const char *name; /* only for "set NAME N": the NAME */
   int64_t first;
   int64_t second;
 };
@@ -295,10 +295,10 @@ struct port_clock *real_faults_clock (struct real_server *server) {
   return &server->faults.clock.port;
 }
 
-/* Delivers a message a second time under the name of a different sender, and
-** asserts that the member reports an error. There is no error if the member
-** ignores all messages from that sender. To recognise this case, a truncated
-** copy is delivered too, which would otherwise always cause an error. */
+/* Delivers an extra copy of a message as if a third member had sent it, and
+** asserts that this member reports an error. No error is expected if this
+** member ignores all messages from the third member. To recognise that case, a
+** truncated copy is delivered too: it causes an error unless it is ignored. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size) {
   struct real_faults *faults = &server->faults;

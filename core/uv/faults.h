@@ -6,28 +6,30 @@
 ** clock. The test controls the wrappers with commands on standard input, one
 ** per line.
 **
-** Commands are read only if options.is_controlled is set, so faults cannot be
-** injected into a production member. If only options.hold_unsynced is set, the
-** sole effect is that writes stay in memory until they are synced. If the
-** test's end of the pipe is closed, the member kills its own process, so that
-** no process is left behind.
+** The member reads commands only if options.is_controlled (server.h) is set, so
+** faults cannot be injected into a production member. If only
+** options.hold_unsynced is set, the sole effect is that writes stay in memory
+** until they are synced.
+**
+** Standard input must be a pipe from the test. If the test's end of that pipe
+** is closed, the member kills its own process, so as not to outlive the test.
 **
 ** Commands. P is a member, or 0 for all clients; US is in microseconds:
 **   cut P, mend P           drop all messages to P; stop doing so
 **   deafen P, hear P        drop all messages from P; stop doing so
 **   slow_link P US          delay each message to P; 0: no delay
 **   reset P                 close the connection to P
-**   set NAME N              a probability or time for all messages, see
-**                           fault/net.h
+**   set NAME N              set a fault probability or time that applies to
+**                           all messages; fault/net.h lists the names
 **   set forge_every N       see real_faults_maybe_forge; 0: never
 **   jump US, drift PPM      change the clocks, see fault/clock.h
-**   sync US                 delay each sync
-**   left BYTES              free disk space; below 0: unlimited
+**   sync US                 delay each sync by US
+**   left BYTES              set the free disk space; below 0: unlimited
 **   fail N                  fail the Nth write or sync from now; 0: none
 **   lie N                   1: syncs do nothing but report success
-**   die BITS                simulate a power failure: BITS select which
-**                           unsynced data reaches the disk; below 0: all
-**                           data does, but no file names */
+**   die BITS                simulate a power failure. BITS is the seed that
+**                           selects which unsynced data reaches the disk;
+**                           below 0: all of it. Unsynced renames are lost. */
 
 #ifndef RAFT_UV_FAULTS_H
 #define RAFT_UV_FAULTS_H
@@ -70,7 +72,8 @@ RAFT_HIDDEN_BEGIN
 ** for them. Errors: RAFT_ENOMEM, RAFT_EINVALID (standard input is not a
 ** pipe). */
 int real_faults_start (struct real_server *server);
-/* Stops reading commands. Delayed operations are not completed any more. */
+/* Stops reading commands. Messages and syncs that a fault is still delaying
+** will never complete. */
 void real_faults_close (struct real_server *server);
 void real_faults_free (struct real_server *server);
 
@@ -84,9 +87,10 @@ struct port_clock *real_faults_clock (struct real_server *server);
 ** that fault injection has delayed. */
 void real_faults_set_timer (struct real_server *server);
 
-/* Called for each message from another member. With "set forge_every N", about
-** every Nth message is also delivered as if it had arrived from a third member.
-** An assertion checks that this forged copy is refused. */
+/* Tests that this member detects a forged sender. Called for each message from
+** another member, 'from'. With "set forge_every N", about every Nth message is
+** also delivered as if it had arrived on a third member's connection. An
+** assertion checks that this member refuses the copy. */
 void real_faults_maybe_forge (struct real_server *server, raft_id from,
                               const uint8_t *data, size_t size);
 

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: MIT
 **
-** inside.h - the internal structs and functions of a server.
+** inside.h - the internal structs and functions of a server (server.h).
 **
-** Unless stated otherwise, everything here runs on the member's thread. All
-** calls into the member go through real_server_enter, which installs the guard
-** that catches failed assertions. When the member sends a message or closes a
-** client's connection (port/net.h), the action is only queued. It is carried
-** out at the end of the loop iteration. */
+** The "server" is the real runtime around one member: its event loop, sockets
+** and threads. "The member" is the struct replica inside it. A "link" is an
+** outgoing connection to another member.
+**
+** Unless stated otherwise, everything here runs on the event loop's thread,
+** "the member's thread". All calls into the member go through
+** real_server_enter, which catches failed assertions. When the member sends a
+** message or closes a client's connection (port/net.h), the server only queues
+** the action, and carries it out at the end of the loop iteration. */
 
 #ifndef RAFT_UV_INSIDE_H
 #define RAFT_UV_INSIDE_H
@@ -31,19 +35,22 @@
 #include "uv/thread/mailbox.h"
 #include "wire/configuration.h"
 
-/* When closing, each thread is given at least this long to end. */
+/* When the server closes, it waits at least this long for the disk thread to
+** end, and again for the state machine's thread. */
 #define REAL_END_LEAST_US (100 * RAFT_MILLISECOND)
-#define REAL_FLUSH_MS 1000 /* time for clients to read the last responses */
+/* How long a closing server lets clients read their last responses. */
+#define REAL_FLUSH_MS 1000
 #define REAL_SWEEP_MS 1000 /* interval of the periodic checks in sweep.c */
 /* How long a closing connection may take to send its remaining data. */
 #define REAL_LINGER_US (10 * RAFT_SECOND)
-/* How long a client may go without reading while responses are queued for
-** it. */
+/* A client is disconnected if it reads nothing for this long while responses
+** are queued for it. */
 #define REAL_STUCK_US (60 * RAFT_SECOND)
 /* The connection number for requests from the application that embeds the
 ** member. These requests use no socket. */
 #define REAL_HOST_CONNECTION ((uint64_t)1 << 52)
-/* Descriptors reserved for files, outgoing connections and the application. */
+/* The number of descriptors that incoming connections must leave free, for
+** files, outgoing connections and the application. */
 #define REAL_DESCRIPTORS_KEPT 64
 
 struct real_link;
@@ -57,8 +64,9 @@ enum real_state {
   REAL_STATE_ENDING     /* handles are being closed */
 };
 
-/* The member's callbacks record here that it has opened, stopped or closed. The
-** server acts on these events at the end of the loop iteration. */
+/* The member's callbacks record here that the member has opened (recovered its
+** log, or failed to), stopped after an error, or finished closing. The server
+** acts on these events at the end of the loop iteration. */
 struct real_notice {
   bool is_opened;
   bool is_stopped;
@@ -95,7 +103,7 @@ struct real_server {
   uv_prepare_t iteration_end;
   uv_timer_t time;                /* fires at replica_deadline */
   uv_timer_t sweep;
-  uv_timer_t bound;               /* limits the time for closing */
+  uv_timer_t bound;               /* time limit for closing the server */
   struct real_loop_time loop_time;
   struct real_runner runner;
   struct real_buffered_clock clock;
@@ -107,11 +115,13 @@ struct real_server {
   struct real_apply apply;
   bool has_disk_thread;
   bool has_apply_thread;
-  bool is_abandoned;              /* a thread did not end in time */
+  bool is_abandoned;              /* a thread did not end by 'close_at' */
   struct replica *replica;
   enum real_state state;
   bool is_broken;                 /* an assertion failed */
-  raft_time close_at;             /* when unfinished operations are abandoned */
+  /* While closing: when the server stops waiting for the disk and the
+  ** machine. */
+  raft_time close_at;
   struct real_notice notice;
   int end_status;
   struct raft_detail end_detail;
@@ -154,8 +164,8 @@ void real_server_enter (struct real_server *server,
                                       void *argument),
                         void *argument);
 
-/* Stops the member because of an error outside of it, such as an address that
-** is already in use. */
+/* Stops the member because of an error in the server's own work, such as an
+** address that is already in use. */
 void real_server_fail (struct real_server *server, int status,
                        const struct raft_detail *detail);
 void real_server_on_listening (struct real_server *server);
@@ -171,20 +181,21 @@ void real_engine_run (void *server);
 /* ---- link.c ------------------------------------------------------------- */
 void real_link_init_port (struct port_net *net);
 void real_links_flush (struct real_server *server);
-/* Closes the outgoing connections to members whose certificate is no longer
-** valid. */
+/* Closes the links to members whose certificate is no longer valid. */
 void real_links_sweep (struct real_server *server);
 void real_links_close (struct real_server *server);
 /* Returns whether any member has a non-loopback address on a host other than
 ** 'host'. */
 bool real_links_have_other_host (struct real_server *server,
                                  const char *host);
-/* Connects to 'member' without waiting for the backoff. Called when that member
-** has connected to us, which shows that it is running. 'address' is the address
-** that it announced when it connected, or empty if unknown. */
+/* Connects to 'member' at once, skipping the pause between attempts. Called
+** when that member has connected to us, which shows that it is running.
+** 'address' is the address that it announced when it connected, or empty if
+** unknown. */
 void real_link_connect_now (struct real_server *server, raft_id member,
                             const char *address);
-/* Closes the connection to a member, as if its process had ended. */
+/* For fault injection: closes the links to 'member', as if its process had
+** ended. */
 void real_link_reset (struct real_server *server, raft_id member);
 
 /* ---- incoming/ ---------------------------------------------------------- */
@@ -201,11 +212,12 @@ void real_connections_flush (struct real_server *server);
 void real_connections_sweep (struct real_server *server);
 /* Closes the connections of all clients, except those on the admin socket. */
 void real_connections_reset (struct real_server *server);
-/* Returns whether a connection is exempt from injected network faults. That is
-** true of the admin socket, and of requests from the application that embeds
-** the member. */
+/* Returns whether the incoming connection 'number' is exempt from injected
+** network faults. That is true of the admin socket, and of requests from the
+** application that embeds the member. */
 bool real_connection_is_exempt (struct port_net *net, uint64_t number);
-/* Closes all connections. With 'finish', pending responses are sent first. */
+/* Closes all incoming connections. With 'finish', pending responses are sent
+** first. */
 void real_connections_close (struct real_server *server, bool finish);
 
 /* sweep.c: the callback of the timer 'sweep'. */

@@ -7,9 +7,9 @@
 #include <string.h>
 #include <time.h>
 
-/* Reading the processor time is a system call, so the loop does it only after
-** it has been busy for this many nanoseconds. 'longest_cpu' can be wrong by
-** about this amount. */
+/* Reading the processor time is a system call, so real_loop_time_end reads it
+** only once the loop has been busy for this many nanoseconds since the last
+** reading. 'longest_cpu' can be wrong by about this amount. */
 #define SAMPLE_NS 500000u
 
 int real_loop_time_start (struct real_loop_time *loop_time, uv_loop_t *loop) {

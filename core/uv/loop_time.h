@@ -3,8 +3,9 @@
 ** loop_time.h - measures how long the iterations of an event loop take.
 **
 ** Records the time from one iteration to the next without the time spent
-** waiting for events. Also records the longest processor time of an iteration,
-** which does not grow when other processes keep the processors busy. */
+** waiting for events. Also records the most processor time that one iteration
+** has used. Unlike elapsed time, that figure does not grow when other processes
+** keep the processors busy. */
 
 #ifndef RAFT_UV_LOOP_TIME_H
 #define RAFT_UV_LOOP_TIME_H

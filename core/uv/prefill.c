@@ -18,7 +18,7 @@
 ** syncs. */
 #define PREFILL_WRITE_MAX (PREFILL_BLOCKS * PREFILL_BLOCK_BYTES / 4)
 
-/* Enables writing zeros ahead of the appends to this file, but only on ext4 and
+/* Enables writing zeros ahead of the appends to 'file', but only on ext4 and
 ** XFS. On a copy-on-write file system the zeros would only use up space. */
 void real_prefill_on_allocated (struct real_file *file, uint64_t size) {
 #ifdef __linux__

@@ -3,16 +3,16 @@
 ** prefill.h - writes zeros ahead of small appends to a preallocated file.
 **
 ** ext4 and XFS mark preallocated blocks as unwritten. The first write to a
-** block clears that flag, so fdatasync has to write metadata after the data. If
-** zeros are written ahead of the appends, a single sync updates the metadata
-** for many later appends.
+** block clears that mark, so the next fdatasync has to write metadata after the
+** data. If zeros are written ahead of the appends, a single sync updates the
+** metadata for many later appends.
 **
 **   | data | zeros, written | zeros, unwritten |
 **                        written            reserved
 **
-** Invariant: all bytes after the offset 'written' are zero. So prefilling never
-** changes the file's contents, whether it succeeds, fails or is torn by a
-** crash. */
+** Invariant: all bytes after the offset 'written' (struct real_file) are zero.
+** So writing zeros there ("prefilling") never changes the file's contents,
+** whether it succeeds, fails or is torn by a crash. */
 
 #ifndef RAFT_UV_PREFILL_H
 #define RAFT_UV_PREFILL_H

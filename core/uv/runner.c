@@ -14,8 +14,8 @@
 
 /* ---- code shared by the runner and standby threads ---------------------- */
 
-/* Returns the first worker that has short jobs to be performed between loop
-** iterations, or NULL. The worker 'except' is left out. */
+/* Returns the first worker other than 'except' that has short jobs for the
+** runner thread to perform, or NULL. */
 static struct real_worker *find_worker (const struct real_runner *runner,
                                         const struct real_worker *except) {
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
@@ -38,8 +38,9 @@ void real_runner_on_iteration_end (struct real_runner *runner) {
   }
 }
 
-/* Runs the loop until uv_stop is called. Returns false if the loop has no
-** active handles left. */
+/* Runs the loop until uv_stop is called. 'allows_inline' is true only on the
+** runner thread, and makes the workers leave short jobs to that thread. Returns
+** false if the loop has no active handles left. */
 static bool run_loop (struct real_runner *runner, bool allows_inline) {
   if (allows_inline != runner->allows_inline) {
     runner->allows_inline = allows_inline;
@@ -90,8 +91,9 @@ static bool regain_loop (struct real_runner *runner) {
   return is_alive;
 }
 
-/* Returns the worker to serve next, or NULL. A worker that had to wait for the
-** other is served first, so that neither can starve. */
+/* Returns the worker whose short jobs the runner thread performs next, or NULL.
+** If one of the two workers had to wait last time, it goes first now, so that
+** neither can starve. */
 static struct real_worker *choose_worker (struct real_runner *runner) {
   struct real_worker *worker = runner->passed_over;
   if (worker == NULL || !real_worker_has_inline_jobs (worker)) {
@@ -145,8 +147,8 @@ static void stand_by (struct real_runner *runner) {
     }
     uv_mutex_lock (&runner->mutex);
     /* Take over the event loop only if the runner thread has been busy with its
-    ** current job for too long. For a job that started recently, the timer will
-    ** fire again. */
+    ** current job for too long. If the job started only recently, the timer
+    ** that wakes the standby thread is already set to fire again. */
     if (runner->holder == REAL_LOOP_FREE
         && uv_hrtime () - runner->free_since_ns >= REAL_RUNNER_PATIENCE_NS) {
       take_over (runner);
@@ -157,8 +159,8 @@ static void stand_by (struct real_runner *runner) {
 }
 
 /* A worker is abandoned if its job did not finish in time at shutdown. The
-** runner thread may be the thread that is stuck in that job, so it is then
-** detached instead of joined. */
+** runner thread may be the thread that is stuck in that job, so if any worker
+** is abandoned, the runner thread is detached instead of joined. */
 static void end_runner_thread (struct real_runner *runner, uv_thread_t thread) {
   for (size_t i = 0; i < REAL_RUNNER_WORKERS; i++) {
     if (real_worker_is_abandoned (runner->workers[i])) {

@@ -2,10 +2,12 @@
 **
 ** runner.h - runs an event loop, and short jobs of workers on the same thread.
 **
-** Waking a worker, and being woken by it, takes longer than applying a few
-** commands. So the runner thread performs short jobs itself, between two calls
-** of uv_run. If a job turns out to be long, the standby thread takes over the
-** loop, so that heartbeats are not delayed.
+** A worker (thread/worker.h) is a thread for disk or state machine jobs. Waking
+** a worker, and being woken by it, takes longer than applying a few commands.
+** So the "runner thread", which normally runs the loop, performs short jobs
+** itself, between two calls of uv_run. If a job turns out to be long, a second
+** thread, the "standby thread", takes over the loop, so that heartbeats are not
+** delayed.
 **
 **   runner    loop │ job │ loop │ a long job              │ waits │ loop
 **   standby   waits for a timer      │ loop                       │ waits
@@ -40,11 +42,13 @@ struct real_runner {
   /* The caller sets the next three fields. */
   uv_loop_t *loop;
   struct real_loop_time *loop_time;
-  /* If both workers get a job at the same time, the first is served first. */
+  /* If both workers get a short job at the same time, the runner thread
+  ** performs the job of workers[0] first. */
   struct real_worker *workers[REAL_RUNNER_WORKERS];
 
   bool allows_inline; /* the runner thread was the last to run the loop */
-  struct real_worker *passed_over; /* had jobs when the other was served */
+  /* The worker whose short jobs last had to wait for the other's, or NULL. */
+  struct real_worker *passed_over;
   uint64_t inline_runs; /* how often the runner thread has performed jobs */
   uint64_t takeovers;   /* how often the standby thread continued the loop */
   _Atomic bool is_runner_waiting; /* the runner thread wants the loop back */
@@ -62,8 +66,8 @@ RAFT_HIDDEN_BEGIN
 /* Runs the loop until it has no active handles. The calling thread is the
 ** standby thread. If a thread or a timer cannot be created, the calling thread
 ** runs the loop and the workers perform all jobs. If a worker did not end in
-** time (real_worker_end), the runner thread may still be running, so 'runner'
-** must never be freed. */
+** time (real_worker_end), the runner thread may still be running when this
+** function returns. In that case the caller must never free 'runner'. */
 void real_runner_run (struct real_runner *runner);
 
 /* Call this in every iteration, right before the loop waits for events. */

@@ -23,29 +23,31 @@ RAFT_HIDDEN_BEGIN
 ** calls real_server_fail and returns false. */
 bool real_security_start (struct real_server *server);
 
-/* Returns whether this member may connect to others. With TLS, it must wait
-** until real_security_start has loaded the certificates. */
+/* Returns whether this member may connect to others. With TLS, the member must
+** wait until real_security_start has loaded the certificates. */
 bool real_security_is_ready (const struct real_server *server);
 
 /* Reloads the certificate files if they have changed, and warns once about each
 ** problem. */
 void real_security_refresh (struct real_server *server);
 
-/* Calls 'add' for each TLS or authentication figure in the member's status. */
+/* Calls 'add' for each figure about TLS or authentication that the member's
+** status should show. 'key' is the figure's name in the status, 'numbers'
+** points to its value, and 'count' is 0 for a single number. */
 void real_security_describe (struct real_server *server,
                              void (*add) (struct real_server *server,
                                           const char *key,
                                           const uint64_t *numbers,
                                           uint32_t count));
 
-/* Formats the reason why a connection was denied, and logs it through
-** replica_deny. */
+/* Formats the reason why a connection was denied, and has the member count and
+** trace the denial (replica_deny). */
 void real_security_deny (struct real_server *server, const char *format, ...)
   __attribute__ ((format (printf, 2, 3)));
 
-/* Returns whether a link from or to 'member' may be plain text. While a cluster
-** migrates to TLS, plain text is allowed only as long as there is no open TLS
-** connection from that member. */
+/* Returns whether a connection from or to 'member' may be plain text. While a
+** cluster migrates to TLS (option tls_allow_plain), plain text is allowed only
+** as long as there is no open TLS connection from that member. */
 bool real_security_allows_plain (const struct real_server *server,
                                  raft_id member);
 

@@ -2,11 +2,11 @@
 **
 ** server.h - runs one member with real sockets, files and threads.
 **
-** The host is the program that contains the member. It calls the functions in
-** this header on its own thread, except real_server_moved and
-** real_server_expire_moved, which the member's thread calls. The member runs on
-** a separate thread with its own event loop, which never waits for the disk,
-** the state machine or the host. */
+** The member has a thread of its own with an event loop, which never waits for
+** the disk, the state machine or the application that embeds the member. The
+** application calls the functions in this header on the application's thread.
+** The exceptions are real_server_moved and real_server_expire_moved, which the
+** member's thread calls. */
 
 #ifndef RAFT_UV_SERVER_H
 #define RAFT_UV_SERVER_H
@@ -29,9 +29,9 @@ struct real_moved {
 struct real_server_options {
   const char *dir;         /* created by real_directory_create */
   const char *listen;      /* "host:port"; NULL: the member's own address */
-  /* These addresses override the addresses in the log until the configuration
-  ** is updated. If a majority has changed its addresses, the members could
-  ** otherwise not reach each other to commit that update. */
+  /* New addresses of members, which override those in the log until a
+  ** configuration with the new addresses is committed. Without the overrides, a
+  ** cluster whose majority has moved could not commit that configuration. */
   struct real_moved moved[RAFT_MEMBERS_MAX];
   uint32_t moved_count;
   const char *tls;         /* a folder of certificates (tls/files.h), or NULL */
@@ -42,16 +42,19 @@ struct real_server_options {
   ** process loses them as a power failure would. */
   bool hold_unsynced;
   bool is_controlled;      /* read fault commands from standard input */
+  /* Accept members that run another Lua VM. */
   bool mixed_vm;
+  /* Ignore the local state and wait for the leader's snapshot. */
   bool replaces_state;
-  /* The stored format, 1 or 2. With 0, the member switches to format 2 once
-  ** all members announce that they support it. */
+  /* The format of log entries and snapshots, 1 or 2. With 0, the member
+  ** switches to format 2 once all members announce that they support it. */
   uint64_t format;
   raft_time heartbeat_us;  /* 0: the engine's default */
   raft_time election_us;
   raft_time election_spread_us;
   raft_time check_quorum_us;
-  raft_time idle_after_us; /* 0: never idle */
+  /* A leader without work for this long pauses its heartbeats; 0: never. */
+  raft_time idle_after_us;
   struct raft_limits limits;
   struct real_http_options http;
   unsigned trace_levels;   /* a bit set of enum raft_trace_level */
@@ -75,10 +78,10 @@ void real_server_expire_moved (struct real_server *server);
 int real_server_start (struct real_server **server,
                        const struct real_server_options *options);
 
-/* Waits until the member is open or has failed.
+/* Waits until the member has recovered its log and is listening, or has failed.
 ** Errors: those of replica_options.opened, RAFT_EADDRESS_IN_USE, RAFT_EDENIED
-** (not a loopback address, unusable certificates),
-** RAFT_EINVALID (unknown address). */
+** (a non-loopback address without TLS or 'insecure', or unusable certificates),
+** RAFT_EINVALID (no usable address to listen at). */
 int real_server_await (struct real_server *server,
                        struct raft_detail *detail);
 
@@ -90,17 +93,19 @@ const char *real_server_address (const struct real_server *server);
 ** records and state. */
 struct real_mailbox *real_server_mailbox (struct real_server *server);
 
-/* Sends a request to the member, like a client with its own connection. Use
-** real_mailbox_wait for the response. Errors: RAFT_ENOMEM. */
+/* Sends an RPC request to the member, with admin rights and without a socket.
+** 'params' are 'size' bytes of MessagePack. Use real_mailbox_wait for the
+** response. Errors: RAFT_ENOMEM. */
 int real_server_request (struct real_server *server, const char *method,
                          const uint8_t *params, size_t size);
 
-/* Asks the member to stop. It refuses new connections, answers pending
-** requests and finishes writing the log. */
+/* Asks the member to stop, and returns at once. The member then refuses new
+** connections, answers pending requests and finishes writing the log. */
 void real_server_stop (struct real_server *server);
 /* Stops the member, waits for its threads and frees the server. If a sync or
-** an apply does not finish within limits.close_us, it is abandoned: its thread
-** and memory are not freed, and the member ends with RAFT_ETIMEOUT. */
+** an apply does not finish within limits.close_us, the server stops waiting for
+** it: the stuck thread and the server's memory are never freed, and the member
+** ends with RAFT_ETIMEOUT. */
 void real_server_free (struct real_server *server);
 
 RAFT_HIDDEN_END

@@ -2,11 +2,12 @@
 **
 ** bridge.c - HTTP connections on the member's thread.
 **
-** The HTTP thread gets a descriptor that carries unencrypted data. Without TLS,
-** this is the client's socket. With TLS, it is one end of a socket pair, and
-** this file relays data between the other end and the TLS session. In both
-** cases the member's thread keeps owning the client's connection, so connection
-** limits and certificate revocations apply to it.
+** HTTP is parsed on a separate thread. For each connection, that HTTP thread
+** gets a descriptor that carries unencrypted data. Without TLS, this is the
+** client's socket. With TLS, it is one end of a socket pair, and this file
+** relays data between the other end and the TLS session. In both cases the
+** member's thread keeps owning the client's connection, so connection limits
+** and certificate revocations apply to HTTP connections too.
 **
 ** Rule: a loop iteration stops passing requests to the member once their total
 **       size reaches TURN_BYTES, so that heartbeats are not delayed. */
@@ -134,7 +135,8 @@ static void on_plain_bytes (void *state, const uint8_t *data, size_t size) {
   size_t done = link->unwritten.size == 0 ? write_pair (link, data, size) : 0;
   if (raft_buffer_append (&link->unwritten, data + done, size - done)
       != RAFT_OK) {
-    /* Some bytes were lost, so no later bytes may be passed on. */
+    /* Memory ran out and part of the request was lost, so the HTTP thread must
+    ** not receive any later bytes. */
     (void)shutdown (link->pair, SHUT_WR);
   }
   watch_pair (link);
@@ -251,7 +253,7 @@ static void on_rpc_response (void *state, const uint8_t *data, size_t size) {
 
 /* Sends the member the handshake message ("greeting") with which an RPC client
 ** opens a connection. HTTP redirects need the leader's address, and the member
-** includes it in errors only for clients that sent a greeting. */
+** includes that address in its errors only for clients that sent a greeting. */
 static int greet_member (struct bridge_link *link,
                          const struct raft_client *client) {
   struct wire_greeting greeting = { .role = WIRE_ROLE_CLIENT,

@@ -28,7 +28,8 @@ struct http_link {
   bool is_gone;
 };
 
-/* These fields do not change while the HTTP thread runs. */
+/* What the HTTP thread needs from the member's thread. These fields do not
+** change while the HTTP thread runs. */
 struct http_context {
   const struct real_server_options *options;
   struct http_events *events;
@@ -39,8 +40,9 @@ struct http_context {
 RAFT_HIDDEN_BEGIN
 
 /* ---- bridge.c ----------------------------------------------------------- */
-/* Creates the bridge and sets server->http_handler. Returns NULL if memory runs
-** out. */
+/* Creates the bridge, which passes connections to the HTTP thread, and passes
+** that thread's RPC requests to the member. Sets server->http_handler. Returns
+** NULL if memory runs out. */
 struct http_bridge *http_bridge_new (struct real_server *server,
                                      struct http_events *events);
 /* See real_http_flush, real_http_close and real_http_free in http.h. */
@@ -52,7 +54,8 @@ void http_bridge_free (struct http_bridge *bridge);
 /* Starts the HTTP thread. NULL: out of memory or descriptors. */
 struct http_daemon *http_daemon_start (const struct http_context *context);
 struct http_queue *http_daemon_queue (struct http_daemon *daemon);
-/* Waits until the thread has handled all messages, then frees the daemon. */
+/* Waits until the HTTP thread has handled all queued messages and has ended,
+** then frees 'daemon'. */
 void http_daemon_stop (struct http_daemon *daemon);
 
 RAFT_HIDDEN_END

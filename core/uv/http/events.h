@@ -17,7 +17,8 @@ struct http_events *http_events_new (void); /* NULL: out of memory */
 void http_events_free (struct http_events *events);
 void http_events_add (struct http_events *events, raft_time wall,
                       const struct raft_trace *trace);
-/* Appends an array of [wall time, level, term, text], the newest first.
+/* Appends the records to 'out' as a MessagePack array, the newest first. Each
+** is encoded as [wall time, level, term, text].
 ** Errors: RAFT_ENOMEM. */
 int http_events_encode (struct http_events *events, struct raft_buffer *out);
 

@@ -3,13 +3,14 @@
 ** http.h - HTTP for a member.
 **
 **   member's thread          HTTP thread                 rendering thread
-**   accepts, ends TLS ─────► libmicrohttpd, access,
+**   accepts, decrypts ─────► libmicrohttpd, access,
 **   (bridge.c)               JSON (daemon.c)
 **   the member ◄── RPC ────► calls.c ─── the status ───► metrics, live page
 **
-** The member receives the same requests as from any other client, and never
-** parses HTTP or JSON. The HTTP thread and the rendering thread start when they
-** are first needed. The functions of this header run on the member's thread. */
+** The HTTP thread translates HTTP requests into the RPC requests that any other
+** client sends, so the member never parses HTTP or JSON. The HTTP thread and
+** the rendering thread start when they are first needed. The functions of this
+** header run on the member's thread. */
 
 #ifndef RAFT_UV_HTTP_HTTP_H
 #define RAFT_UV_HTTP_HTTP_H
@@ -31,8 +32,8 @@ struct real_http;
 ** interface. */
 struct real_pages {
   /* Renders the page called 'name'. On entry 'bytes' holds the encoded array
-  ** [status, events], and on return it holds the page. The call may block
-  ** briefly.
+  ** [status, events]: the member's status and its latest trace records
+  ** (events.h). On return 'bytes' holds the page. The call may block briefly.
   ** Errors: any, with an explanation in *why. */
   int (*render) (struct real_pages *pages, const char *name,
                  struct raft_buffer *bytes, struct raft_detail *why);
@@ -50,10 +51,10 @@ struct real_http_options {
 
 RAFT_HIDDEN_BEGIN
 
-/* Creates the HTTP state in server->http. Blocks while the name of the HTTP
-** port is resolved, so call it before the member opens. The other functions do
-** nothing unless this function was called. Errors: RAFT_ENOMEM, RAFT_EINVALID,
-** RAFT_EUNREACHABLE, RAFT_EDENIED. */
+/* Creates the HTTP state in server->http. Blocks while the host name in
+** options.http.listen is resolved, so call it before the member starts. The
+** other functions do nothing unless this function was called. Errors:
+** RAFT_ENOMEM, RAFT_EINVALID, RAFT_EUNREACHABLE, RAFT_EDENIED. */
 int real_http_init (struct real_server *server, struct raft_detail *why);
 /* Opens the HTTP-only port, if one is configured.
 ** Errors: RAFT_EADDRESS_IN_USE, RAFT_EDENIED, RAFT_EINVALID. */
@@ -67,8 +68,8 @@ void real_http_record (struct real_server *server, raft_time wall,
 /* Call this at the end of each loop iteration, after the connections have sent
 ** their data. */
 void real_http_flush (struct real_server *server);
-/* Sends the last responses and ends the threads. Call it before the
-** connections are closed. */
+/* Sends the last responses and ends the HTTP thread and the rendering thread.
+** Call it before the connections are closed. */
 void real_http_close (struct real_server *server);
 /* Frees the HTTP state. Call this after the event loop has ended. */
 void real_http_free (struct real_server *server);

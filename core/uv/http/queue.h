@@ -15,12 +15,16 @@ enum http_message_kind {
   /* To the HTTP thread: */
   HTTP_OPEN,    /* the first message of a connection */
   HTTP_ANSWER,  /* a MessagePack-RPC response */
-  HTTP_GONE,    /* the member has closed the connection; nothing follows */
+  /* The member's thread has closed the connection. No further message about
+  ** that connection follows. */
+  HTTP_GONE,
   HTTP_STOP,
   /* To the member's thread: */
   HTTP_CALL,    /* a MessagePack-RPC request */
   HTTP_DONE,    /* the HTTP thread has closed its descriptor */
-  HTTP_RELEASE  /* after HTTP_GONE and HTTP_DONE: the link may be freed */
+  /* The HTTP thread has received HTTP_GONE and closed its descriptor, so the
+  ** struct http_link may be freed. */
+  HTTP_RELEASE
 };
 
 /* Only HTTP_CALL and HTTP_ANSWER messages are allocated. The other kinds are

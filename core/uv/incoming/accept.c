@@ -8,22 +8,22 @@
 
 #include "uv/incoming/inside.h"
 
-/* Connections allowed in addition to the client limit. They are for members,
-** admin requests and connections that are not identified yet. */
+/* Connections allowed beyond the limit on the number of clients. They are for
+** members, admin requests and connections that are not identified yet. */
 #define OTHER_CONNECTIONS ((uint64_t)64)
 /* The part of OTHER_CONNECTIONS that admin clients may use when the client
 ** limit is reached. */
 #define ADMIN_CONNECTIONS 4u
-/* The memory that an unauthenticated peer can make an OpenSSL session allocate.
-** Most of it is the buffer for a ClientHello that declares a size of 128
-** KiB. */
+/* The most memory that an unauthenticated peer can make an OpenSSL session
+** allocate. Most of it is the buffer for a ClientHello that declares a size of
+** 128 KiB. */
 #define SESSION_BYTES (320 * RAFT_KIB)
 
 /* ---- slots -------------------------------------------------------------- */
 
-/* Sets the limits for connections. Enough descriptors are reserved that clients
-** can never keep the log from opening a file, or members and admins from
-** connecting. */
+/* Sets the limits on the number of connections. They leave enough descriptors
+** free that clients can never keep the log from opening a file, or keep members
+** and admins from connecting. */
 int real_connections_init (struct real_server *server) {
   struct rlimit files;
   uint64_t clients = server->options.limits.connections;
@@ -38,8 +38,8 @@ int real_connections_init (struct real_server *server) {
   }
   beside = all > 2 * OTHER_CONNECTIONS ? OTHER_CONNECTIONS : all / 2;
   server->clients_most = clients < all - beside ? clients : all - beside;
-  /* The extra connection is for requests from the application that embeds the
-  ** member, such as node:status(). */
+  /* The "+ 1" is a connection without a socket, for requests from the
+  ** application that embeds the member, such as node:status(). */
   server->options.limits.connections = all + 1;
   server->slot_count = (size_t)all;
   server->slots = calloc (server->slot_count, sizeof (void *));
@@ -101,9 +101,9 @@ static bool make_room (struct real_server *server, unsigned wanted) {
 }
 
 /* Closes unauthenticated connections while together they use too much memory,
-** but never the last of them. A client without TLS counts as unauthenticated
-** until its first message is complete, and that message may be a command of the
-** maximum size. */
+** but always leaves one open, however large. The reason is that a client
+** without TLS counts as unauthenticated until its first message is complete,
+** and that message may be a command of the maximum size. */
 void incoming_charge (struct real_connection *connection) {
   struct real_server *server = connection->server;
   struct real_admission *admission = &server->admission;

@@ -2,13 +2,18 @@
 **
 ** admission.h - limits for connections that are not authenticated yet.
 **
-** Until its handshake ends, a member can be recognised only by its IP address.
-** The limits per address do not apply to a member's address, or to an address
-** from which a member has connected. If an overall limit is exceeded, the
-** oldest connection is closed instead of the new one. Connections from members'
-** addresses are closed last.
+** A connection is "new" until it is accepted as that of a member or client. Two
+** overall limits bound the descriptors and the memory that new connections use.
+** If one is exceeded, the server closes the oldest new connection rather than
+** the one that just arrived.
 **
-** The limits per address apply only with TLS. */
+** With TLS, two more limits apply to each IP address: on its new connections,
+** and on its failed handshakes.
+**
+** Until its TLS handshake ends, another member can be recognised only by its IP
+** address. "Members' addresses" are those at which we have tried to reach a
+** member, or from which a member has connected. They are exempt from the limits
+** per address, and their connections are closed last. */
 
 #ifndef RAFT_UV_INCOMING_ADMISSION_H
 #define RAFT_UV_INCOMING_ADMISSION_H
@@ -76,7 +81,8 @@ void real_admission_remove (struct real_admission *admission,
 void real_admission_charge (struct real_admission *admission,
                             struct real_applicant *applicant, uint64_t bytes);
 /* Records that the connection has a valid certificate, so that it no longer
-** counts towards the limits for unauthenticated connections. */
+** counts towards the limits for unauthenticated connections. 'is_member' is set
+** if the certificate names a member. */
 void real_admission_authenticate (struct real_admission *admission,
                                   struct real_applicant *applicant,
                                   bool is_member);
@@ -85,9 +91,9 @@ void real_admission_authenticate (struct real_admission *admission,
 ** runs short if 'for_memory' is set. Returns NULL if there is no candidate. */
 struct real_applicant *real_admission_victim (
   const struct real_admission *admission, bool for_memory);
-/* If more than 'most' new connections have the same address as 'applicant',
-** returns the oldest of them. Returns NULL if there are not that many, or if
-** the address is that of a member. */
+/* If more than 'most' unauthenticated connections have the same IP address as
+** 'applicant', returns the oldest of them. Returns NULL if there are not that
+** many, or if the address is that of a member. */
 struct real_applicant *real_admission_surplus (
   const struct real_admission *admission,
   const struct real_applicant *applicant, uint64_t most);
@@ -102,7 +108,8 @@ uint64_t real_admission_failures (const struct real_admission *admission,
                                   raft_time now);
 
 /* Counts a TLS handshake, and returns whether it is within the limit of
-** handshakes for this loop iteration. */
+** handshakes for this loop iteration. If not, the caller must put the handshake
+** off. */
 bool real_admission_take_turn (struct real_admission *admission,
                                const struct real_applicant *applicant);
 void real_admission_end_iteration (struct real_admission *admission);

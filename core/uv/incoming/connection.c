@@ -70,8 +70,8 @@ bool incoming_is_open (const struct real_connection *connection) {
          && !connection->must_close;
 }
 
-/* The text omits the remote port, so that repeated denials have the same text
-** and are logged only once. */
+/* The logged text omits the remote port, so that repeated denials have the same
+** text and are logged only once. */
 void incoming_deny (struct real_connection *connection, const char *why) {
   const char *address = connection->address;
   const char *port = strrchr (address, ':');
@@ -225,10 +225,10 @@ static void hang_up (struct port_net *net, uint64_t number) {
   }
 }
 
-/* Records whether 'member' was removed from the configuration. If the flag is
-** still set at the end of this loop iteration, the connections from that member
-** are closed. When the removed member reconnects, it is refused and learns the
-** reason. */
+/* Records whether 'member' was removed from the configuration. If it still
+** counts as removed at the end of this loop iteration, its connections to us
+** are closed. When the removed member reconnects, we refuse it, and the refusal
+** tells it that it was removed. */
 void real_connections_set_removed (struct real_server *server, raft_id member,
                                    bool yes) {
   for (size_t i = 0; i < server->slot_count; i++) {
@@ -277,8 +277,8 @@ void real_connections_flush (struct real_server *server) {
 }
 
 /* Accepts connections that had to wait because memory ran out. libuv stops
-** watching a listening socket until uv_accept has taken its waiting
-** connection. */
+** watching a listening socket until uv_accept has taken the connection that
+** waits there. */
 static void accept_pending (struct real_server *server) {
   server->has_unaccepted = false;
   real_connection_accept (server, (uv_stream_t *)&server->listener.tcp,

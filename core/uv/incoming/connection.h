@@ -4,13 +4,14 @@
 **
 ** The code in this directory accepts a connection, terminates TLS and
 ** identifies the client. If the first byte of application data begins an HTTP
-** request, it passes the connection to server->http_handler. Without a handler
-** it closes such a connection.
+** request, the connection is passed to the "handler", server->http_handler, or
+** closed if there is no handler.
 **
-** The handler limits the size and duration of requests, and idle time. An HTTP
-** connection without access rights (RAFT_ACCESS_NONE) counts towards the limits
-** for unauthenticated connections (admission.h). Every other connection counts
-** towards the client limit. Everything runs on the member's thread. */
+** It is the handler's duty to limit the size and duration of requests, and idle
+** time. An HTTP connection without access rights (RAFT_ACCESS_NONE) counts
+** towards the limits for unauthenticated connections (admission.h). Every other
+** HTTP connection counts towards the limit on the number of clients. Everything
+** runs on the member's thread. */
 
 #ifndef RAFT_UV_INCOMING_CONNECTION_H
 #define RAFT_UV_INCOMING_CONNECTION_H
@@ -37,7 +38,7 @@ struct real_handler {
   void (*on_bytes) (void *state, const uint8_t *data, size_t size);
   /* Receives the MessagePack-RPC response to real_connection_request, possibly
   ** before that function returns. The callback runs inside the member's code,
-  ** so it must not make another request. */
+  ** so it must not call real_connection_request again. */
   void (*on_response) (void *state, const uint8_t *data, size_t size);
   /* The last callback for a connection. It is never called from inside a
   ** function declared in this header. */
@@ -58,12 +59,14 @@ enum real_entrance real_connection_entrance (
 ** done, the handler calls real_connection_hang_up. */
 int real_connection_descriptor (const struct real_connection *connection);
 /* Reserves additional file descriptors for the handler, such as a socket pair.
-** Each counts as one connection towards the limit until 'connection' is closed.
-** Returns false if the limit leaves no room. */
+** Each counts towards the limit on the number of connections until 'connection'
+** is closed. Returns false if the limit leaves no room. */
 bool real_connection_reserve (struct real_connection *connection,
                               unsigned descriptors);
 
-/* Passes one MessagePack-RPC request or greeting of 'client' to the member.
+/* Passes one MessagePack-RPC request or greeting to the member. 'client' gives
+** the sender's name and access rights. The response goes to the handler's
+** 'on_response'.
 ** Errors: those of replica_on_client. */
 int real_connection_request (struct real_connection *connection,
                              const struct raft_client *client,
@@ -73,7 +76,8 @@ int real_connection_request (struct real_connection *connection,
 ** connection is closed if memory runs out or too much data is queued. */
 void real_connection_send (struct real_connection *connection,
                            const void *data, size_t size);
-/* Returns the number of bytes that the kernel has not accepted yet. */
+/* Returns the number of bytes queued for sending that the kernel has not
+** accepted yet. */
 size_t real_connection_unsent (const struct real_connection *connection);
 /* Stops or resumes reading from a TLS connection. Does nothing without TLS.
 ** Bytes that were already read are still delivered. */

@@ -2,8 +2,9 @@
 **
 ** first_byte.h - tells the protocols on a member's port apart.
 **
-** One byte is enough. TLS begins with a record of type 22 (RFC 8446 5.1), HTTP
-** with a method in capital letters, and MessagePack-RPC with an array. */
+** The first byte of a connection is enough. TLS begins with a record of type 22
+** (RFC 8446 5.1), HTTP with a method in capital letters, and MessagePack-RPC
+** with an array. */
 
 #ifndef RAFT_UV_INCOMING_FIRST_BYTE_H
 #define RAFT_UV_INCOMING_FIRST_BYTE_H

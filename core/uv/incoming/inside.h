@@ -6,7 +6,10 @@
 **   opening.c     the first byte, TLS, the identity
 **   rpc.c         greetings, messages of members, requests of clients
 **   handler.c     HTTP, as the alternative to rpc.c
-**   connection.c  sending and closing */
+**   connection.c  sending and closing
+**
+** A connection is "new" until incoming_admit accepts it as that of a member or
+** client. admission.h describes the limits for new connections. */
 
 #ifndef RAFT_UV_INCOMING_INSIDE_H
 #define RAFT_UV_INCOMING_INSIDE_H
@@ -42,7 +45,7 @@ struct real_connection {
   bool must_close;       /* too much unsent data: close immediately */
   bool closed_by_member; /* close after all data is sent */
   bool is_removed;       /* the remote member was removed */
-  bool is_detached;      /* the member no longer uses this connection */
+  bool is_detached;      /* closing: the local member no longer uses it */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -55,9 +58,10 @@ struct real_connection *incoming_new (struct real_server *server,
 ** all queued data. */
 void incoming_close (struct real_connection *connection);
 void incoming_finish (struct real_connection *connection);
-/* Flushes or closes the connection at the end of the loop iteration. */
+/* Schedules the connection to be flushed, or closed if its flags say so, at the
+** end of the loop iteration. */
 void incoming_mark_dirty (struct real_connection *connection);
-/* Queues a slice and takes ownership of the reference. */
+/* Queues 'bytes' for sending, and takes over the caller's reference to them. */
 void incoming_send (struct real_connection *connection,
                     struct raft_slice bytes);
 /* Returns whether data that the connection receives is still processed. */
@@ -66,10 +70,10 @@ bool incoming_is_open (const struct real_connection *connection);
 void incoming_deny (struct real_connection *connection, const char *why);
 
 /* ---- accept.c ----------------------------------------------------------- */
-/* Accepts the connection as that of a member, an RPC client or an HTTP client.
-** If the peer has any access rights, the limits for new connections stop
-** applying to it. Returns false if the peer is a client and the client limit is
-** reached. */
+/* Accepts the connection as that of a member, an RPC client or an HTTP client,
+** according to 'role'. If the peer has any access rights, the limits for new
+** connections stop applying to it. Returns false if the peer is a client and
+** the maximum number of clients is connected. */
 bool incoming_admit (struct real_connection *connection,
                      enum connection_role role);
 /* Updates the memory usage recorded for 'connection'. If unauthenticated

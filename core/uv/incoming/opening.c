@@ -87,8 +87,8 @@ static enum raft_access plain_access (const struct real_server *server) {
 /* ---- reading ------------------------------------------------------------ */
 
 /* Reads one chunk. A peer without access rights is disconnected once it has
-** sent more than limits.greeting_bytes. Other peers are exempt, because their
-** first message may be a large command. */
+** sent more than limits.greeting_bytes. Peers with access rights have no such
+** limit, because their first message may be a large command. */
 static void read_within_limits (struct real_connection *connection) {
   uint64_t most = connection->server->options.limits.greeting_bytes;
   struct real_stream *stream = &connection->stream;
@@ -108,8 +108,9 @@ static void read_within_limits (struct real_connection *connection) {
   incoming_charge (connection);
 }
 
-/* Returns whether this loop iteration may perform another TLS handshake. If
-** not, the socket stays readable, so the next iteration tries again. */
+/* Returns whether this loop iteration may perform another TLS handshake. Too
+** many at once would delay heartbeats. If the result is false, the caller
+** leaves the socket unread, so the next iteration tries again. */
 static bool take_turn (struct real_connection *connection) {
   return real_admission_take_turn (&connection->server->admission,
                                    &connection->applicant);

@@ -42,8 +42,9 @@ static void limit_member (struct real_connection *connection) {
 static void limit_client (struct real_connection *connection) {
   const struct raft_limits *limits = &connection->server->options.limits;
   struct wire_scan_limits scan;
-  /* The limit is above the maximum size of an entry, so that slightly too
-  ** large requests get the error too_large instead of a closed connection. */
+  /* The size limit for a client's message is above the maximum size of an
+  ** entry, so that slightly too large requests get the error too_large instead
+  ** of a closed connection. */
   scan.bytes = (limits->connection_bytes > limits->entry_bytes
                   ? limits->connection_bytes
                   : limits->entry_bytes)
@@ -65,9 +66,10 @@ static void send_refusal (struct real_connection *connection,
 }
 
 /* Handles a member that connects again although we still have a connection from
-** it. A refusal is sent on the old connection, which is then closed. Normally
-** the member has already lost that connection and never reads the refusal. If a
-** process does receive the refusal, there are two processes with the same
+** it. Sends a refusal message on that old connection, 'older', and closes it.
+** 'ours' is this member's own greeting. Normally the other member has already
+** lost the old connection and never reads the refusal. If a process does read
+** it, that process learns that a second process is running with its
 ** identity. */
 static void replace (struct real_connection *older,
                      const struct wire_greeting *ours) {
@@ -184,7 +186,8 @@ static int take_role (struct object_call *call) {
   int status = wire_rpc_decode (call->data, call->size, &rpc);
   if (status == RAFT_EMALFORMED
       && wire_rpc_explain (call->data, call->size, &id, &why)) {
-    /* The sender is treated as a client, and will get an error response. */
+    /* The message is a malformed request that can still be answered. The sender
+    ** is treated as a client, and will get an error response. */
     status = RAFT_OK;
   } else if (status == RAFT_OK && is_greeting (&rpc)) {
     status = call->size > WIRE_GREETING_MAX

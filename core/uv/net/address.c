@@ -137,8 +137,9 @@ struct real_search {
   struct real_lookup *lookup;
 };
 
-/* The part of a host name lookup that the resolver thread owns. It shares no
-** memory with the event loop, because the thread may outlive the loop. */
+/* The part of a host name lookup that the resolver thread owns. The thread may
+** outlive the event loop, so the two share no memory, and the result comes back
+** through a pipe. */
 struct question {
   struct real_address address;
   uint32_t choice;

@@ -28,8 +28,9 @@ struct real_address {
 struct real_lookup {
   struct real_search *search; /* NULL: not running */
   /* Selects one of the addresses that the name resolves to, in the resolver's
-  ** order (RFC 6724). The index wraps around after the last address. The owner
-  ** increments it when an address does not work. */
+  ** order (RFC 6724). The index wraps around after the last address. The code
+  ** that starts the lookup increments 'choice' when an address does not
+  ** work. */
   uint32_t choice;
   uint32_t count; /* result: the number of addresses */
   struct sockaddr_storage found;
@@ -45,14 +46,15 @@ RAFT_HIDDEN_BEGIN
 int real_address_parse (const char *text, struct real_address *address,
                         struct raft_detail *detail);
 
-/* Converts an address with a numeric host. Returns false if the host is a
-** name. */
+/* Converts an address with a numeric host to the socket address *found. Returns
+** false if the host is a name. */
 bool real_address_numeric (const struct real_address *address,
                            struct sockaddr_storage *found);
 
-/* Converts an address whose host is numeric or a name. Blocks while a name is
-** resolved. 'choice' selects one address of a name, as in struct real_lookup.
-** *count is set to the number of addresses.
+/* Converts an address, whose host is numeric or a name, to the socket address
+** *found. Blocks while a name is resolved. A name may have several IP
+** addresses: *count is set to their number, and 'choice' is the index of the
+** one to use, modulo *count.
 ** Errors: RAFT_EUNREACHABLE with an explanation in *detail. */
 int real_address_find (const struct real_address *address, uint32_t choice,
                        uint32_t *count, struct sockaddr_storage *found,

@@ -54,8 +54,9 @@ static enum net_down reason_of (int status) {
   }
 }
 
-/* The client keeps a pointer to the error text, so the text is copied to memory
-** that outlives the TLS session. */
+/* Reports the TLS failure 'problem' to the client. The client keeps a pointer
+** to the text, so the text is copied to memory that outlives the TLS
+** session. */
 static void fail_tls (struct real_attempt *attempt, const char *problem) {
   struct real_dialer *dialer = attempt->dialer;
   struct raft_detail *kept = &dialer->problems[attempt->endpoint];

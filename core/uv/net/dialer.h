@@ -2,13 +2,16 @@
 **
 ** dialer.h - implements port_dial, the connections of a client, with sockets.
 **
-** Each connection attempt resolves the address, connects, sends the greeting
-** and then receives messages. Retries and timeouts are up to the client.
+** "The client" is the logic in core/client. It identifies each member by an
+** "endpoint", an index into its list of addresses. Each connection attempt
+** resolves the address, connects, sends the greeting and then receives
+** messages. Retries and timeouts are up to the client.
 **
-** Invariant: results are reported later, from the loop or from
-** real_dialer_report, never from inside the functions of port_dial. After the
-** client has called 'disconnect' for an endpoint, it gets no further callbacks
-** for that connection. All functions run on the loop's thread. */
+** Invariant: the dialer calls the callbacks in struct real_dialer from the
+** event loop or from real_dialer_report, never from inside the functions of
+** port_dial. After the client has called 'disconnect' for an endpoint, it gets
+** no further callbacks for that connection. All functions run on the loop's
+** thread. */
 
 #ifndef RAFT_UV_NET_DIALER_H
 #define RAFT_UV_NET_DIALER_H
@@ -55,13 +58,14 @@ struct real_dialer {
   struct raft_buffer greeting; /* the encoded greeting */
   /* The current attempt of each endpoint, or NULL. */
   struct real_attempt *attempts[CLIENT_ENDPOINTS_MAX];
-  /* For each endpoint, the index of the resolved address to try next. The index
-  ** advances when connecting fails. */
+  /* For each endpoint, the index of the IP address to try next, among those
+  ** that its host name resolves to. The index advances when connecting
+  ** fails. */
   uint32_t choices[CLIENT_ENDPOINTS_MAX];
   unsigned endpoint_count; /* 1 + the highest endpoint index dialled so far */
   bool has_errors; /* real_dialer_report has errors to report */
   /* Set if a connection attempt or a write was started since the loop last ran.
-  ** The loop must run again before libuv watches the socket. */
+  ** libuv will not watch that socket until the loop runs again. */
   bool has_news;
 };
 
@@ -70,7 +74,8 @@ RAFT_HIDDEN_BEGIN
 /* Errors: RAFT_ENOMEM. */
 int real_dialer_init (struct real_dialer *dialer);
 
-/* Makes all connections use TLS. Errors: those of tls_folder_open. */
+/* Makes all connections use TLS, with the certificates at 'path' (tls/files.h).
+** Errors: those of tls_folder_open. */
 int real_dialer_use_tls (struct real_dialer *dialer, const char *path,
                          struct raft_detail *why);
 
@@ -78,7 +83,8 @@ int real_dialer_use_tls (struct real_dialer *dialer, const char *path,
 ** port_dial.connect, where callbacks are not allowed. */
 void real_dialer_report (struct real_dialer *dialer);
 
-/* Reports progress on the connections that are sending a large request. */
+/* Calls 'progressed' for each connection on which the peer has acknowledged
+** more of a large request since the last check. */
 void real_dialer_check (struct real_dialer *dialer);
 
 /* Called at the end of a loop iteration: sends all data, with one write per

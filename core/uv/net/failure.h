@@ -10,10 +10,11 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Classifies the error so that the engine can tell whether the remote process
-** may have ended. */
+/* Classifies the libuv error 'status' so that the engine can tell whether the
+** remote process may have ended. */
 enum net_down real_failure_kind (int status);
-/* Returns the reason that traces and the status show for the error. */
+/* Returns the reason that traces and the member's status report show for the
+** libuv error 'status'. */
 enum raft_reason real_failure_reason (int status);
 
 RAFT_HIDDEN_END

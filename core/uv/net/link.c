@@ -2,23 +2,24 @@
 **
 ** link.c - outgoing connections to other members.
 **
-** Each member sends on the connection that it has opened itself. The other side
-** only answers the handshake, with its own identity (a "greeting") or with a
-** refusal.
+** Each member sends its messages on a connection that it has opened itself, a
+** "link". The other side sends nothing on that connection except its own
+** greeting or a refusal.
 **
 ** Snapshots use a second connection (class NET_BULK), so that heartbeats do not
-** wait behind large blocks. That connection is opened when there is a snapshot
-** to send and closed when idle. The Raft engine is not notified when it opens
-** or closes. While the second connection is down, snapshots use the first
-** connection. */
+** wait behind large blocks of snapshot data. That connection is opened when
+** there is a snapshot to send and closed when idle. The Raft engine is not
+** notified when it opens or closes. While the second connection is down,
+** snapshots use the first connection. */
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "uv/net/link.h"
 
-/* Maximum number of unsent bytes on a link. It is higher than the engine's
-** limit on entries in flight to one follower. */
+/* Maximum number of unsent bytes on a link. Further messages are dropped. The
+** maximum is higher than the engine's limit on the entries in flight to one
+** follower. */
 #define UNSENT_MAX ((size_t)32 * 1024 * 1024)
 
 static struct real_server *server_of (struct port_net *net) {
@@ -91,9 +92,9 @@ void real_link_connect_now (struct real_server *server, raft_id member,
     address = "";
   }
   if (strcmp (address, link->greeted) != 0) {
-    /* Save the address that the other member announced, because it does so only
-    ** once per connection. If our current attempt to connect fails, the next
-    ** attempt uses this address. */
+    /* Save the address from the other member's greeting, because that member
+    ** sends a greeting only once per connection. If our current attempt to
+    ** connect fails, the next attempt uses this address. */
     memcpy (link->greeted, address, strlen (address) + 1);
     link->uses_greeted = address[0] != '\0' && link->state == LINK_WAITING;
   }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
 **
 ** link.h - an outgoing connection to another member. link.c manages the list of
-** links, and link_dial.c connects and reconnects each link. */
+** links, and link_dial.c connects and reconnects each link.
+**
+** A "link" is such a connection together with the attempts to establish it.
+** Snapshots use a second link to the same member, marked 'is_bulk'. */
 
 #ifndef RAFT_UV_NET_LINK_H
 #define RAFT_UV_NET_LINK_H
@@ -52,13 +55,15 @@ struct real_link {
 
 RAFT_HIDDEN_BEGIN
 
-/* Removes the link from the list, and frees it later. */
+/* Disconnects the link and removes it from server->links. The struct is freed
+** later, once libuv has closed its timer. */
 void real_link_close (struct real_link *link);
 
-/* Starts an attempt in the next loop iteration. */
+/* Starts a connection attempt in the next loop iteration. */
 void real_link_dial_soon (struct real_link *link);
-/* Ends the connection or attempt, notifies the local member, and schedules the
-** next attempt. A link for snapshots is simply closed. */
+/* Ends the connection or attempt, reports the reason 'why' to the local member,
+** and schedules the next attempt. A link for snapshots is only closed, without
+** a report or another attempt. */
 void real_link_go_down (struct real_link *link, enum net_down why);
 /* Ends the connection or attempt without notifying the local member. */
 void real_link_disconnect (struct real_link *link);

@@ -3,20 +3,23 @@
 ** link_dial.c - resolves another member's address, connects to it, and performs
 ** the TLS handshake and the exchange of greetings.
 **
-** After a failure there is a pause before the next attempt, which grows up to
-** BACKOFF_MOST_US. If the other member connects to us, it is running, and we
-** connect to it immediately.
+** This outgoing connection is called a "link". After a failure there is a pause
+** before the next attempt. The pause (the "backoff") doubles with each failure,
+** up to BACKOFF_MOST_US. If the other member connects to us, it is evidently
+** running, so we connect to it immediately.
 **
-** A refused connection is reported separately from other failures. If a
-** connection closes and reconnecting is refused, the remote process has ended,
-** and an election can start early (vote.c).
+** The local member learns whether an attempt was refused (ECONNREFUSED) or
+** failed otherwise. The difference matters: if a connection closes and
+** reconnecting is refused, the remote process has ended, and an election can
+** start early (vote.c).
 **
-** A member that was offline, or has just joined, may have a configuration with
-** old addresses. So after an attempt at the configured address failed, the next
-** attempt uses the address that the other member sent in its own greeting.
+** If the local member was offline, or has just joined, its configuration may
+** have old addresses. So after an attempt at the configured address failed, the
+** next attempt uses the address that the other member sent in its greeting when
+** it connected to us.
 **
-** The local member is also informed of why an attempt failed, for its log and
-** its status. */
+** The local member also receives the detailed reason for each failed attempt,
+** which it shows in its traces and its status. */
 
 #include <stdlib.h>
 
@@ -27,8 +30,9 @@
 /* The pause before reconnecting when the peer closes a working link. */
 #define BACKOFF_SOON_US (2 * RAFT_MILLISECOND)
 #define BACKOFF_MOST_US RAFT_SECOND
-/* A link must stay up this long before its reconnect backoff is reset, unless
-** the backoff grew because the peer's process was not running. */
+/* When a link goes down, its backoff is reset only if the link had been up for
+** this long, or if the backoff had grown because the peer's process was not
+** running. */
 #define LIVED_US (300 * RAFT_MILLISECOND)
 /* An unused connection for snapshots is closed after this time. */
 #define BULK_IDLE_MS ((uint64_t)10000)
@@ -260,10 +264,11 @@ static void greet (struct real_stream *stream) {
   real_server_enter (link->server, call_greet, stream);
 }
 
-/* Handles the end of the connection. A peer that runs without TLS closes the
-** connection without sending anything. Only in that case, and only if plain
-** text is allowed, does the next attempt omit TLS. A handshake that fails after
-** the peer has answered never leads to plain text. */
+/* Handles the end of the connection. A peer that runs without TLS reacts to our
+** TLS handshake by closing the connection without sending anything. Only in
+** that case, and only if plain text is allowed, does the next attempt omit TLS.
+** A handshake that fails after the peer has answered never leads to plain
+** text. */
 static void on_end (struct real_stream *stream, int status) {
   struct real_link *link = stream->owner;
   const char *problem = real_stream_problem (stream);
@@ -347,8 +352,8 @@ static void connect_to (struct real_link *link,
   (void)uv_timer_start (&link->timer, on_silence, DIAL_MS, 0);
 }
 
-/* With a simulated partition, pretends to connect until the timeout. Returns
-** false if no partition blocks this link. */
+/* If fault injection has cut this member off from the peer, lets the attempt
+** time out without connecting, and returns true. Otherwise returns false. */
 static bool wait_in_vain (struct real_link *link) {
   if (real_faults_can_reach (link->server, link->member)) {
     return false;

@@ -81,9 +81,10 @@ static void call_warn (struct real_server *server, void *argument) {
   replica_warn (server->replica, argument);
 }
 
-/* The installer of Debian gives the computer's own name the address 127.0.1.1
-** in /etc/hosts (Debian Reference 5.1.1). Other hosts cannot connect to a
-** member that listens there. */
+/* Warns if a host name resolved to a loopback address although other members
+** are on other hosts. A typical cause is that the installer of Debian gives the
+** computer's own name the address 127.0.1.1 in /etc/hosts (Debian Reference
+** 5.1.1). Other hosts cannot connect to a member that listens there. */
 static void warn_if_unreachable (struct real_server *server,
                                  const struct sockaddr_storage *found) {
   struct real_address address;

@@ -2,7 +2,8 @@
 **
 ** listener.h - the TCP socket at which a member listens.
 **
-** Addresses other than loopback need TLS, or the option 'insecure'. */
+** A member refuses to listen at a non-loopback address unless it uses TLS or
+** has the option 'insecure'. */
 
 #ifndef RAFT_UV_NET_LISTENER_H
 #define RAFT_UV_NET_LISTENER_H

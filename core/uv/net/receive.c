@@ -14,16 +14,17 @@
 ** (see has_damaged_length). */
 #define OPENINGS_MAX 16u
 /* A message that arrives at this rate (in bytes per millisecond) or faster is
-** never suspected of a corrupt length field. At this rate a corrupt length
-** does not stall the connection for long, because the announced number of bytes
-** is soon reached. */
+** never suspected of a corrupt length field. Even if the length were corrupt,
+** the announced number of bytes would soon arrive at this rate, so the
+** connection would not stall for long. */
 #define BRISK_RATE 256u
 
 /* ---- delivering complete MessagePack objects ---------------------------- */
 
 /* Passes each complete MessagePack object at the start of 'data' to the owner.
-** The scanner has already seen the first 'seen' bytes. Returns the total size
-** of these objects. */
+** An earlier call has already fed the first 'seen' bytes to stream->scan, which
+** finds the ends of objects. Returns the total size of the objects passed
+** on. */
 static size_t deliver_objects (struct real_stream *stream, const uint8_t *data,
                                size_t size, size_t seen) {
   /* 'on_object' may set 'on_batch' during the loop below. Testing it only once
@@ -119,8 +120,9 @@ void real_stream_deliver (struct real_stream *stream, const uint8_t *data,
 
 /* ---- TLS ---------------------------------------------------------------- */
 
-/* The TLS session copies the encrypted chunk, so the chunk's buffer can be
-** reused for the decrypted bytes. */
+/* Decrypts and delivers the 'size' bytes just read into stream->chunk. The TLS
+** session copies them, so stream->chunk can be reused for the decrypted
+** bytes. */
 static void decrypt (struct real_stream *stream, size_t size) {
   struct tls_session *tls = stream->tls;
   bool was_open = tls_session_state (tls) == TLS_STATE_OPEN;

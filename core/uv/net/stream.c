@@ -18,8 +18,9 @@
 
 #define KEEPALIVE_SECONDS 5
 #define BUFFERS_MAX 1024 /* buffers of one sendmsg(2): IOV_MAX on Linux */
-/* The kernel closes a connection if sent data is not acknowledged for this
-** long, even if the peer is alive and has merely stopped reading. */
+/* Unless the stream has 'may_stop_reading' set, the kernel closes the
+** connection if sent data is not acknowledged for this long, even if the peer
+** is alive and has merely stopped reading. */
 #define UNACKNOWLEDGED_MS 5000
 /* Once real_stream_unread has seen that a peer is reading our data, it does not
 ** check that peer again for this long. Each check is a system call, and there
@@ -258,8 +259,8 @@ static void on_written (uv_write_t *write, int status) {
   }
 }
 
-/* Removes the first 'done' bytes from the buffers. Returns the number of
-** remaining buffers. */
+/* Removes the first 'done' bytes from the 'count' buffers in 'bytes'. Returns
+** the number of remaining buffers. */
 static size_t pass_written (uv_buf_t *bytes, size_t count, size_t done) {
   size_t first = 0;
   while (first < count && done >= bytes[first].len) {
@@ -291,8 +292,9 @@ static int try_send (const struct real_stream *stream, uv_buf_t *bytes,
                                             : uv_translate_sys_error (errno);
 }
 
-/* Writes as much as possible immediately. uv_write alone would need another
-** loop iteration to complete, and more system calls to watch the socket. */
+/* Writes as much as possible immediately, and passes only the rest to uv_write.
+** Using uv_write for everything would need another loop iteration to complete,
+** and more system calls to watch the socket. */
 static int write_bytes (struct real_stream *stream, uv_buf_t *bytes,
                         size_t count) {
   uv_stream_t *tcp = (uv_stream_t *)&stream->tcp;
@@ -340,7 +342,8 @@ static int write_flying (struct real_stream *stream) {
   return status;
 }
 
-/* Encrypts the first queued slices. Returns false if the session has failed. */
+/* Moves about SEAL_BYTES from the front of the send queue into the TLS session,
+** which encrypts them. Returns false if the session has failed. */
 static bool encrypt_queued (struct real_stream *stream) {
   struct real_slices *queued = &stream->queued;
   size_t count = 0, size = 0;

@@ -3,9 +3,10 @@
 ** stream.h - sends and receives MessagePack objects over a TCP connection.
 **
 ** All received bytes pass through wire/scan.h, which limits the size of
-** objects. Data to send is collected until real_stream_flush, so there is one
-** write per loop iteration; at most one write is pending. With TLS, data is
-** encrypted during the flush, and stays queued until the handshake is complete.
+** objects. The stream queues data to send until real_stream_flush is called, so
+** that one write per loop iteration is enough. At most one write is in progress
+** at a time. With TLS, data is encrypted during the flush, and stays queued
+** until the handshake is complete.
 **
 ** A corrupt length field could make a small message appear as a very large one,
 ** which would absorb all following messages for minutes. The stream therefore
@@ -70,12 +71,14 @@ struct real_stream {
   bool is_connected;
   bool is_closing;
   bool is_finishing;         /* close after all data is sent */
-  /* If set, the owner decides how long the peer may go without reading. If not
-  ** set, the kernel closes the connection once the peer has not read for 5
-  ** s. */
+  /* Unless this is set, the kernel closes the connection once the peer has
+  ** accepted none of our data for 5 s. If set, it is up to the owner to close a
+  ** connection whose peer does not read. */
   bool may_stop_reading;
-  /* For real_stream_unread: how many bytes the peer's host had acknowledged at
-  ** the time 'taken_at', when the peer was last seen to keep up. */
+  /* For real_stream_unread, which detects a peer that has stopped reading.
+  ** 'taken_at' is when the peer was last seen to make progress or to have
+  ** nothing waiting. 'taken' is how many bytes its host had acknowledged by
+  ** then. */
   uint64_t taken;
   raft_time taken_at;
   void *owner;
@@ -93,8 +96,8 @@ struct real_stream {
   /* Called for each complete object. 'data' is valid during the call. */
   void (*on_object) (struct real_stream *stream, const uint8_t *data,
                      size_t size);
-  /* Called before and after the series of 'on_object' calls that one read
-  ** causes. May be NULL. */
+  /* Called before ('begins' is true) and after the series of 'on_object' calls
+  ** that one read causes. May be NULL. */
   void (*on_batch) (struct real_stream *stream, bool begins);
   /* Lets the owner guard against SIGPIPE, which only uv_write can raise. Called
   ** when the socket is full, before the unsent bytes are passed to uv_write.
@@ -103,7 +106,7 @@ struct real_stream {
   /* Called when bytes of an incomplete object were received. May be NULL. */
   void (*on_progress) (struct real_stream *stream);
   /* Called once when the connection ends: UV_EOF, another libuv error, or
-  ** UV_EPROTO if the received data is invalid. The owner then closes the
+  ** UV_EPROTO if the received data is invalid. The owner must then close the
   ** stream. */
   void (*on_end) (struct real_stream *stream, int status);
   void (*closed) (struct real_stream *stream); /* the stream may be freed now */
@@ -158,7 +161,8 @@ int real_stream_descriptor (const struct real_stream *stream);
 ** tls_session_problem), or NULL if the stream does not use TLS. */
 const char *real_stream_problem (const struct real_stream *stream);
 
-/* Queues a slice and takes ownership of the reference.
+/* Queues 'bytes' for sending, and takes over the caller's reference to them,
+** even after an error.
 ** Errors: RAFT_ENOMEM, RAFT_ECLOSED. */
 int real_stream_send (struct real_stream *stream, struct raft_slice bytes);
 /* Queues a copy of 'data'. Errors: RAFT_ENOMEM, RAFT_ECLOSED. */
@@ -167,7 +171,8 @@ int real_stream_send_bytes (struct real_stream *stream, const void *data,
 /* Writes the queued data, unless a write is pending. */
 void real_stream_flush (struct real_stream *stream);
 
-/* Returns the number of bytes that the kernel has not accepted yet. */
+/* Returns the number of bytes queued for sending that the kernel has not
+** accepted yet. */
 size_t real_stream_unsent (const struct real_stream *stream);
 
 /* Sets *waiting to the number of bytes that the peer's host has not
@@ -176,9 +181,9 @@ size_t real_stream_unsent (const struct real_stream *stream);
 uint64_t real_stream_acknowledged (const struct real_stream *stream,
                                    uint64_t *waiting);
 
-/* Returns how long data has been waiting without the peer accepting any of it.
-** Progress is sampled only when this function is called, and the result may be
-** up to ten seconds too short. */
+/* Returns how long outgoing data has been waiting without the peer accepting
+** any of it. Progress is sampled only when this function is called, and the
+** result may be up to ten seconds too short. */
 raft_time real_stream_unread (struct real_stream *stream, raft_time now);
 
 /* Calls 'on_end', unless the stream is being closed. */

@@ -10,9 +10,9 @@
 
 #include "base/limit.h"
 
-/* Results of at least this size are copied on the apply thread instead of on
-** the member's thread, because allocating and filling a new MiB takes
-** milliseconds. */
+/* The result of a command must be copied into its response. From this size on,
+** the thread that applied the command makes the copy, instead of the event
+** loop, because allocating and filling a new MiB takes milliseconds. */
 #define APART_BYTES (16 * RAFT_KIB)
 
 static void submit (struct port_machine *port,
@@ -51,9 +51,9 @@ static void perform (void *owner, void *job) {
   }
 }
 
-/* Returns whether a request may run on the event loop's thread. The machine is
-** idle whenever this is called, so reading 'runs_on_any_thread' is not a data
-** race. */
+/* Returns whether a request may run on the event loop's thread. The worker
+** calls this only while the machine is idle, so reading 'runs_on_any_thread' is
+** not a data race. */
 static bool is_short (void *owner, const void *job, const void *previous) {
   const struct real_apply *apply = owner;
   const struct machine_request *request = job;

@@ -23,8 +23,10 @@ struct real_apply {
   struct raft_durations took;
   raft_time batch_us;       /* duration of the current batch */
   void *owner;
-  /* The owner sets this callback. It must call request->done, and catch any
-  ** assertion that fails in that call (base/panic.h). */
+  /* Called on the event loop's thread for each finished request. The code that
+  ** starts the machine's thread sets this callback, which must call
+  ** request->done, and catch any assertion that fails in that call
+  ** (base/panic.h). */
   void (*complete) (void *owner, struct machine_request *request);
 };
 
@@ -38,8 +40,8 @@ int real_apply_start (struct real_apply *apply, uv_loop_t *loop);
 /* Ends the thread and frees the machine. If the thread is still busy after
 ** 'bound_us', returns false and does not free the machine. */
 bool real_apply_end (struct real_apply *apply, raft_time bound_us);
-/* Describes the call that did not return, after real_apply_end returned
-** false. */
+/* After real_apply_end has returned false: writes to *detail which call of the
+** state machine is stuck, and for how long. */
 void real_apply_describe (struct real_apply *apply,
                           struct raft_detail *detail);
 

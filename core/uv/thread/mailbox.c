@@ -71,9 +71,9 @@ void real_mailbox_free (struct real_mailbox *mailbox) {
 
 /* ---- the descriptor that wakes the application ------------------------- */
 
-/* The descriptor is readable while the pipe contains a byte. The pipe holds one
-** byte while trace records are queued, and gets another byte after the member
-** has ended. */
+/* The application polls the read end of a pipe, which is readable while the
+** pipe contains a byte. The pipe holds one byte while trace records are queued,
+** and gets another byte after the member has ended. */
 static void make_readable (struct real_mailbox *mailbox) {
   ssize_t ignored = write (mailbox->descriptors[1], "", 1);
   (void)ignored;
@@ -136,7 +136,7 @@ void real_mailbox_answer (struct real_mailbox *mailbox, uint32_t call,
   uv_mutex_unlock (&mailbox->mutex);
 }
 
-/* ---- the host's thread -------------------------------------------------- */
+/* ---- the application's thread ------------------------------------------- */
 
 bool real_mailbox_take (struct real_mailbox *mailbox,
                         struct real_record *record) {

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT
 **
-** mailbox.h - passes data from the member's thread to the host's thread, that
-** is, to the application that embeds the member.
+** mailbox.h - passes data from the member's thread to the thread of the
+** application that embeds the member.
 **
-** Contains trace records in order, the member's phase (opening, open or ended),
-** and the response to the host's current request, all protected by one lock.
-** The descriptor is readable while there are records to take, and after the
-** member has ended.
+** The mailbox contains trace records in order, the member's phase (opening,
+** open or ended), and the response to the application's current request, all
+** protected by one lock. The application can poll descriptors[0], which is
+** readable while there are records to take, and after the member has ended.
 **
-** If the host is too slow, new records are counted and dropped; the member
-** never waits. No assertion may be evaluated while the lock is held, since a
-** failed assertion would skip the unlock. */
+** If the application takes records too slowly, new records are counted and
+** dropped; the member never waits. Code that holds the lock must not use
+** assertions, since a failed assertion does a longjmp, which would skip the
+** unlock. */
 
 #ifndef RAFT_UV_THREAD_MAILBOX_H
 #define RAFT_UV_THREAD_MAILBOX_H
@@ -63,7 +64,8 @@ void real_mailbox_free (struct real_mailbox *mailbox);
 /* ---- for the member's thread -------------------------------------------- */
 void real_mailbox_put (struct real_mailbox *mailbox, raft_time wall,
                        const struct raft_trace *trace);
-/* Tells the application's thread that the member has opened or ended. 'detail'
+/* Tells the application's thread that the member has opened or ended. 'status'
+** is the error that ended the member, or 0. 'detail' explains that error, and
 ** may be NULL. */
 void real_mailbox_set_phase (struct real_mailbox *mailbox,
                              enum real_phase phase, int status,
@@ -73,7 +75,7 @@ void real_mailbox_set_phase (struct real_mailbox *mailbox,
 void real_mailbox_answer (struct real_mailbox *mailbox, uint32_t call,
                           const uint8_t *data, size_t size);
 
-/* ---- for the host's thread ---------------------------------------------- */
+/* ---- for the application's thread --------------------------------------- */
 /* Takes the oldest record. Returns false if there is none. */
 bool real_mailbox_take (struct real_mailbox *mailbox,
                         struct real_record *record);
@@ -86,8 +88,8 @@ bool real_mailbox_await (struct real_mailbox *mailbox);
 /* Records that the application is waiting for the response to request number
 ** 'call'. Returns 'call'. */
 uint32_t real_mailbox_call (struct real_mailbox *mailbox, uint32_t call);
-/* Waits up to 'bound_us' for the response and moves it to 'answer', which must
-** be empty and use raft_memory_plain.
+/* Waits up to 'bound_us' for the response to the application's current request,
+** and moves it to 'answer', which must be empty and use raft_memory_plain.
 ** Errors: RAFT_ECLOSED, RAFT_ETIMEOUT, RAFT_ENOMEM. */
 int real_mailbox_wait (struct real_mailbox *mailbox, raft_time bound_us,
                        struct raft_buffer *answer);

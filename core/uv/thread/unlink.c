@@ -19,10 +19,10 @@
 /* With less free disk space than this, the blocks of a removed file are freed
 ** at once. */
 #define AMPLE_BYTES ((uint64_t)1024 * 1024 * 1024)
-/* The limits on the removed files that wait for the background thread, because
-** each holds a descriptor. Beyond the limit, a file's blocks are freed at once.
-** Huge files have a higher limit, because freeing them at once would delay log
-** syncs the most. */
+/* How many removed files may wait for the background thread to free their
+** blocks. The number is limited because each file holds a descriptor. Beyond
+** the limit, a file's blocks are freed at once. Huge files have a higher limit,
+** because freeing them at once would delay log syncs the most. */
 #define WAITING_MAX 12u
 #define WAITING_HUGE_MAX 16u
 
@@ -32,8 +32,8 @@
 ** backup has a hard link to the file, or if the file is still open elsewhere,
 ** for example to send a snapshot. To detect other open descriptors, we briefly
 ** take a write lease, which Linux grants only if nobody else has the file open
-** (fcntl(2)). An open() during the lease would send us a signal, so we select
-** SIGURG, which is ignored by default. */
+** (fcntl(2)). If someone opens the file during the lease, Linux sends us a
+** signal. We choose SIGURG as that signal, because it is ignored by default. */
 static bool is_last_user (int file, const struct stat *about) {
   return about->st_nlink == 0 && fcntl (file, F_SETSIG, SIGURG) == 0
          && fcntl (file, F_SETLEASE, F_WRLCK) == 0
@@ -66,8 +66,10 @@ static void free_in_steps (const struct real_unlinker *unlinker, int file) {
   }
 }
 
-/* A negative descriptor ends the thread. Closing the pipe would not be a
-** reliable signal, because a forked child may keep the write end open. */
+/* The background thread: reads descriptors of removed files from a pipe, and
+** frees their blocks. A negative descriptor ends the thread. Closing the pipe
+** would not be a reliable signal, because a forked child may keep the write end
+** open. */
 static void free_files (void *argument) {
   struct real_unlinker *unlinker = argument;
   int file;

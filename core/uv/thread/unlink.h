@@ -3,9 +3,9 @@
 ** unlink.h - removes large files without delaying the log.
 **
 ** Freeing the blocks of a file can take a millisecond per MiB, and with the
-** mount option "discard" all syncs on that disk wait meanwhile. So the name is
-** removed at once, and a thread frees the blocks in small steps through a
-** descriptor that keeps the file alive. */
+** mount option "discard" all syncs on that disk wait meanwhile. So real_unlink
+** removes only the file's name at once, and keeps the file open. A background
+** thread then frees the blocks by truncating the file in small steps. */
 
 #ifndef RAFT_UV_THREAD_UNLINK_H
 #define RAFT_UV_THREAD_UNLINK_H
@@ -19,7 +19,7 @@
 ** must pass the same directory. */
 struct real_unlinker {
   pthread_t thread;
-  pid_t started_by; /* the process that has the thread; 0: none */
+  pid_t started_by; /* the process that started 'thread'; 0: not started */
   int directory;
   int queue[2];     /* a pipe that passes descriptors to the thread */
   _Atomic unsigned waiting; /* number of files that are not freed yet */

@@ -10,8 +10,8 @@
 
 #include "base/error.h"
 
-/* Jobs run on the event loop's thread ("inline") only while their average
-** duration is below this. */
+/* A worker lets jobs run on the event loop's thread ("inline") only while the
+** average duration of its jobs is below this many nanoseconds. */
 #define SHORT_NS 700000u
 
 static void **link_of (const struct real_worker *worker, void *job) {
@@ -47,9 +47,9 @@ static bool can_wait (const struct real_worker *worker, const void *job) {
          && worker->can_wait (job, worker->first);
 }
 
-/* Adds a duration to the moving average. The duration is capped, so that a
-** single slow job does not stop later jobs from running on the event loop's
-** thread. */
+/* Adds a job's duration to the moving average that is compared with SHORT_NS.
+** The duration is capped, so that a single slow job does not stop later jobs
+** from running on the event loop's thread. */
 static void note_duration (struct real_worker *worker, uint64_t took_ns) {
   took_ns = took_ns < 4 * SHORT_NS ? took_ns : 4 * SHORT_NS;
   worker->typical_ns = (7 * worker->typical_ns + took_ns) / 8;

@@ -4,18 +4,21 @@
 **
 ** Jobs are kept in a list of pending jobs and a list of finished jobs, both
 ** protected by one lock. A job is any struct with a field 'void *runtime_data'.
-** The lists use that field as the link, so no memory is allocated for them.
+** Each job points to the next through that field, so the lists need no
+** allocation.
 **
-** Invariant: 'complete' is called exactly once per job, on the loop's thread,
-** in the order of submission, and never from inside submit.
+** Invariant: the worker calls the callback 'complete' exactly once per job, on
+** the event loop's thread, in the order of submission, and never from inside
+** real_worker_submit.
 **
 ** One wakeup of the loop covers all jobs that finish before the loop collects
-** them. 'can_wait' can also put off the wakeup until the next job has finished.
-** The worker's thread blocks all POSIX signals.
+** them. The callback 'can_wait' can also put off the wakeup until the next job
+** has finished. The worker's thread blocks all POSIX signals.
 **
-** With a runner (uv/runner.h), short jobs run "inline": the runner thread
-** performs them while the worker's thread sleeps. Jobs still run one at a time
-** and in order. */
+** With a runner (uv/runner.h), short jobs run "inline": the "runner thread",
+** which normally runs the event loop, performs them between two iterations
+** while the worker's thread sleeps. Jobs still run one at a time and in
+** order. */
 
 #ifndef RAFT_UV_THREAD_WORKER_H
 #define RAFT_UV_THREAD_WORKER_H
@@ -82,14 +85,15 @@ int real_thread_start (uv_thread_t *thread, void (*run) (void *argument),
 int real_worker_start (struct real_worker *worker, uv_loop_t *loop);
 void real_worker_submit (struct real_worker *worker, void *job);
 
-/* Waits until all submitted jobs are done and ends the thread. Their
-** completion functions are not called any more. Returns false if this takes
-** longer than 'bound_us'. The thread is then abandoned, and the memory that it
-** and its jobs use must never be freed. */
+/* Waits until all submitted jobs are done and ends the thread. 'complete' is
+** not called for these jobs. Returns false if the wait takes longer than
+** 'bound_us'. The thread is then abandoned, and the caller must never free the
+** memory that the thread and its jobs use. */
 bool real_worker_end (struct real_worker *worker, raft_time bound_us);
 
 /* After real_worker_end has returned false: returns the job that did not
-** finish and sets *for_us to how long it has been running. NULL: none. */
+** finish and sets *for_us to how long it has been running. Returns NULL if no
+** job is running. */
 const void *real_worker_stuck (struct real_worker *worker, raft_time *for_us);
 
 /* Returns how often the loop was woken. */
@@ -103,9 +107,9 @@ uint64_t real_worker_wakes (struct real_worker *worker);
 void real_worker_allow_inline (struct real_worker *worker, bool yes);
 bool real_worker_has_inline_jobs (const struct real_worker *worker);
 /* Reserves the queued jobs for the calling thread, which then runs them with
-** real_worker_perform_claimed. Call this before another thread can take over
-** the event loop. The reservation keeps that thread from ending the worker
-** while the jobs run. */
+** real_worker_perform_claimed. Call this before leaving the event loop, because
+** another thread may take the loop over while the jobs run. If that thread
+** calls real_worker_end, the reservation makes it wait for the jobs. */
 void real_worker_claim (struct real_worker *worker);
 void real_worker_perform_claimed (struct real_worker *worker);
 /* Calls 'complete' for the jobs that are done. */

@@ -158,7 +158,8 @@ static bool add_subject (struct work *work, const char *field,
                                      -1, 0);
 }
 
-/* 'value' is a constant in the syntax of x509v3_config(5). */
+/* Adds the extension 'nid' to the new certificate. 'value' is a string constant
+** in the syntax of x509v3_config(5). */
 static bool add_extension (struct work *work, int nid, const char *value) {
   X509_EXTENSION *extension;
   X509V3_CTX context = { 0 };
@@ -177,8 +178,8 @@ static bool sign_certificate (struct work *work, EVP_PKEY *key) {
          && PEM_write_bio_X509 (open_text (work, NULL), work->made);
 }
 
-/* The authority's name includes part of its serial number, so that two
-** authorities of the same cluster have different names. */
+/* The new authority's name includes part of its certificate's serial number, so
+** that two authorities of the same cluster have different names. */
 int tls_make_authority (const char *cluster, const struct tls_order *order,
                         struct raft_buffer *out, struct tls_receipt *receipt,
                         struct raft_detail *why) {

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT
 **
-** authority.h - issues and revokes certificates. All texts are in PEM format.
+** authority.h - issues and revokes certificates. Certificates, keys and
+** revocation lists are passed as PEM text, and results are appended to 'out'.
 **
-** Keys are ECDSA P-256, which every TLS library and browser accepts. Errors:
-** RAFT_EDENIED for unusable input, else RAFT_EINVALID, explained in *why. */
+** Keys are ECDSA P-256, which every TLS library and browser accepts. The
+** functions fail with RAFT_EDENIED for unusable input, otherwise with
+** RAFT_EINVALID, and explain the error in *why. */
 
 #ifndef RAFT_UV_TLS_AUTHORITY_H
 #define RAFT_UV_TLS_AUTHORITY_H
@@ -12,7 +14,7 @@
 #include "uv/tls/identity.h"
 
 struct tls_authority {
-  const char *certificates; /* one of these certificates matches the key */
+  const char *certificates; /* authorities' certificates; one matches 'key' */
   const char *key;
   const char *lists;        /* revocation lists; NULL: none */
 };
@@ -40,8 +42,8 @@ RAFT_HIDDEN_BEGIN
 
 int tls_make_key (struct raft_buffer *out, struct raft_detail *why);
 
-/* Creates a self-signed certificate. Uses only order->key and
-** order->seconds. */
+/* Creates the self-signed certificate of a new authority for the cluster named
+** 'cluster'. Of 'order', it uses only order->key and order->seconds. */
 int tls_make_authority (const char *cluster, const struct tls_order *order,
                         struct raft_buffer *out, struct tls_receipt *receipt,
                         struct raft_detail *why);

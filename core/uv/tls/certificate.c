@@ -10,8 +10,9 @@
 #include <string.h>
 #include <time.h>
 
-/* By default OpenSSL frees its tables in exit(3), while the thread of a member
-** that was not closed may still use them. */
+/* Turns off OpenSSL's cleanup in exit(3). That cleanup frees tables that the
+** thread of a member may still be using, if the application has not closed the
+** member. */
 void tls_library_init (void) {
   (void)OPENSSL_init_ssl (OPENSSL_INIT_NO_ATEXIT, NULL);
 }
@@ -28,7 +29,8 @@ static int no_passphrase (char *text, int size, int is_writing, void *data) {
   return -1;
 }
 
-/* Checks that reading stopped at the end of the input, after 'count' items. */
+/* Checks that reading stopped at the end of the input, and that 'count', the
+** number of items read, is not 0. 'noun' names an item in the error message. */
 static int end_reading (int count, const char *noun, struct raft_detail *why) {
   bool is_end = ERR_GET_REASON (ERR_peek_last_error ()) == PEM_R_NO_START_LINE;
   ERR_clear_error ();
@@ -188,9 +190,10 @@ int tls_chain_verify (X509_STORE_CTX *store, struct raft_detail *why) {
   }
 }
 
-/* X509_V_FLAG_CRL_CHECK is not used. With that flag, OpenSSL refuses
-** certificates when a revocation list is past its next update time, or when
-** their authority has no list. */
+/* This function checks revocation itself instead of setting
+** X509_V_FLAG_CRL_CHECK. With that flag, OpenSSL refuses certificates when a
+** revocation list is past its next update time, or when their authority has no
+** list. */
 int tls_chain_check_lists (STACK_OF (X509) *chain, STACK_OF (X509_CRL) *lists,
                            struct raft_detail *why) {
   for (int i = 0; i < sk_X509_CRL_num (lists); i++) {

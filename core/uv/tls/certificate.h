@@ -43,18 +43,19 @@ int tls_certificate_identity (const X509 *certificate,
                               struct tls_identity *identity,
                               struct raft_detail *why);
 
-/* Builds and verifies a chain up to an authority. */
+/* Builds and verifies the chain from the certificate in 'store' up to a trusted
+** authority. */
 int tls_chain_verify (X509_STORE_CTX *store, struct raft_detail *why);
 
-/* Checks that no certificate of a chain is in one of 'lists', which may be
-** NULL. */
+/* Checks that no certificate of a chain is in one of the revocation lists
+** 'lists', which may be NULL. */
 int tls_chain_check_lists (STACK_OF (X509) *chain, STACK_OF (X509_CRL) *lists,
                            struct raft_detail *why);
 
 /* Checks that no certificate of a chain has expired. */
 int tls_chain_check_time (STACK_OF (X509) *chain, struct raft_detail *why);
 
-/* Puts the subject of 'certificate' before the text in *why. Returns
+/* Prefixes the error message in *why with the subject of 'certificate'. Returns
 ** RAFT_EDENIED. */
 int tls_certificate_blame (const X509 *certificate, struct raft_detail *why);
 

@@ -16,7 +16,7 @@
 
 #define FILE_BYTES_MAX (4 * 1024 * 1024)
 /* Paths in error messages are shortened to this length, so that the message
-** fits. */
+** fits into a struct raft_detail. */
 #define SHOWN_BYTES 80
 
 static int blame_path (const char *path, struct raft_detail *why) {

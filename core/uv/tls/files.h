@@ -2,11 +2,12 @@
 **
 ** files.h - finds the files in a folder of certificates, and notices changes.
 **
-**   ca.crt                    the authorities
+**   ca.crt                    the certificates of the trusted authorities
 **   revoked.crl               their revocation lists; optional
-**   member-ID.crt, .key       of a member
-**   client-NAME.crt, .key     of a client
-**   tls.crt, .key             of either, as in a secret of Kubernetes */
+**   member-ID.crt, .key       the certificate and key of a member
+**   client-NAME.crt, .key     the certificate and key of a client
+**   tls.crt, .key             the certificate and key of a member or client,
+**                             named as in a Kubernetes secret */
 
 #ifndef RAFT_UV_TLS_FILES_H
 #define RAFT_UV_TLS_FILES_H
@@ -36,9 +37,10 @@ struct tls_files {
 RAFT_HIDDEN_BEGIN
 
 /* Finds the certificate files of 'member', or of a client if 'member' is 0.
-** 'path' is a folder, or a certificate in it. Given a folder, a client uses the
-** client certificate there, and fails if there are several. If there is none,
-** it falls back to tls.crt and then to a member's certificate.
+** 'path' is a folder, or a certificate in it. For a client and a folder, the
+** function picks the folder's client-NAME.crt, and fails if there are several.
+** If there is none, it falls back to tls.crt and then to a member's
+** certificate.
 ** Errors: RAFT_EDENIED. */
 int tls_files_find (struct tls_files *files, const char *path, raft_id member,
                     struct raft_detail *why);
@@ -51,7 +53,8 @@ uint64_t tls_files_stamp (const struct tls_files *files);
 int tls_files_open (const struct tls_files *files, enum tls_file file,
                     BIO **in, struct raft_detail *why);
 
-/* Puts the path of 'file' before the text in *why. Returns RAFT_EDENIED. */
+/* Prefixes the error message in *why with the path of 'file'. Returns
+** RAFT_EDENIED. */
 int tls_files_blame (const struct tls_files *files, enum tls_file file,
                      struct raft_detail *why);
 

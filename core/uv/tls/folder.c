@@ -4,8 +4,8 @@
 **
 ** Authorities, certificate and key are replaced together, and only if they
 ** match each other, so that a half-finished update of the files causes no
-** outage. Revocation lists are replaced separately, so that a mistake in
-** another file cannot delay a revocation. */
+** outage. Revocation lists are reloaded independently of those three, so that a
+** mistake in another file cannot delay a revocation. */
 
 #include "uv/tls/folder.h"
 
@@ -102,7 +102,8 @@ static bool configure (SSL_CTX *context, const struct credentials *set) {
   return ok;
 }
 
-/* Verifies our own certificate as the other side will. */
+/* Verifies our own certificate as a peer will. 'purpose' says whether we would
+** be the TLS server or the TLS client. */
 static int verify_own (struct credentials *set, int purpose,
                        struct raft_detail *why) {
   X509_STORE_CTX *store = X509_STORE_CTX_new ();

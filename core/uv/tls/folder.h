@@ -26,8 +26,9 @@ struct tls_facts {
 
 RAFT_HIDDEN_BEGIN
 
-/* Reads and checks the certificate files of 'member' in 'cluster'. A client
-** passes 0 for 'member' and NULL for 'cluster'.
+/* Reads and checks the certificate files at 'path' (see tls_files_find), for
+** 'member' of the cluster named 'cluster'. A client passes 0 for 'member' and
+** NULL for 'cluster'.
 ** Errors: RAFT_EDENIED, RAFT_ENOMEM, explained in *why. */
 int tls_folder_open (struct tls_folder **folder, const char *path,
                      const char *cluster, raft_id member,
@@ -53,7 +54,8 @@ struct ssl_ctx_st *tls_folder_context (const struct tls_folder *folder);
 int tls_folder_check (const struct tls_folder *folder,
                       struct stack_st_X509 *chain, struct raft_detail *why);
 
-/* Puts the file and subject of our own certificate before the text in *why. */
+/* Prefixes the error message in *why with the file name and subject of our own
+** certificate. */
 void tls_folder_blame (const struct tls_folder *folder,
                        struct raft_detail *why);
 

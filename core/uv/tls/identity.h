@@ -7,9 +7,10 @@
 **   urn:luaraft:CLUSTER:member:ID
 **   urn:luaraft:CLUSTER:ROLE:NAME
 **
-** CLUSTER and NAME are percent-encoded. The certificate's subject is ignored,
-** because an existing PKI may already have issued a certificate with a matching
-** subject for another purpose. */
+** CLUSTER and NAME are percent-encoded. The certificate's subject is never used
+** as the name, because an organisation's existing authority may have issued a
+** certificate for another purpose whose subject happens to look like a member's
+** or client's. */
 
 #ifndef RAFT_UV_TLS_IDENTITY_H
 #define RAFT_UV_TLS_IDENTITY_H

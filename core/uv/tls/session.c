@@ -3,17 +3,19 @@
 ** session.c - TLS 1.3 on one connection, with OpenSSL and two memory BIOs.
 **
 ** What the manual of OpenSSL requires:
-**   SSL_get_error(3)  The thread's error queue is empty before each call. We
-**                     also leave it empty, for other users in the host.
+**   SSL_get_error(3)  The thread's error queue must be empty before each call.
+**                     We also leave it empty, for other code in the process
+**                     that uses OpenSSL.
 **   SSL_write(3)      Without SSL_MODE_ENABLE_PARTIAL_WRITE a write succeeds as
 **                     a whole. A memory BIO never asks for a retry.
 **   SSL_shutdown(3)   It must not be called after a fatal error, and nothing
 **                     may be written after it. We do not wait for the peer's
 **                     close_notify, because each message has a length, so a
 **                     truncated message is never used.
-**   openssl-threads(7) Objects are not for simultaneous use: no two threads
-**                     share a folder. An SSL_CTX is not changed after its first
-**                     SSL_new, so reloading the files creates a new SSL_CTX. */
+**   openssl-threads(7) Two threads must not use an object at once, so threads
+**                     never share a struct tls_folder. An SSL_CTX must not
+**                     change after its first SSL_new, so reloading the
+**                     certificate files creates a new SSL_CTX. */
 
 #include "uv/tls/session.h"
 

@@ -6,8 +6,8 @@
 **   to the peer   ◄─ tls_session_output  ◄─ tls_session_write ◄─ plain bytes
 **
 ** A handshake succeeds only if the peer's certificate is valid and names a
-** member or client of our cluster. A client may also connect without a
-** certificate. */
+** member or client of our cluster. The exception is a client without any
+** certificate: its handshake succeeds, but it has no identity. */
 
 #ifndef RAFT_UV_TLS_SESSION_H
 #define RAFT_UV_TLS_SESSION_H
@@ -39,7 +39,8 @@ struct tls_session *tls_session_connect (struct tls_folder *folder,
                                          raft_id member);
 void tls_session_free (struct tls_session *session); /* NULL is allowed */
 
-/* Copies bytes from the peer, and continues the handshake. */
+/* Passes bytes received from the peer to the session, which copies them.
+** Continues the handshake if it is not complete. */
 void tls_session_receive (struct tls_session *session, const void *data,
                           size_t size);
 /* Copies decrypted bytes to 'data' and returns their number. Call it until it
@@ -47,8 +48,8 @@ void tls_session_receive (struct tls_session *session, const void *data,
 size_t tls_session_read (struct tls_session *session, uint8_t *data,
                          size_t capacity);
 
-/* Encrypts all slices, in as few records as possible, after the handshake.
-** Returns false if the session has failed. */
+/* Encrypts all slices, in as few TLS records as possible. Call it only after
+** the handshake is complete. Returns false if the session has failed. */
 bool tls_session_write (struct tls_session *session,
                         const struct raft_slice *slices, size_t count);
 /* Writes the TLS close_notify alert, unless it was already written. */

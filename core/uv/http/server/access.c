@@ -5,8 +5,8 @@
 ** A script from another site can make a browser send requests with the user's
 ** certificate, or to loopback addresses. The Origin header reveals such
 ** requests. If the site makes its own name resolve to the member (DNS
-** rebinding), the Host header reveals that instead. Rebinding is not possible
-** with a numeric address.
+** rebinding), the Host header reveals that instead. A numeric address in the
+** Host header is always allowed, because rebinding needs a name.
 **
 ** Whether the client's access rights permit a call is checked later by the
 ** member, as it is for RPC clients. */
@@ -44,7 +44,8 @@ static bool is_known_host (const struct http_context *context,
          || http_list_has (options->http.hosts, host, size);
 }
 
-/* Accepts an https:// origin even on an unencrypted connection, because a proxy
+/* Returns whether the Origin header names the same site as the Host header.
+** Accepts an https:// origin even on an unencrypted connection, because a proxy
 ** may have terminated TLS. */
 static bool is_own_origin (const char *origin, const char *host, bool has_tls) {
   size_t scheme = strncmp (origin, "https://", 8) == 0              ? 8
@@ -77,8 +78,9 @@ static bool is_token (const char token[REAL_HTTP_TOKEN_MAX], const char *text) {
   return difference == 0;
 }
 
-/* Returns whether the request carries the configured token. Programs send it as
-** a bearer token, and browsers as the password of Basic authentication. */
+/* Returns whether the request carries the secret token from --http-token-file.
+** Programs send it as a bearer token, and browsers as the password of Basic
+** authentication. */
 static bool has_token (const struct http_connection *connection) {
   const char *token = connection->daemon->context->options->http.token;
   const char *value = MHD_lookup_connection_value (

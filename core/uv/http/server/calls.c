@@ -85,8 +85,8 @@ void http_call_on_answer (struct http_connection *connection,
 
 /* ---- the routes --------------------------------------------------------- */
 
-/* Converts the JSON in request.bytes to an encoded value. On failure, sends an
-** error response and returns false. */
+/* Replaces the JSON in request.bytes with the same value in MessagePack. On
+** failure, sends an error response and returns false. */
 static bool read_body (struct http_connection *connection) {
   struct http_request *request = &connection->request;
   size_t most = connection->daemon->context->options->limits.entry_bytes
@@ -143,9 +143,9 @@ static void start_status (struct http_connection *connection) {
   http_call (connection, "status", no_params);
 }
 
-/* The "members" call normally needs admin rights. Here the right to read the
-** status is enough, because the call changes nothing and the status lists the
-** members too. */
+/* The "members" call normally needs admin rights. Over HTTP, a client that may
+** read the status gets those rights for this one call, because the call changes
+** nothing and the status lists the members too. */
 static void start_members (struct http_connection *connection) {
   if (raft_access_allows (connection->request.access, RAFT_RIGHT_STATUS)) {
     connection->request.access = RAFT_ACCESS_ADMIN;

@@ -3,20 +3,20 @@
 ** connection.c - tracks the phase and deadline of each HTTP connection, and
 ** closes connections.
 **
-** The timeout of libmicrohttpd restarts with every byte, so a client that sends
+** libmicrohttpd's own timeout restarts with every byte, so a client that sends
 ** slowly would never time out. This file therefore gives each phase of a
 ** request a deadline.
 **
 ** Closing a socket that has unread data sends a TCP reset, which can make the
-** client lose an error response that it has not read yet. So the rest of a
-** refused request is read and dropped, up to the time limit for a request (RFC
-** 9112, 9.6).
+** client lose an error response that it has not read yet. So before closing,
+** this file reads and drops the rest of a refused request, for at most
+** limits.http_request_us (RFC 9112, 9.6).
 **
 ** A connection that waits for the member's response can be suspended in
 ** libmicrohttpd. But suspending and resuming costs three system calls, while
-** the request itself costs only two. So for the first POLLED_MS, a POST request
-** is not suspended but "polled", which means that each MHD_run checks whether
-** its response is ready. */
+** the request itself costs only two. So for the first POLLED_MS of its wait, a
+** POST request is not suspended but "polled", which means that each MHD_run
+** checks whether its response is ready. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -142,7 +142,8 @@ static void drop_bytes (uv_poll_t *poll, int status, int events) {
 }
 
 /* Keeps the socket open to discard the rest of a refused request. The
-** descriptor is duplicated, because libmicrohttpd is about to close its own. */
+** descriptor is duplicated, because libmicrohttpd is about to close the
+** original. Returns false if the socket cannot be kept. */
 static bool start_lingering (struct http_connection *connection) {
   int copy = fcntl (connection->descriptor, F_DUPFD_CLOEXEC, 0);
   if (copy < 0) {
@@ -191,7 +192,8 @@ void http_connection_notify (void *owner, struct MHD_Connection *library,
   struct http_connection *connection = *state;
   if (code == MHD_CONNECTION_NOTIFY_STARTED) {
     /* libmicrohttpd runs without threads of its own here, so it calls this
-    ** function from inside MHD_add_connection. */
+    ** function from inside MHD_add_connection. The new connection is therefore
+    ** still the first in daemon->connections. */
     daemon->connections->library = library;
     *state = daemon->connections;
     return;
@@ -225,8 +227,8 @@ void http_connection_open (struct http_daemon *daemon, struct http_link *link) {
   }
   daemon->connections = connection;
   http_connection_become (connection, HTTP_IDLE);
-  /* If adding fails, libmicrohttpd may or may not have already reported the
-  ** connection as closed. */
+  /* If MHD_add_connection fails, libmicrohttpd may or may not have already
+  ** reported the connection as closed. */
   if (MHD_add_connection (daemon->library, link->descriptor, &address,
                           sizeof address) == MHD_NO
       && link->connection != NULL && connection->phase == HTTP_IDLE) {

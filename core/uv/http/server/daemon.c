@@ -17,7 +17,7 @@
 ** it, finish the request and read the next request. */
 #define RUNS_IN_A_ROW 4
 /* How long to wait for the rendering thread to end. In effect there is no
-** limit, because rendering has its own timeout. */
+** limit, because real_pages.render has a time limit of its own. */
 #define PAGES_END_US (24 * 3600 * RAFT_SECOND)
 
 /* ---- the rendering thread ----------------------------------------------- */
@@ -108,8 +108,9 @@ static uint64_t time_to_next_run (struct http_daemon *daemon) {
              && wait_ms < DEADLINES_MS ? wait_ms : DEADLINES_MS;
 }
 
-/* Deadlines are checked only after libmicrohttpd has run. Otherwise a stall of
-** this thread could time out a request that arrived in time. */
+/* Runs libmicrohttpd, and only then checks the deadlines of the connections.
+** Otherwise a stall of this thread could time out a request that arrived in
+** time. */
 static void run_library (uv_prepare_t *prepare) {
   struct http_daemon *daemon = prepare->data;
   unsigned runs = 0;
@@ -173,12 +174,12 @@ static bool start_library (struct http_daemon *daemon) {
   daemon->library = MHD_start_daemon (
     MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0,
     NULL, NULL, on_http_request, daemon,
-    /* the member enforces its own limit on connections */
+    /* no limit here: the member's thread already limits connections */
     MHD_OPTION_CONNECTION_LIMIT, (unsigned)INT32_MAX,
     MHD_OPTION_CONNECTION_MEMORY_LIMIT, HTTP_CONNECTION_MEMORY,
-    /* Strict parsing is turned on only from libmicrohttpd 1.0. In older
-    ** versions strict mode adds only two checks. Our own code makes these
-    ** checks instead, so that the client gets the error as JSON. */
+    /* We turn on strict parsing only with libmicrohttpd 1.0 or later. In older
+    ** versions it adds only two checks, which our own code makes instead, so
+    ** that the client gets the error as JSON. */
     MHD_OPTION_STRICT_FOR_CLIENT, MHD_VERSION >= 0x01000000,
     MHD_OPTION_NOTIFY_CONNECTION, http_connection_notify, daemon,
     MHD_OPTION_URI_LOG_CALLBACK, http_request_begin, daemon,

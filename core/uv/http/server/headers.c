@@ -11,8 +11,9 @@
 #include "uv/http/server/inside.h"
 
 /* libmicrohttpd builds the response headers in the part of the connection's
-** memory that the request did not use. This limit leaves room for them, because
-** otherwise a command could be applied and get no response. */
+** memory that the request did not use. This limit on the request's headers
+** leaves room for the response's, because otherwise a command could be applied
+** and get no response. */
 #define HEADERS_MOST (HTTP_CONNECTION_MEMORY - 1024)
 /* Memory that libmicrohttpd needs to track one header, cookie or parameter. */
 #define ITEM_BYTES 64
@@ -67,7 +68,8 @@ static enum MHD_Result survey_item (void *argument, enum MHD_ValueKind kind,
     ** detects. */
     survey->has_bad_name |= size == 0 || !http_is_printable (name, size)
                             || (MHD_VERSION < 0x01000000 && name > value);
-    /* Cookies count twice, because libmicrohttpd parses a copy of them. */
+    /* Cookies count twice towards the memory used, because libmicrohttpd parses
+    ** a copy of them. */
     survey->bytes += strcasecmp (name, "Cookie") == 0 ? strlen (value) : 0;
     keep_header (survey, name, size, value);
   }

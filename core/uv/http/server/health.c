@@ -2,11 +2,11 @@
 **
 ** health.c - /health: whether this member can serve.
 **
-** Most checks need only the member's status. The parameters 'linear' and
-** 'max_lag' also need a read request, because only the leader knows how far
-** behind a follower is, and only a majority can confirm the leader. That
-** request goes through the usual checks for a read, but does not query the
-** state machine. */
+** Most checks need only the member's status. With the URL parameter 'linear' or
+** 'max_lag', the check also sends the member a read request, because only the
+** leader knows how far behind a follower is, and only a majority can confirm
+** the leader. That request goes through the usual checks for a read, but does
+** not query the state machine. */
 
 #include "uv/http/server/inside.h"
 #include "uv/http/server/json.h"

@@ -2,6 +2,11 @@
 **
 ** inside.h - the HTTP thread: its connections and their requests.
 **
+** The HTTP thread runs libmicrohttpd (MHD, "the library") by calling MHD_run
+** from an event loop. It turns each HTTP request into "calls", which are RPC
+** requests to the member. A third thread, the rendering thread, builds pages
+** such as /metrics.
+**
 ** Invariant: a connection in the phase HTTP_CALLING is either checked for a
 **            response by each MHD_run ("polled") or suspended in libmicrohttpd.
 **            In HTTP_RENDERING it is always suspended, so that libmicrohttpd
@@ -37,7 +42,7 @@ enum http_phase {
 enum http_wait { HTTP_NOT_WAITING, HTTP_POLLED, HTTP_SUSPENDED };
 
 /* Which clients may use a route even if they have no client certificate: none,
-** clients that send the token, or all clients. */
+** clients that send the secret token from --http-token-file, or all clients. */
 enum http_guests { HTTP_NO_GUESTS, HTTP_TOKEN_GUESTS, HTTP_ALL_GUESTS };
 
 struct http_connection;
@@ -48,7 +53,8 @@ struct http_route {
   enum http_guests guests;
   const char *parameters; /* allowed URL parameters, separated by commas */
   /* 'start' and 'on_result' must each finish by sending a response, making a
-  ** call to the member, or calling http_render. */
+  ** call to the member, or calling http_render. 'start' runs when the request
+  ** is complete, and 'on_result' when a call to the member has succeeded. */
   void (*start) (struct http_connection *connection);
   void (*on_result) (struct http_connection *connection,
                      struct wire_view result);
@@ -103,8 +109,8 @@ struct http_connection {
   ** the connection from being counted twice in daemon->advanced. */
   uint64_t advanced_in;
   bool is_read;         /* the last request was read to its end */
-  /* The socket was checked for end of file. An idle connection needs this check
-  ** only once. */
+  /* Set once http_connections_sweep has checked this idle connection for an end
+  ** of file that libmicrohttpd missed. One check per idle period is enough. */
   bool is_probed;
   uint32_t call;        /* id of the latest RPC request to the member */
   struct http_request request;
@@ -152,11 +158,11 @@ void http_connection_become (struct http_connection *connection,
 ** connection has, libmicrohttpd should run again without waiting. */
 void http_connection_set_advanced (struct http_connection *connection,
                                    bool has_advanced);
-/* Returns whether the connection may stay active in libmicrohttpd while it
-** waits for the member's response. If not, http_call suspends it
-** immediately. */
+/* Returns whether the connection may be polled, rather than suspended at once,
+** while it waits for the member's response. */
 bool http_connection_can_poll (const struct http_connection *connection);
-/* Called when libmicrohttpd polls for a response that is not ready yet. */
+/* Called when libmicrohttpd polls for a response that is not ready yet.
+** Suspends the connection once it has been polled for long enough. */
 void http_connection_on_poll (struct http_connection *connection);
 /* Times out the connections that have been in their current phase too long. */
 void http_connections_sweep (struct http_daemon *daemon);
@@ -167,7 +173,8 @@ void http_connections_stop (struct http_daemon *daemon);
 /* ---- request.c: callbacks of the library -------------------------------- */
 void *http_request_begin (void *daemon, const char *target,
                           struct MHD_Connection *library);
-/* Called after the headers, for each part of the body, and at its end. */
+/* libmicrohttpd calls this once after the headers, once for each part of the
+** body (*size bytes at 'data'), and again when the body is complete. */
 enum MHD_Result http_request_continue (struct http_connection *connection,
                                        const struct http_line *line,
                                        const char *data, size_t *size);
@@ -178,10 +185,16 @@ void http_request_reset (struct http_connection *connection);
 /* Empties a buffer. A small buffer keeps its memory for the next request. */
 void http_buffer_clear (struct raft_buffer *buffer);
 
-/* ---- headers.c, access.c, parameters.c: false means refused ------------- */
+/* ---- headers.c, access.c, parameters.c ---------------------------------- */
+
+/* If one of these four functions refuses the request, it sends the error
+** response and returns false. */
+
 /* Validates the headers and stores the known ones in request.headers. */
 bool http_read_headers (struct http_connection *connection,
                         const char *version);
+/* Checks the Host and Origin headers, to keep other web sites from sending
+** requests through a user's browser. */
 bool http_check_site (struct http_connection *connection);
 /* Checks that the client may use the route, and sets request.access. */
 bool http_check_client (struct http_connection *connection);
@@ -190,8 +203,8 @@ bool http_read_parameters (struct http_connection *connection);
 
 /* ---- calls.c, health.c, daemon.c ---------------------------------------- */
 const struct http_route *http_route_find (const char *path);
-/* Sends a request to the member; route->on_result gets a successful result. An
-** error is sent directly to the HTTP client. */
+/* Sends an RPC request to the member. If it succeeds, route->on_result gets the
+** result. If it fails, the HTTP client gets the error as its response. */
 void http_call (struct http_connection *connection, const char *method,
                 struct wire_view params);
 void http_call_query (struct http_connection *connection, const char *method,
@@ -205,14 +218,15 @@ void http_health_on_result (struct http_connection *connection,
 void http_render (struct http_connection *connection, struct wire_view status);
 
 /* ---- response.c --------------------------------------------------------- */
-/* Responds with status 200 and request.bytes. */
+/* Responds with status 200, and with request.bytes as the body. */
 void http_respond (struct http_connection *connection);
 /* Responds with an error. If 'status' is 0, the HTTP status is derived from
 ** 'error'. Always returns false. */
 bool http_refuse (struct http_connection *connection, unsigned status,
                   int error, const char *format, ...)
   __attribute__ ((format (printf, 4, 5)));
-/* Responds with an error of the member, or with a redirect to the leader. */
+/* Responds with the error that the member returned in 'rpc', or with a redirect
+** to the leader. */
 void http_respond_failure (struct http_connection *connection,
                            const struct wire_rpc *rpc);
 /* Adds a header to the response that http_respond, http_refuse or
@@ -221,7 +235,8 @@ void http_add_header (struct http_connection *connection, const char *name,
                       const char *value);
 /* Writes an error response directly to the socket. This is needed while a
 ** request is still arriving, because libmicrohttpd accepts no response then.
-** The connection cannot be used afterwards. */
+** 'status' and 'error' are as in http_refuse. The connection cannot be used
+** afterwards. */
 void http_interrupt (struct http_connection *connection, unsigned status,
                      int error, const char *text);
 

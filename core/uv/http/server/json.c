@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** json.c - converts between JSON and encoded values. It reuses the JSON parser
-** that reads recorded histories. */
+** that was written for the recorded histories of tests. */
 
 #include "uv/http/server/json.h"
 
@@ -67,8 +67,9 @@ static bool needs_escape (uint8_t byte, bool is_utf8) {
          | (byte > 127 && !is_utf8);
 }
 
-/* Returns the length of the prefix of 'text' that needs no escaping. The
-** compiler turns the loop over a block into a few vector instructions. */
+/* Returns the length of the prefix of 'text' that needs no escaping. The first
+** loop tests BLOCK bytes at a time, which the compiler turns into a few vector
+** instructions. */
 static size_t plain_size (const uint8_t *text, size_t size, bool is_utf8) {
   enum { BLOCK = 16 };
   size_t at = 0;

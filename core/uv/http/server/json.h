@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
 ** json.h - converts between JSON and encoded values (wire/value.h), with the
-** conventions of the command line: {"$bytes":"00ff"} is a string that is not
+** conventions of the luaraft command: {"$bytes":"00ff"} is a string that is not
 ** UTF-8, {"$number":"nan"} is a number that JSON cannot express. */
 
 #ifndef RAFT_UV_HTTP_SERVER_JSON_H

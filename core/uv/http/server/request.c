@@ -155,11 +155,12 @@ enum MHD_Result http_request_continue (struct http_connection *connection,
     }
     *size = 0;
   } else if (connection->phase == HTTP_BODY) {
-    /* The body is complete. If calling the member would suspend the connection,
-    ** wait until libmicrohttpd calls this function once more. A connection that
-    ** is suspended in the first call is read again when it resumes. If the
-    ** client has shut down its sending side, libmicrohttpd would then see an
-    ** end of file and drop the response. */
+    /* The body is complete. libmicrohttpd keeps calling this function until
+    ** there is a response. If starting the route would suspend the connection,
+    ** start it only in the second of these calls. Had we suspended in the
+    ** first, libmicrohttpd would read the socket again on resuming. If the
+    ** client has shut down its sending side, that read would see an end of
+    ** file, and the response would be dropped. */
     if (connection->is_read || http_connection_can_poll (connection)) {
       request->route->start (connection);
     }

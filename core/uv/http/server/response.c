@@ -52,9 +52,9 @@ void http_add_header (struct http_connection *connection, const char *name,
   }
 }
 
-/* request.bytes must stay valid until the request ends, because libmicrohttpd
-** does not copy it. If the response cannot be allocated, the connection is
-** closed. */
+/* Responds with request.bytes as a body of the Content-Type 'type'. These bytes
+** must stay valid until the request ends, because libmicrohttpd does not copy
+** them. If the response cannot be allocated, the connection is closed. */
 static void send_bytes (struct http_connection *connection, unsigned status,
                         const char *type) {
   struct http_request *request = &connection->request;
@@ -106,7 +106,8 @@ static void send_error (struct http_connection *connection, unsigned status,
                         struct wire_rpc rpc) {
   if (is_health (&connection->request)) {
     status = MHD_HTTP_SERVICE_UNAVAILABLE;
-    /* /health is public, so details such as addresses are left out. */
+    /* /health needs no authentication, so details such as addresses are left
+    ** out. */
     rpc.detail.size = 0;
   }
   write_error (&connection->request.bytes, &rpc);
@@ -131,7 +132,8 @@ bool http_refuse (struct http_connection *connection, unsigned status,
 ** HTTP-only port is not known, so a request that arrived on our HTTP-only port
 ** is sent to the same port number on the leader's host. If the leader runs on
 ** this host, or the request arrived on our main port, the leader's main port is
-** used. Returns false if 'detail' has no usable address of the leader. */
+** used. Returns false if 'detail', from the member's not_leader error, has no
+** usable address of the leader. */
 static bool find_location (const struct http_connection *connection,
                            struct wire_view detail, char *url, size_t size) {
   const struct http_context *context = connection->daemon->context;
