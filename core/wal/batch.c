@@ -235,8 +235,8 @@ static void seal_checkpoint (struct sealing *sealing,
   }
 }
 
-/* Adds records for the peers that have reported a newer synced batch than this
-** log has stored for them, as long as the batch has space. */
+/* Adds PEER_START and PEER_BATCH records for the peers whose latest reported
+** position this log has not stored yet. Adds at most 'count' records. */
 static void seal_notes (struct sealing *sealing, size_t count,
                         struct wal_contents *contents) {
   size_t left = (sealing->batch->heads_capacity - WAL_BATCH_HEAD)

@@ -3,8 +3,9 @@
 ** batch.h - records that are written together, and their encoding.
 **
 ** The records are added in order and keep references to their bodies, which are
-** never copied. wal_batch_seal then creates the slices for one FS_WRITE.
-** Sealing cannot fail, because its memory is reserved when records are added.
+** never copied. wal_batch_seal then encodes ("seals") the batch as a list of
+** slices for one disk write. Sealing cannot fail, because wal_batch_reserve
+** reserves its memory before the records are added.
 **
 **   slices   | head, record heads | body | body | body | zeros |
 **              'heads', owned       references           static */
@@ -30,9 +31,9 @@ struct wal_batch {
   uint64_t last_ticket;
   raft_term term;           /* term and vote of its last write */
   raft_id vote;
-  /* True if this batch's number is reported to peers once it is durable
-  ** (wal_position). False if the batch is empty and repeats the term and vote,
-  ** or only stores what peers have reported. */
+  /* True if wal_position returns this batch's number once the batch is durable.
+  ** False if the batch is empty and repeats the term and vote, or only stores
+  ** what peers have reported. */
   bool is_position;
   bool removes_entries; /* the batch has a TRUNCATE or RESET record */
   struct wal_pending_record *records;
@@ -50,9 +51,10 @@ struct wal_batch {
   struct raft_slice *slices;
   size_t slice_count;
   size_t slice_capacity;
-  /* The configuration entry that the first batch of a segment repeats. The
-  ** batch holds its own reference until it is written, because a truncation in
-  ** the same batch may release the log's reference. */
+  /* If this is the first batch of a segment: the log's latest configuration
+  ** entry, which such a batch repeats. The batch holds its own reference until
+  ** it is written, because a truncation in the same batch may release the log's
+  ** reference. */
   struct raft_slice configuration;
   uint64_t sealed_size; /* size on disk, in bytes */
 };
@@ -64,9 +66,9 @@ struct wal_batch_place {
   uint64_t offset;
   uint64_t salt;
   bool begins_segment; /* the batch starts with a checkpoint */
-  /* Maximum number of PEER_START and PEER_BATCH records that may be added. The
-  ** limit does not apply to the first batch of a segment, which has these
-  ** records for all peers. */
+  /* Maximum number of PEER_START and PEER_BATCH records (the positions of
+  ** peers) that wal_batch_seal may add. The limit does not apply to the first
+  ** batch of a segment, which has these records for all peers. */
   size_t note_count;
 };
 
@@ -88,10 +90,11 @@ int wal_batch_reserve (struct wal_batch *batch, size_t records,
 ** wal_batch_seal is called. */
 size_t wal_batch_others (const struct wal_contents *contents, size_t more);
 
-/* Adds a record and a reference to its body. Memory must be reserved. For an
-** entry in stored format 2, pass the kind WAL_ENTRIES with the same arguments
-** as for WAL_ENTRY. wal_batch_seal merges consecutive entries of that kind into
-** one record. */
+/* Adds a record and a reference to its body. 'a' and 'b' are the two numbers of
+** the record header (record.h). Call wal_batch_reserve first. For an entry in
+** stored format 2, pass the kind WAL_ENTRIES with the same arguments as for
+** WAL_ENTRY. wal_batch_seal merges consecutive entries of that kind into one
+** record. */
 void wal_batch_add (struct wal_batch *batch, enum wal_record_kind kind,
                     uint64_t a, uint64_t b, struct raft_slice body);
 
@@ -105,8 +108,9 @@ uint64_t wal_batch_size_with_checkpoint (const struct wal_batch *batch,
                                          const struct wal_contents *contents);
 
 /* Encodes the batch for writing at 'place'. 'contents' is the state of the log
-** before the batch. If the batch records how far a peer has synced its log,
-** that peer's field 'stored' in 'contents' is updated. */
+** before the batch. As far as space allows, adds records for the new positions
+** that peers have reported, and updates those peers' field 'stored' in
+** 'contents'. */
 void wal_batch_seal (struct wal_batch *batch,
                      const struct wal_batch_place *place,
                      struct wal_contents *contents);

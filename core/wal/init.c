@@ -7,9 +7,9 @@
 ** first entry or no log.
 **
 ** The directory must be empty except for "log-new", which an interrupted
-** attempt may have left, and the lock file. If the directory is created from an
-** existing directory, the file that marks it as unfinished is made durable
-** before the segment is created:
+** attempt may have left, and the lock file. If the caller is rebuilding a
+** member from existing data (wal_options.is_unfinished), a file that marks the
+** directory as unfinished is made durable before the segment is created:
 **   create, lock, list ─► mark ─► segment */
 
 #include <stdio.h>

@@ -33,15 +33,16 @@
 /* Maximum number of PEER_START and PEER_BATCH records in an otherwise empty
 ** batch. A peer needs at most one record of each kind. */
 #define WAL_MARK_NOTES (2 * 3 * RAFT_MEMBERS_MAX)
-/* Maximum length of the directory's path in messages, in bytes. */
+/* Maximum length of the directory's path in error messages, in bytes. */
 #define WAL_PLACE_SHOWN 100
 /* Time until the next attempt to allocate space on a full disk. */
 #define WAL_RETRY_US RAFT_SECOND
 /* When the disk is full, one eighth of the current segment is reserved for
 ** terms and votes. */
 #define WAL_RESERVE_PART 8
-/* When the disk is full and no more than this is left of the current segment,
-** an idle log writes no marks, because each would take the space of a vote. */
+/* When the disk is full and at most this many bytes are free in the current
+** segment, an idle log writes no marks (empty batches), so that the space
+** remains for new terms and votes. */
 #define WAL_VOTES_ONLY_BYTES (64 * WAL_SECTOR)
 
 enum wal_state {
@@ -69,16 +70,21 @@ struct wal_reader {
   struct wal_place reading; /* the batch being read */
   raft_index reading_end;
   uint64_t salt;            /* salt of that batch's segment */
-  /* An older segment that stays open. Its number is 0 if there is none. */
+  /* The old (not current) segment that the reader used last. Its file stays
+  ** open for the next read. Its number is 0 if there is none. */
   struct wal_segment opened;
   bool has_head;             /* the header of 'opened' has been read */
   bool is_busy;
   char name[WAL_NAME_BYTES]; /* name of the segment being opened */
-  struct raft_buffer bytes;  /* uses raft_memory_plain: filled by the runtime */
+  /* Receives the data of disk reads. The runtime fills it, so its allocator is
+  ** raft_memory_plain. */
+  struct raft_buffer bytes;
   /* The segment that 'bytes' was read from; 0: none. */
   uint64_t bytes_segment;
   uint64_t bytes_offset;     /* the offset of 'bytes' in that segment */
-  bool is_sequential;        /* this read continues the previous read */
+  /* The request being served begins at the entry after those of the previous
+  ** request. */
+  bool is_sequential;
   struct fs_request request;
 };
 
@@ -97,22 +103,25 @@ struct wal {
   uint64_t next_number; /* number of the next batch */
   bool is_marked;       /* the last batch is empty (a mark, see record.h) */
   raft_time quiet_since;
-  /* The newest durable batch of this process (wal_position); 0: none yet. */
+  /* The batch number that wal_position reports; 0: none yet. */
   uint64_t newest_batch;
-  /* When the oldest report from a peer (wal_note) arrived that is not written
-  ** yet. */
+  /* Arrival time of the oldest position that a peer has reported (wal_note) and
+  ** that this log has not written yet. */
   raft_time noted_since;
 
   struct wal_batch *queue;  /* oldest first */
   struct wal_batch *queue_last;
   struct wal_batch *writing;
-  raft_index last_before;   /* last index before the batch 'writing' */
+  /* The log's last index before the batch 'writing' was applied to
+  ** 'contents'. */
+  raft_index last_before;
   /* The batch 'writing' did not fit on the disk, and is written again at
   ** 'retry_at'. */
   bool is_delayed;
-  bool is_repeating;        /* the batch is being written again */
+  bool is_repeating;        /* that repeated write is in progress */
   struct wal_batch *unused; /* kept for reuse */
-  /* reused for all batches that have no queued records */
+  /* The batch that is reused for every mark, and for a vote that is written
+  ** ahead of the queue on a full disk. */
   struct wal_batch *mark;
   raft_index queued_last;   /* last index after all queued batches */
   /* Memory in 'contents' reserved for queued batches. */
@@ -163,8 +172,8 @@ RAFT_HIDDEN_BEGIN
 raft_time wal_now (const struct wal *wal);
 void wal_trace (const struct wal *wal, enum raft_trace_kind kind,
                 const uint64_t *fields, size_t count);
-/* Writes 'text' to 'detail' with the path of the directory before it. 'text'
-** may be part of 'detail'. */
+/* Sets 'detail' to the error message "DIRECTORY: TEXT". 'text' may point into
+** 'detail'. */
 void wal_format_error (const struct wal *wal, int status, const char *text,
                        struct raft_detail *detail);
 /* Marks the log as failed after a disk error, and calls the owner's 'failed'
@@ -181,8 +190,9 @@ void wal_maybe_close (struct wal *wal);
 /* Starts whatever work is not blocked: writing the next batch, creating the
 ** spare segment, removing old segments, or closing the log. */
 void wal_writer_continue (struct wal *wal);
-/* Returns whether the writer can still write a queued batch, or the empty batch
-** (mark) that ends the log. */
+/* Returns whether closing must wait for the writer: a write is in progress, or
+** the writer can still write a queued batch or the final empty batch (a
+** mark). */
 bool wal_writer_has_work (const struct wal *wal);
 void wal_writer_free (struct wal *wal);
 
@@ -198,11 +208,12 @@ bool wal_has_notes (const struct wal *wal);
 
 /* ---- spare.c ----------------------------------------------------------- */
 
-/* Creates the next segment, unless a spare segment with space for a batch of
-** 'size' bytes already exists. */
+/* Starts to create the spare (next) segment, unless one with space for a batch
+** of 'size' bytes already exists. */
 void wal_spare_continue (struct wal *wal, uint64_t size);
-/* Tells the log's owner whether the disk is full. If the disk is full, also
-** sets 'retry_at'. */
+/* Records whether the disk is full, and tells the log's owner if that has
+** changed. If it is full, sets 'retry_at' to the time of the next attempt to
+** get space. */
 void wal_spare_set_full (struct wal *wal, bool yes);
 /* Continues the log in the segment that was created in advance. */
 void wal_spare_use (struct wal *wal);
@@ -214,8 +225,8 @@ void wal_close_segment (struct wal *wal, struct wal_segment *segment);
 void wal_remover_continue (struct wal *wal);
 /* Reserves space for one more element in 'older_bytes'. Errors: RAFT_ENOMEM. */
 int wal_remover_reserve (struct wal *wal);
-/* Adds the size of the current segment to the list of older segments. Call
-** wal_remover_reserve first. */
+/* Appends 'size' to 'older_bytes'. It is the size of the current segment, which
+** the next segment is about to replace. Call wal_remover_reserve first. */
 void wal_remover_add (struct wal *wal, uint64_t size);
 void wal_remover_free (struct wal *wal);
 

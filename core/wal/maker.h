@@ -2,11 +2,12 @@
 **
 ** maker.h - creates a segment file.
 **
-** The file is created as "log-new", allocated, filled with its header and
-** optional further data, synced and then renamed, and the directory is synced.
-** A segment with its final name is therefore always complete. After a crash
-** before the rename, "log-new" remains and is ignored. Another Raft library had
-** a bug because it omitted the sync of the directory (sofa-jraft#481). */
+** The maker creates the file as "log-new", allocates its space, and writes its
+** header and optionally a first batch. It then syncs the file, renames it, and
+** syncs the directory. A segment with its final name is therefore always
+** complete. After a crash before the rename, "log-new" remains and is ignored.
+** Another Raft library had a bug because it omitted the sync of the directory
+** (sofa-jraft#481). */
 
 #ifndef RAFT_WAL_MAKER_H
 #define RAFT_WAL_MAKER_H
@@ -34,7 +35,7 @@ struct wal_maker {
   /* Remembers which step failed while the incomplete file is being removed. */
   enum wal_maker_step failed;
   struct wal_segment_head head;
-  /* data after the header; valid until 'done' */
+  /* Data to write after the header. The caller keeps it valid until 'done'. */
   const struct raft_slice *slices;
   size_t slice_count;
   int64_t file; /* the created file, which the caller must close */
@@ -43,8 +44,9 @@ struct wal_maker {
   struct raft_slice sector_slice;
   char name[WAL_NAME_BYTES];
   struct fs_request request;
-  /* Called with 0 or an error. After RAFT_EDISK_FULL nothing is left on the
-  ** disk. After other errors the disk is no longer reliable. */
+  /* Called with 0 or an error. After RAFT_EDISK_FULL the maker has removed the
+  ** incomplete file, and can be started again. After any other error the caller
+  ** must treat the disk as failed. */
   void (*done) (struct wal_maker *maker, int status);
   void *owner;
 };
@@ -57,7 +59,7 @@ void wal_maker_init (struct wal_maker *maker, struct port_fs *fs);
 ** 'owner'. Only one segment can be created at a time. */
 void wal_maker_start (struct wal_maker *maker);
 
-/* Returns the name of the failed step for messages. */
+/* Returns the name of the failed step, such as "sync", for error messages. */
 const char *wal_maker_step_name (const struct wal_maker *maker);
 
 RAFT_HIDDEN_END

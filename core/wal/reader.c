@@ -7,10 +7,10 @@
 ** verified as a whole before entries are copied from it, so damage that
 ** occurred after recovery is detected before the entries are sent or applied.
 **
-** Up to port_fs.read_ahead_bytes of batches are read with one request. When the
-** log is read sequentially, the batches for the next load are read ahead while
-** the caller processes the previous load. Only written batches are read, and
-** those never change. */
+** One disk request reads several batches, up to port_fs.read_ahead_bytes. When
+** the log is read sequentially, the batches for the next load are read ahead
+** while the caller processes the previous load. Data that was read ahead cannot
+** become stale, because a batch never changes once it is written. */
 
 #include <string.h>
 
@@ -124,10 +124,11 @@ static bool store_entry (struct wal_load *load, uint32_t at,
   return true;
 }
 
-/* Finds the requested entries in the batch and stores slices of them. If an
-** index occurs twice, the later record is valid, since the first entry was
-** truncated within this batch. Returns the number of consecutive entries found
-** from reader->next on, or 0 if one of them is invalid. */
+/* Finds the entries of the current read request in the batch at 'data', and
+** stores slices of them in the request's result. If an index occurs twice in
+** the batch, the later entry counts, because a truncation removed the earlier
+** one. Returns the number of consecutive entries found from reader->next on, or
+** 0 if one of them is invalid. */
 static uint32_t find_entries (struct wal *wal,
                               const struct wal_batch_head *head,
                               const uint8_t *data) {
@@ -153,8 +154,8 @@ static uint32_t find_entries (struct wal *wal,
 }
 
 /* Returns how many of the next 'count' entries fit within the read request's
-** byte limit, and charges them to that limit (see wire_entry_weight). Sets
-** *bytes to their encoded size. */
+** byte limit, and adds their weights (wire_entry_weight) to
+** reader->bytes_loaded. Sets *bytes to their encoded size. */
 static uint32_t count_fitting (struct wal *wal, uint32_t count, size_t *bytes) {
   struct wal_reader *reader = &wal->reader;
   const struct wal_load *load = reader->first;
@@ -173,7 +174,8 @@ static uint32_t count_fitting (struct wal *wal, uint32_t count, size_t *bytes) {
   return taken;
 }
 
-/* Copies the entries from the read buffer to a block of their own. */
+/* Copies the next 'taken' entries of the result, 'bytes' bytes in all, to a new
+** block, because the read buffer that they point into will be reused. */
 static int copy_entries (struct wal *wal, uint32_t taken, size_t bytes) {
   struct wal_load *load = wal->reader.first;
   struct raft_block *block = raft_block_new (wal->memory, bytes);
@@ -301,7 +303,7 @@ static void on_read (struct fs_request *request) {
   wal_maybe_close (wal);
 }
 
-/* Prepares a read that appends to the reader's bytes. */
+/* Prepares a disk read that appends to the reader's buffer. */
 static void prepare_read (struct wal *wal, int64_t file, uint64_t offset,
                           uint64_t size) {
   struct wal_reader *reader = &wal->reader;
@@ -320,8 +322,8 @@ static void read_bytes (struct wal *wal, int64_t file, uint64_t offset,
   prepare_read (wal, file, offset, size);
 }
 
-/* Prepares one read for the batch at 'place' and for following batches that
-** begin below the index 'end'. */
+/* Prepares one read for the batch at 'place' and for following batches whose
+** first entry has an index below 'end'. */
 static void read_span (struct wal *wal, const struct wal_segment *segment,
                        const struct wal_place *place, raft_index end) {
   read_bytes (wal, segment->file, place->offset,
@@ -401,13 +403,14 @@ static void read_batch (struct wal *wal, const struct wal_place *place) {
     submit (wal, FS_CLOSE, on_older_closed);
     return;
   } else if (!reader->has_head) {
-    read_head (wal); /* the previous attempt failed */
+    read_head (wal); /* an earlier read of the header failed */
     return;
   }
   reader->salt = segment->salt;
   if (is_buffered (reader)) {
     /* The batch is already buffered. A read of zero bytes is submitted anyway,
-    ** so that 'done' is called later and not from inside wal_read. */
+    ** so that the request's 'done' callback runs later and not from inside
+    ** wal_read. */
     prepare_read (wal, segment->file, 0, 0);
   } else {
     read_span (wal, segment, place,
@@ -471,8 +474,9 @@ static void refuse (struct wal *wal, int status, const char *reason) {
   submit (wal, FS_READ, on_nothing);
 }
 
-/* Allocates the array of entries. Its size is limited by the length of the log
-** and by the request's 'max_bytes', not just by the requested number. */
+/* Allocates the result arrays of the current read request. To keep them small,
+** first lowers the request's 'count' to what the log has and 'max_bytes'
+** allows. Returns false if out of memory. */
 static bool make_room (struct wal *wal) {
   struct wal_load *load = wal->reader.first;
   uint64_t most = wal->contents.last_index - load->first + 1;

@@ -7,8 +7,9 @@
 ** gaps. The oldest ones may have been removed if a snapshot covers them. The
 ** file "log-new" is a segment that is being created; recovery deletes it. The
 ** empty file "recovery-unfinished" marks a directory that is being created from
-** another one (recover/recover.h). Its log is incomplete and must not be used.
-** This file is created before the first segment and is removed last.
+** another one (recover/recover.h). The log in a marked directory is incomplete
+** and must not be used. The marker is created before the first segment, and
+** removed when the directory is complete.
 **
 ** All numbers are little-endian. A sector is 512 bytes.
 **
@@ -22,7 +23,7 @@
 **   offset  size  field
 **        0     8  magic           "luaraft" and a zero byte
 **        8     4  format version  1
-**       12     4  feature bits    0; unknown bits must not be ignored
+**       12     4  feature bits    0; a reader refuses unknown bits
 **       16     8  cluster
 **       24     8  member
 **       32     8  incarnation
@@ -33,7 +34,7 @@
 **      504     8  checksum        of bytes 0 … 503, salted with WAL_HEAD_SALT;
 **                                 at this offset in every version
 **
-** The header is written and synced before the file is renamed.
+** The header is written and synced while the file is still named "log-new".
 **
 **   batch: header, record headers, bodies in that order, zeros up to a sector
 **        0     4  magic           "BATC"
@@ -74,39 +75,39 @@
 ** one PEER for each peer whose incarnation (the random id of its directory) is
 ** known, the most recent START records and the positions of peers, and the
 ** latest configuration as CONFIGURATION or MEMBERS (except in the very first
-** segment). Together with the term and vote in the batch header, it contains
-** everything that is needed from earlier segments besides their entries. These
-** segments can therefore be removed, oldest first, once a snapshot covers their
-** entries.
+** segment). Together with the term and vote in the batch header, the checkpoint
+** contains everything that is needed from earlier segments besides their
+** entries. These segments can therefore be removed, oldest first, once a
+** snapshot covers their entries.
 **
 ** ENTRIES holds consecutive entries back to back. It is the only kind of record
-** that stored format 2 adds, and it may follow records of older kinds in the
+** that stored format 2 adds, and it may follow records of other kinds in the
 ** same batch. Its checksum is computed as for any other record. A release
-** without format 2 therefore reports an unsupported kind instead of damage or
-** an incomplete batch.
+** without format 2 can therefore verify the batch, and reports an unsupported
+** kind of record instead of damage or an incomplete batch.
 **
 ** RESET empties the log after a snapshot was installed. The snapshot covers the
-** entries up to 'index', and the log continues after it. (Earlier versions
-** wrote 0 as the term.) Configurations are removed as well, since the snapshot
-** contains the latest one. MEMBERS stores a copy of the snapshot's
-** configuration in case the snapshot gets damaged. The copy is encoded as an
-** entry of term 1, because its original term is unknown.
+** entries up to 'index', and the log continues after it. (Earlier releases
+** wrote 0 as that entry's term.) RESET also discards the log's configurations,
+** since the snapshot contains the latest one. MEMBERS stores a copy of the
+** snapshot's configuration in case the snapshot gets damaged. The copy is
+** encoded as an entry of term 1, because its original term is unknown.
 **
-** A batch without records stores a new term and vote. If they are the same as
-** in the previous batch, the batch is called a mark. Its only purpose is to
-** prove that the previous batch is durable. A mark may contain PEER_START and
-** PEER_BATCH.
+** A batch without records stores a new term and vote. If it only repeats the
+** term and vote of the previous batch, it is called a mark. A mark proves to
+** recovery that the previous batch was durable. A batch whose only records are
+** PEER_START and PEER_BATCH also counts as a mark.
 **
 ** START, PEER_START, PEER_BATCH and RETIRED serve to detect a directory that
 ** was replaced by an older copy. Each time a process starts, it writes a random
 ** id, its start number, in a START record. A start number and a batch number
 ** together form a position, which says which process wrote which batch. Members
 ** include the position of their last synced batch in their messages, and store
-** the newest position of each peer. When a peer's position changes, the next
-** batch gets a PEER_BATCH record, preceded by PEER_START if the start number
-** has changed too. If a peer remembers a batch of this log that the log no
-** longer contains, a RETIRED record is written and the log is never opened
-** again.
+** the newest position of each peer. When a peer reports a new position, this
+** log adds a PEER_BATCH record to its next batch, preceded by PEER_START if the
+** peer's start number has changed too. If a peer remembers a position of this
+** log that the log has no trace of, the member writes a RETIRED record, after
+** which recovery refuses to open the log.
 **
 ** All checksums of a batch are salted with wal_batch_salt, which combines the
 ** random salt of the segment with the number and the file offset of the batch.
@@ -118,9 +119,9 @@
 **   A valid batch header therefore proves that all batches before it were
 **   durable.
 ** - If a valid batch header follows an invalid batch, in the same or in a later
-**   segment, the invalid batch was damaged after it had become durable. The
-**   same is true for a segment that is shorter than its header says. The log is
-**   then refused with RAFT_ECORRUPT.
+**   segment, the invalid batch was damaged after it had become durable. A
+**   segment that is shorter than its header says is damaged too. In both cases
+**   recovery refuses the log with RAFT_ECORRUPT.
 ** - An invalid batch with no sign of having been durable is assumed to be a
 **   write that a crash interrupted, and is removed.
 **
@@ -178,7 +179,8 @@ enum wal_record_kind {
   WAL_PEER_START = 130,
   WAL_PEER_BATCH = 131
 };
-/* Readers skip unknown kinds with this number or higher. */
+/* Readers skip a record of an unknown kind if the kind is at least this number.
+** An unknown kind below it is an error. */
 #define WAL_MUST_UNDERSTAND 128
 
 struct wal_segment_head {
@@ -233,7 +235,8 @@ int wal_segment_head_decode (const uint8_t *data, size_t size,
                              const char *name, struct wal_segment_head *head,
                              struct raft_detail *detail);
 
-/* Returns the salt for the checksums of a batch. */
+/* Returns the salt for the checksums of batch 'number', which lies at 'offset'
+** in a segment whose own salt is 'salt'. */
 uint64_t wal_batch_salt (uint64_t salt, uint64_t number, uint64_t offset);
 
 void wal_batch_head_encode (const struct wal_batch_head *head, uint64_t salt,
@@ -253,17 +256,19 @@ static inline void wal_record_decode (const uint8_t *bytes,
   record->checksum = raft_load_u64 (bytes + 24);
 }
 
-/* Verifies the records and bodies of a batch. Returns NULL, or a short
+/* Verifies the records and bodies of the batch at file offset 'at', whose
+** decoded header is 'head'. Returns NULL if they are valid, or else a short
 ** description of the error. */
 const char *wal_batch_check (const struct wal_bytes *bytes, uint64_t at,
                              const struct wal_batch_head *head);
 
-/* Searches the sectors from offset 'at' on for a valid batch header whose batch
-** number exceeds 'number'. Returns the offset of the first such header, or 0 if
-** there is none. */
+/* Looks for proof that batch 'number' was durable: a valid batch header with a
+** higher number, in any sector from offset 'at' on. Returns the offset of the
+** first such header, or 0 if there is none. */
 uint64_t wal_find_proof (const struct wal_bytes *bytes, uint64_t at,
                          uint64_t number);
 
+/* Rounds a size in bytes up to a multiple of the sector size. */
 static inline uint64_t wal_sectors (uint64_t size) {
   return (size + WAL_SECTOR - 1) / WAL_SECTOR * WAL_SECTOR;
 }

@@ -49,9 +49,9 @@ static void on_directory_synced (struct fs_request *request) {
   end_removal (wal, request->status, "sync of the directory after removal");
 }
 
-/* Returns true if no read is pending and the reader does not have the oldest
-** segment open. If the reader is idle but still has that segment open, starts
-** to close it. */
+/* Returns whether the reader (reader.c) allows the removal of the oldest
+** segment: no read is pending, and it does not have that segment open. If the
+** reader is idle but still has that segment open, starts to close it. */
 static bool reader_lets_go (struct wal *wal) {
   struct wal_reader *reader = &wal->reader;
   if (reader->is_busy) {
@@ -59,8 +59,8 @@ static bool reader_lets_go (struct wal *wal) {
   }
   if (reader->opened.number == wal->oldest) {
     /* Only one file can be closed at a time. If spare.c is replacing the
-    ** preallocated next segment with a larger one, wait, because it must be
-    ** able to close the smaller file at once. */
+    ** preallocated next segment with a larger one, wait, because spare.c must
+    ** be able to close the smaller file as soon as the larger one is ready. */
     bool spare_needs_close = wal->is_making && wal->spare.number != 0;
     if (!wal->is_closing_file && !spare_needs_close) {
       wal_close_segment (wal, &reader->opened);
@@ -70,9 +70,10 @@ static bool reader_lets_go (struct wal *wal) {
   return true;
 }
 
-/* Returns whether the batch being written may remove entries that the snapshot
-** does not cover. 'contents' already lacks these entries, but recovery expects
-** their segments until the batch is durable. */
+/* Returns whether removal must wait, because the batch being written may
+** truncate entries that the snapshot does not cover. 'contents' already lacks
+** these entries. But after a crash before the batch is durable, recovery would
+** still need their segments. */
 static bool awaits_truncation (const struct wal *wal) {
   return wal->writing != NULL && wal->writing->removes_entries
          && wal->last_before > wal->compact_to;

@@ -6,9 +6,9 @@
 ** batch. There is therefore at most one segment without a batch, and it is the
 ** last one.
 **
-** If there is no space for another segment, the disk is treated as full even
-** though most of the current segment is still free. Entries are refused from
-** then on, and the remaining space is used for terms and votes. */
+** If there is no space for another segment, the log reports the disk as full,
+** even if most of the current segment is still free. The member then refuses
+** new entries, so that the remaining space is left for terms and votes. */
 
 #include <string.h>
 

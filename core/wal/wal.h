@@ -3,11 +3,11 @@
 ** wal.h - the write-ahead log: stores a member's term, vote, entries and
 ** peers.
 **
-** All operations are asynchronous. Each batch is made durable with one sync,
-** and the next batch is written only after that sync has returned. Except for a
-** write that finds the disk full, a failed write or sync is final: 'failed' is
-** called once, and no callback follows. The file format is described in
-** record.h.
+** All operations are asynchronous. The log combines queued writes into batches.
+** It makes each batch durable with one sync, and writes the next batch only
+** after that sync has returned. Except for a write that finds the disk full, a
+** failed write or sync is final: the log calls wal_options.failed once, and
+** reports nothing more as durable. The file format is described in record.h.
 **
 ** Invariant: everything that was reported as durable is found again after any
 **            crash. If durable data is found damaged, opening the log fails
@@ -36,8 +36,9 @@ struct wal_identity {
 };
 
 /* Identifies a durable batch by its number and by a random id that the writing
-** process chose at startup. A log loses a durable batch from its history only
-** if its directory was replaced by an older copy. */
+** process chose at startup. Peers remember the positions of this log. If they
+** know a batch that this log has no trace of (wal_has_position), its directory
+** was replaced by an older copy. */
 struct wal_position {
   uint64_t start; /* the random id of the process; 0: no batch is known */
   uint64_t batch;
@@ -49,17 +50,18 @@ struct wal_position {
 struct wal_peer {
   raft_id member;
   uint64_t incarnation;
-  struct wal_position noted;
-  /* The peer's position as last written to this log. 'noted' is the position
-  ** known in memory, and may be newer. */
+  struct wal_position noted; /* the peer's latest report (wal_note) */
+  /* The value of 'noted' that this log last wrote to disk. It lags behind
+  ** 'noted' until the next batch is written. */
   struct wal_position stored;
 };
 
+/* What wal_open has found in the log. */
 struct wal_recovered {
   struct wal_identity identity;
   raft_term term;
   raft_id vote;
-  /* The entries start after this index; 0: the log is complete. */
+  /* The entries start after this index; 0: they start at index 1. */
   raft_index base_index;
   raft_term base_term;              /* term of that entry; 0: unknown */
   const struct raft_term_run *runs; /* terms of the available entries */
@@ -70,7 +72,7 @@ struct wal_recovered {
   ** The slice is empty if only a snapshot contains the configuration. */
   struct raft_slice configuration;
   raft_index configuration_index;
-  /* The previous configuration entry, if available. */
+  /* The configuration entry before the latest one, or empty. */
   struct raft_slice previous;
   raft_index previous_index;
   struct raft_slice version; /* the first entry of kind VERSION, or empty */
@@ -90,16 +92,17 @@ struct wal_options {
   /* Path of the directory for messages, or NULL. Must stay valid until
   ** wal_free. */
   const char *place;
-  /* Last index of the newest snapshot. Entries up to it may be missing. */
+  /* Last index of the newest snapshot. wal_open accepts a log that lacks the
+  ** entries up to this index. */
   raft_index covered;
   /* Set while the directory is being rebuilt from existing data
   ** (recover/recover.h). wal_init then creates the marker file
   ** WAL_NAME_UNFINISHED, and wal_open ignores that file. The caller removes the
-  ** file at the end. */
+  ** file when the directory is complete. */
   bool is_unfinished;
   /* A random number that identifies this start of the process. wal_open writes
-  ** it to the log. With 0, nothing is written, and wal_position reports no
-  ** position. */
+  ** it to the log. If it is 0, wal_open does not write it, and wal_position
+  ** reports no position. */
   uint64_t start;
   struct raft_limits limits;
   void *owner;
@@ -131,8 +134,9 @@ struct wal_write {
   raft_term term;
   raft_id vote;
   raft_index first;
-  /* If true, the whole log is discarded before the write. The log continues at
-  ** 'first', since a snapshot covers the entries before it. */
+  /* If true, the write first discards all entries of the log, as is needed
+  ** after a snapshot was installed. The log continues at 'first', since a
+  ** snapshot covers the entries before it. */
   bool is_reset;
   raft_term reset_term;      /* term of the entry before 'first' */
   raft_index members_index;  /* index of the snapshot's configuration */
@@ -149,7 +153,7 @@ struct wal_write {
 ** 'done'. */
 struct wal_load {
   raft_index first;
-  uint32_t count;     /* requested number; may be reduced */
+  uint32_t count;     /* entries wanted; the log may lower this number */
   uint64_t max_bytes; /* size limit; at least one entry is always returned */
   /* The following fields hold the result. */
   /* 0, RAFT_ECORRUPT, RAFT_EIO, RAFT_ENOMEM, RAFT_ECLOSED (the log was closed
@@ -159,7 +163,8 @@ struct wal_load {
   /* The entries that were read; 'loaded' is their number. The caller owns the
   ** array and its references and frees them with wal_load_free. */
   struct raft_slice *entries;
-  /* Metadata of each entry, for the Raft engine. */
+  /* The term, kind, size, time and checksum of each element of 'entries', in
+  ** the form that the Raft engine takes. */
   struct raft_entry *described;
   uint32_t loaded;
   void (*done) (struct wal_load *load);
@@ -202,9 +207,9 @@ int wal_init (const struct wal_options *options,
               void (*done) (void *owner, int status,
                             const struct raft_detail *detail));
 
-/* Starts to open a log. Calls 'opened' when done, with RAFT_ENOT_INITIALISED
-** if the directory contains no log or an unfinished one, and with
-** RAFT_EROLLED_BACK after wal_retire.
+/* Starts to open a log. Calls options->opened when done. Among its errors are
+** RAFT_ENOT_INITIALISED if the directory contains no log or an unfinished one,
+** and RAFT_EROLLED_BACK if wal_retire was ever called on this log.
 ** Errors: RAFT_ENOMEM. If this error is returned, 'opened' is not called. */
 int wal_open (struct wal **wal, const struct wal_options *options);
 
@@ -220,18 +225,21 @@ int wal_persist_peer (struct wal *wal, uint64_t ticket,
 /* ---- positions --------------------------------------------------------- */
 
 /* Returns the position of the newest durable batch that changed this member's
-** own state, such as its term, vote or entries, or that has a START record. The
-** batch number is 0 until the START record of this process is durable. */
+** own state, such as its term, vote or entries, or that has a START record.
+** wal_open writes such a record to store wal_options.start. Until that record
+** is durable, the result's 'batch' is 0. */
 struct wal_position wal_position (const struct wal *wal);
-/* Returns false if the log lacks a batch that was once durable, which means
-** that the directory was replaced by an older copy. */
+/* Checks a position that a peer remembers of this log. Returns false if the log
+** has no trace of that batch, which means that the directory was replaced by an
+** older copy. */
 bool wal_has_position (const struct wal *wal,
                        const struct wal_position *position);
 
 /* Records the last batch that a peer has reported as synced (its position).
-** Does nothing if a later batch is known, or until wal_persist_peer has stored
-** the peer. The position is written with the next batch. If no batch follows,
-** it is written after WAL_NOTE_US or when the log is closed. */
+** Does nothing if the peer has already reported a later batch, or if
+** wal_persist_peer has not stored the peer yet. This log writes the position
+** with its own next batch. If no batch follows, it writes the position after
+** WAL_NOTE_US or when it is closed. */
 void wal_note (struct wal *wal, raft_id member,
                const struct wal_position *position);
 /* Returns the last batch that 'member' has reported as synced. The result's
@@ -239,24 +247,25 @@ void wal_note (struct wal *wal, raft_id member,
 struct wal_position wal_noted (const struct wal *wal, raft_id member);
 
 /* Queues a record that prevents the log from ever being opened again. Call this
-** function when 'member' reports a durable batch that this log has lost.
+** function when the peer 'member' remembers a batch of this log, 'missing', for
+** which wal_has_position returns false.
 ** Errors: RAFT_ENOMEM. */
 int wal_retire (struct wal *wal, raft_id member,
                 const struct wal_position *missing);
 
 /* ---- reading, compaction, time ----------------------------------------- */
 
-/* Queues a read. Errors are reported with 'done'. */
+/* Queues a read of entries. Calls load->done later, also after an error. */
 void wal_read (struct wal *wal, struct wal_load *load);
 void wal_load_free (struct wal_load *load);
 
-/* A snapshot covers the entries up to 'index'. Removes the segments that
-** contain only such entries, oldest first. */
+/* Tells the log that a snapshot covers the entries up to 'index'. The log then
+** removes the segments that contain only such entries, oldest first. */
 void wal_compact (struct wal *wal, raft_index index);
 
-/* Must be called at wal_deadline. Writes an empty batch (a mark) if the log is
-** idle, writes what wal_note has recorded, and retries the allocation of space
-** if the disk is full. */
+/* The owner must call this at the time that wal_deadline returns. Writes an
+** empty batch (a mark) if the log is idle, writes what wal_note has recorded,
+** and retries the allocation of space if the disk is full. */
 void wal_on_time (struct wal *wal);
 raft_time wal_deadline (const struct wal *wal);
 
@@ -268,8 +277,8 @@ bool wal_is_full (const struct wal *wal);
 /* Writes all queued batches and a final empty batch (a mark), closes the files
 ** and calls 'done'. After a failure it only closes the files. */
 void wal_close (struct wal *wal, void (*done) (void *owner));
-/* Frees the log. Call it after 'done', or when the runtime will not complete
-** any more requests. */
+/* Frees the log. Call it after wal_close has called 'done', or when the runtime
+** will not complete any more disk requests. */
 void wal_free (struct wal *wal);
 
 RAFT_HIDDEN_END

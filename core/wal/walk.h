@@ -2,9 +2,10 @@
 **
 ** walk.h - reads the records of a verified batch in order.
 **
-** An ENTRIES record is returned as one ENTRY record per entry, so callers need
-** not know the storage format. The kind ENTRIES is returned only for a record
-** whose body does not match its header. */
+** On disk, an ENTRIES record holds several entries (record.h). The walk
+** presents it as one ENTRY record per entry, so callers need not know the
+** stored format. A caller sees the kind ENTRIES only if such a record is
+** invalid: its body does not hold the entries that its header announces. */
 
 #ifndef RAFT_WAL_WALK_H
 #define RAFT_WAL_WALK_H
@@ -33,7 +34,8 @@ void wal_walk_begin (struct wal_walk *walk, const struct wal_batch_head *head,
 /* Moves to the first or next record. Returns false after the last. */
 bool wal_walk_next (struct wal_walk *walk);
 /* Returns the entry of the current record, which must be of kind ENTRY, or NULL
-** if it cannot be decoded. It is valid until the walk moves. */
+** if it cannot be decoded. The result is valid until the next call of
+** wal_walk_next. */
 const struct wire_entry *wal_walk_entry (struct wal_walk *walk);
 
 RAFT_HIDDEN_END

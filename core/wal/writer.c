@@ -4,9 +4,9 @@
 **
 ** - Each batch takes one write and one sync (Diss. 10.2.1). The next batch is
 **   encoded only after that sync has returned, so its existence proves that
-**   the previous one is durable. Any writes that arrive in the meantime are
-**   combined in the next batch, up to batch_bytes.
-** - A failed sync is final (Rebello et al., USENIX ATC 2020).
+**   the previous one is durable. Writes that arrive during a sync are combined
+**   in the next batch, up to the limit batch_bytes.
+** - A failed sync is never retried (Rebello et al., USENIX ATC 2020).
 ** - On a full disk only entries wait for space. A vote is written before the
 **   waiting entries, since otherwise no leader could be elected.
 ** - The last sector of a segment is reserved for an empty batch (a mark), so
@@ -53,8 +53,8 @@ static uint64_t batch_limit (const struct wal *wal) {
   return bytes < half ? bytes : half;
 }
 
-/* Returns the batch to which 'bytes' more bytes can be added: the last batch in
-** the queue or a new batch. Returns NULL if memory runs out. */
+/* Returns the last queued batch if 'bytes' more bytes fit into it, and
+** otherwise an empty batch. Returns NULL if memory runs out. */
 static struct wal_batch *batch_for (struct wal *wal, uint64_t bytes) {
   struct wal_batch *batch = wal->queue_last;
   if (batch != NULL && wal_batch_size (batch) + bytes <= batch_limit (wal)) {
@@ -193,8 +193,8 @@ static void copy_latest_vote (const struct wal *wal,
   batch->vote = before != NULL ? before->vote : wal->contents.vote;
 }
 
-/* Queues a record that consists only of the numbers 'a' and 'b'. 'ticket' is
-** reported to the 'durable' callback, unless it is 0. */
+/* Queues a record without a body, with the numbers 'a' and 'b' (record.h).
+** Unless 'ticket' is 0, 'durable' receives it once the record is synced. */
 static int queue_numbers (struct wal *wal, uint64_t ticket,
                           enum wal_record_kind kind, uint64_t a, uint64_t b) {
   struct wal_reservation more = { 0, 0, kind == WAL_PEER, 0 };
@@ -343,9 +343,9 @@ static void finish_write (struct wal *wal) {
   if (batch->is_position && wal->options.start != 0) {
     wal->newest_batch = wal->next_number - 1;
   }
-  /* An empty batch that stores a new vote also uses wal->mark. It must still be
-  ** followed by another batch, which proves to recovery that the vote was
-  ** durable. */
+  /* wal->mark is also used to write a new vote (is_position). Such a batch does
+  ** not count as a mark: another batch must follow it, to prove to recovery
+  ** that the vote was durable. */
   wal->is_marked = batch == wal->mark && !batch->is_position;
   wal->quiet_since = wal_now (wal);
   count_batch (wal, batch);
@@ -380,9 +380,10 @@ static void on_written (struct fs_request *request) {
 
 /* A segment is preallocated, so writing to it normally succeeds even on a full
 ** disk. But copy-on-write file systems need new blocks to overwrite old ones,
-** and fallocate does not reserve these blocks on btrfs(5) or ZFS. On such file
-** systems the write fails before it changes anything that was synced, and the
-** same bytes are written again later. Nothing else is written meanwhile. */
+** and fallocate does not reserve these blocks on btrfs(5) or ZFS. There a write
+** can fail, though without changing synced data. This function schedules a
+** retry of the same bytes, and the log writes nothing else until that
+** succeeds. */
 static void delay_write (struct wal *wal) {
   uint64_t fields[2] = { (uint64_t)(int64_t)RAFT_EDISK_FULL,
                          wal->current.offset };
@@ -455,8 +456,8 @@ static bool mark_fits (const struct wal *wal) {
            : wal->current.size - wal->current.offset >= WAL_SECTOR;
 }
 
-/* Returns whether the batch can go into the spare segment now. It must fit, and
-** no file may be closing, because switching segments closes a file too. */
+/* Returns whether the batch can go into the spare segment now. That switch
+** closes the current file, so no other close may be pending. */
 static bool fits_spare (const struct wal *wal,
                         const struct wal_batch *batch) {
   return wal->spare_is_made && !wal->is_closing_file
@@ -555,8 +556,8 @@ void wal_writer_continue (struct wal *wal) {
 
 /* ---- timers ------------------------------------------------------------ */
 
-/* Returns whether an idle log may spend space on a mark. On a full disk, queued
-** entries can wait indefinitely, so they do not hold back the mark. */
+/* Returns whether an idle log may spend space on a mark. Queued batches
+** postpone the mark, except on a full disk, where they may wait forever. */
 static bool may_mark (const struct wal *wal) {
   if (wal->is_full) {
     return !wal->is_marked && mark_fits (wal)

@@ -252,8 +252,8 @@ struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
 }
 
 /* The first batch of every segment repeats each peer's incarnation (the id of
-** its directory). What is known about the peer's log is kept unless the
-** incarnation has changed. */
+** its directory). Such a repetition must not erase the peer's recorded
+** position, so the position is cleared only if the incarnation has changed. */
 void wal_contents_peer (struct wal_contents *contents,
                         const struct wal_peer *peer) {
   struct wal_peer *known = wal_contents_find_peer (contents, peer->member);
@@ -294,10 +294,11 @@ bool wal_contents_start (struct wal_contents *contents,
 }
 
 /* Example: process A wrote batches 2 to 40, process B wrote 41 to 60, and
-** process C wrote the rest. The result is false for "batch 45, written by A",
-** because that batch must have been lost before B started. For an unlisted
-** process D, the result is false from batch 2 on. It is true for batch 1,
-** because D may have run before the oldest process that is still listed. */
+** process C wrote the rest. The result is false for the position "batch 45,
+** written by A": B continued the log at 41, so A's batch 45 was lost. For a
+** process D that is not in 'starts', the result is false from batch 2 on. It is
+** true for batch 1, because D may have run before the oldest process that is
+** still listed. */
 bool wal_contents_has_batch (const struct wal_contents *contents,
                              const struct wal_position *position,
                              uint64_t last) {

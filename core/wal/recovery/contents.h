@@ -26,7 +26,7 @@
 
 /* The location of a batch on disk. */
 struct wal_place {
-  raft_index first; /* index of the batch's first valid entry */
+  raft_index first; /* index of its first entry that is still in the log */
   uint64_t segment;
   uint64_t offset;
   uint64_t size;
@@ -34,7 +34,7 @@ struct wal_place {
 
 struct wal_configuration {
   raft_index index;
-  bool is_from_snapshot; /* from a snapshot, never an entry of this log */
+  bool is_from_snapshot; /* copied from an installed snapshot */
   struct raft_slice entry;
 };
 
@@ -70,16 +70,18 @@ struct wal_contents {
   size_t start_count;
   /* The number of a batch that this log has lost, although the member
   ** 'retired_by' knows that it was synced. Such a loss shows that the directory
-  ** was replaced by an older copy, which must not be used. */
+  ** was replaced by an older copy, so recovery refuses to open the log. */
   uint64_t retired_batch;
   raft_id retired_by; /* 0: the log may be used */
-  bool keeps_runs;       /* 'runs' is maintained only during recovery */
+  /* Whether 'runs', the terms of the entries, is kept up to date. Only recovery
+  ** needs it. */
+  bool keeps_runs;
   struct raft_term_run *runs;
   size_t run_count;
   size_t run_capacity;
 };
 
-/* The number of elements for which memory is reserved. */
+/* Numbers of additional elements for the arrays of struct wal_contents. */
 struct wal_reservation {
   size_t places;
   size_t configurations;
@@ -92,8 +94,8 @@ struct wal_new_entry {
   raft_term term;
   raft_time time;
   bool is_configuration;
-  /* The encoded entry. It is needed only for a configuration, to which
-  ** wal_contents_append keeps a reference. */
+  /* The encoded entry. It is needed only if 'is_configuration' is set, in which
+  ** case wal_contents_append keeps a reference to it. */
   struct raft_slice bytes;
 };
 
@@ -111,8 +113,9 @@ int wal_contents_reserve (struct wal_contents *contents,
 ** 'term' (0: unknown). */
 void wal_contents_reset (struct wal_contents *contents, raft_index index,
                          raft_term term);
-/* Handles a truncation that reaches into segments that were already removed.
-** Drops all entries and lowers base_index to 'index'. */
+/* Applies a truncation that keeps only the entries up to 'index', where 'index'
+** is below base_index because its segment was already removed. Drops all
+** entries and lowers base_index to 'index'. */
 void wal_contents_shorten (struct wal_contents *contents, raft_index index);
 /* Forgets the entries in all segments before 'segment'. Does not remove any
 ** files. */
@@ -121,14 +124,15 @@ void wal_contents_compact (struct wal_contents *contents, uint64_t segment);
 ** segment. Truncated entries do not count. */
 raft_index wal_contents_last_in (const struct wal_contents *contents,
                                  uint64_t segment);
-/* Adds a configuration whose entry is not in the log. Memory must be
-** reserved. */
+/* Adds the configuration entry 'entry' to 'configurations' without appending it
+** to the log. Call wal_contents_reserve first. */
 void wal_contents_configure (struct wal_contents *contents, raft_index index,
                              struct raft_slice entry, bool is_from_snapshot);
 
 /* Removes the entries from 'first' on. 'first' may be last_index + 1. */
 void wal_contents_truncate (struct wal_contents *contents, raft_index first);
-/* Appends an entry in the batch at 'place'. place->first is ignored. */
+/* Appends an entry, and records that the batch at 'place' stores it.
+** place->first is ignored. */
 void wal_contents_append (struct wal_contents *contents,
                           const struct wal_place *place,
                           const struct wal_new_entry *entry);
@@ -139,8 +143,9 @@ void wal_contents_peer (struct wal_contents *contents,
 struct wal_peer *wal_contents_find_peer (const struct wal_contents *contents,
                                          raft_id member);
 
-/* Records a process start, unless it is already recorded. Returns false if its
-** first batch is inconsistent with the recorded starts. */
+/* Records a process start, unless it is already recorded. Returns false if
+** start->first is impossible: the same start is recorded with another first
+** batch, or a new start does not begin after the latest one. */
 bool wal_contents_start (struct wal_contents *contents,
                          const struct wal_start *start);
 /* Returns false if the batch that 'position' names (by number and writing
@@ -155,10 +160,10 @@ bool wal_contents_has_batch (const struct wal_contents *contents,
 const struct wal_place *wal_contents_find (
   const struct wal_contents *contents, raft_index index, raft_index *end);
 
-/* Returns how many bytes to read in order to get the batch at 'place' and
-** following batches of the same segment. A following batch is included if it
-** begins below the index 'end' and the total size stays within 'most'. 'place'
-** is a result of wal_contents_find. */
+/* Returns the size of one disk read that covers the batch at 'place' and
+** following batches of the same segment. A following batch is included if the
+** index of its first entry is below 'end' and the total size stays within
+** 'most' bytes. 'place' is a result of wal_contents_find. */
 uint64_t wal_contents_span (const struct wal_contents *contents,
                             const struct wal_place *place, raft_index end,
                             uint64_t most);
@@ -173,6 +178,7 @@ int wal_contents_note_version (struct wal_contents *contents, raft_index index,
 const struct wal_configuration *wal_contents_configuration (
   const struct wal_contents *contents);
 
+/* Frees what only recovery needs: 'runs' and 'version'. */
 void wal_contents_free_runs (struct wal_contents *contents);
 
 RAFT_HIDDEN_END

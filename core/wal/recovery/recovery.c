@@ -5,11 +5,10 @@
 ** Steps: lock and list the directory, remove an unfinished segment, read and
 ** replay each segment, repair the end of the log, sync.
 **
-** Data that was read may exist only in the page cache. After the process was
-** killed, it may never have been synced. After a failed sync, the cache may
-** contain data that is not on the disk. Only a later batch proves that a batch
-** is durable. The following steps therefore make the end of the log durable
-** before the log is reported as open:
+** Data that recovery reads may exist only in the page cache, because the
+** previous process was killed before it synced the data, or because its sync
+** failed. Only a later batch proves that a batch is durable. The following
+** steps therefore make the end of the log durable before it counts as open:
 ** 1. A last segment without a batch is removed and later created again,
 **    because its name may not be durable either.
 ** 2. The sector after the last valid batch, and all data after it that is not
@@ -18,9 +17,9 @@
 ** 3. The last valid batch is written again, and the segment is synced.
 ** 4. The directory is synced.
 **
-** If the log consists only of the first batch, the name of its segment may not
-** be durable, because an earlier sync of the directory may have failed. The
-** segment is then created again and renamed over the old one.
+** If the log has only batch 1, the name of its segment may not be durable,
+** because an earlier sync of the directory may have failed. Recovery therefore
+** writes a copy of that segment and renames it over the original.
 ** Sources: Rebello et al., USENIX ATC 2020; Alagappan et al., FAST 2018. */
 
 #include <stdio.h>
@@ -43,8 +42,8 @@ struct wal_recovery {
   uint64_t size;              /* size of that segment's file */
   uint64_t kept_used; /* 'kept' contains only zeros after this offset */
   uint64_t cut;               /* number of bytes overwritten with zeros */
-  /* The number of the missing segment if older segments were skipped because of
-  ** a gap, otherwise 0. */
+  /* If the segment numbers have a gap, recovery starts after it, and this is
+  ** the number of the last missing segment. Otherwise 0. */
   uint64_t missing;
   bool has_leftover;
   bool has_empty;             /* the last segment contains no batch */
@@ -351,7 +350,7 @@ static void all_replayed (struct wal_recovery *recovery) {
 
 /* ---- reading segments -------------------------------------------------- */
 
-/* Keeps the file and the contents of the last segment that has a batch. */
+/* The segment just read becomes wal->current, and its bytes move to 'kept'. */
 static void keep_segment (struct wal_recovery *recovery) {
   struct wal *wal = recovery->wal;
   struct raft_buffer bytes = recovery->kept;

@@ -47,9 +47,9 @@ static bool begins_log (const struct replaying *now) {
          && now->place.segment == now->replay->first;
 }
 
-/* Starts a log whose oldest segments are missing. Whether a snapshot covers
-** them is checked at the end, because their last entries may be truncated by a
-** later record.
+/* Starts the replay of a log whose oldest segments are missing, at the index in
+** its first CHECKPOINT record. Only wal_replay_end checks that a snapshot
+** covers the missing entries, because a later record may truncate some of them.
 **
 ** For example, a removed segment ended at index 330, and the snapshot covers
 ** only the entries up to 325. No entry is missing if the next segment truncates
@@ -138,10 +138,10 @@ static int replay_configuration (struct replaying *now) {
   const struct wal_configuration *latest
     = wal_contents_configuration (now->replay->contents);
   /* Each segment begins with a copy of the latest configuration. Normally
-  ** replay has seen the original, and only compares the two. The original is
-  ** missing for the oldest remaining segment. It can also be missing for a
-  ** later segment, if a truncation brought back a configuration whose own
-  ** segment has been removed. */
+  ** replay has seen the original, and only compares the two. In two cases the
+  ** original was in a removed segment, so replay adopts the copy: in the oldest
+  ** remaining segment, and after a truncation has made such an old
+  ** configuration the latest again. */
   if (begins_log (now)
       || (latest == NULL && now->record->a <= now->replay->begins_after)) {
     return add_configuration (now);
@@ -156,7 +156,8 @@ static int replay_configuration (struct replaying *now) {
 
 /* A MEMBERS record holds a copy of the snapshot's configuration. It is written
 ** when a snapshot is installed, and repeated at the start of each segment until
-** the log has a configuration entry. The repetitions are ignored. */
+** the log has a configuration entry. Replay ignores the record if it already
+** knows a configuration. */
 static int replay_members (struct replaying *now) {
   if (now->record->a < 1
       || now->record->a > now->replay->contents->base_index) {
@@ -172,9 +173,9 @@ static int replay_start (struct replaying *now) {
            ? RAFT_OK : corrupt (now, "a start out of order");
 }
 
-/* Replays a PEER_START or PEER_BATCH record. The peer may be unknown, or a
-** PEER_BATCH may lack its PEER_START, because older releases do not repeat
-** these records at the start of a segment. */
+/* Replays a PEER_START or PEER_BATCH record. It is not an error if the peer is
+** unknown or a PEER_BATCH lacks its PEER_START, because older releases do not
+** repeat these records at the start of a segment. */
 static int replay_position (struct replaying *now) {
   struct wal_peer *peer
     = wal_contents_find_peer (now->replay->contents, now->record->a);
@@ -334,8 +335,9 @@ static int replay_batch (struct wal_replay *replay,
   return RAFT_OK;
 }
 
-/* If the first batch of a segment has a higher number than expected, the
-** batches before it are missing from the previous segment. */
+/* Checks that the batch has the expected number. If the first batch of a
+** segment does not, batches are missing at the end of the previous segment, so
+** the error names that segment. */
 static int check_number (struct wal_replay *replay,
                          const struct wal_batch_head *head) {
   bool begins_log = replay->first > 1 && replay->end == WAL_SECTOR
@@ -447,8 +449,8 @@ static int begin_segment (struct wal_replay *replay, uint64_t number,
   return status;
 }
 
-/* Returns where the zeros at the end of the data start. Compares whole
-** sectors, since segments consist mostly of zeros. */
+/* Returns the offset of the trailing zeros between 'begin' and 'end'. Compares
+** whole sectors, since segments consist mostly of zeros. */
 static size_t zeros_from (const uint8_t *data, size_t begin, size_t end) {
   static const uint8_t zeros[WAL_SECTOR];
   while (end - begin >= WAL_SECTOR

@@ -4,9 +4,9 @@
 ** state in memory.
 **
 ** No record of a batch is applied until all checksums of the batch are
-** verified. The rules that distinguish crashes from damage are in record.h. A
-** segment may be passed in several parts; bytes that were verified are not read
-** again, except those of an incomplete batch. */
+** verified. The rules that distinguish crashes from damage are in record.h. The
+** caller may pass a segment several times, each time with more of its bytes.
+** Replay then continues after the last batch that it has applied. */
 
 #ifndef RAFT_WAL_RECOVERY_REPLAY_H
 #define RAFT_WAL_RECOVERY_REPLAY_H
@@ -30,15 +30,15 @@ struct wal_replay {
   char name[WAL_NAME_BYTES];
   struct wal_segment_head head;
   uint64_t end;      /* offset after the last valid batch */
-  const char *wrong; /* why the next batch is invalid; NULL: no error */
+  const char *wrong; /* why the batch at 'end' is invalid, or NULL */
   uint64_t used;     /* offset after the last byte that is not 0 */
   uint64_t seen;     /* number of bytes passed so far; 0: start of a segment */
   uint64_t end_before; /* 'end' and 'wrong' of the previous segment */
   const char *wrong_before;
 };
 
-/* The first bytes of a segment file. They include the whole segment header,
-** unless the file is too short. */
+/* The bytes of a segment file that the caller has read so far, from offset 0.
+** They include the whole segment header, unless the file is too short. */
 struct wal_part {
   const uint8_t *data;
   size_t size;
@@ -49,14 +49,15 @@ RAFT_HIDDEN_BEGIN
 
 /* Replays segment 'number' as far as its bytes are available. Call it again
 ** with more bytes until the whole file was passed. If the segment contains no
-** batch, 'end' is WAL_SECTOR afterwards. Errors, with an explanation in
-** *detail: RAFT_ECORRUPT: damaged or never written by this log;
+** batch, replay->end is WAL_SECTOR afterwards. Errors, with an explanation in
+** *detail: RAFT_ECORRUPT: the segment is damaged or belongs to another log;
 ** RAFT_EUNSUPPORTED; RAFT_ENOMEM. */
 int wal_replay_segment (struct wal_replay *replay, uint64_t number,
                         const struct wal_part *part);
 
-/* Call after the last segment: checks that a snapshot covers the missing
-** entries. Errors, with an explanation in *detail: RAFT_ECORRUPT. */
+/* Call after the last segment: if the oldest segments are missing, checks that
+** the snapshot covers their entries. Errors, with an explanation in *detail:
+** RAFT_ECORRUPT. */
 int wal_replay_end (struct wal_replay *replay);
 
 /* Reports that the current segment is damaged at offset replay->end. 'proof' is

@@ -38,7 +38,7 @@ static void count_entry (struct wal_segment_summary *summary,
                          const uint8_t *body, uint64_t at) {
   struct wire_entry entry;
   if (wire_entry_decode (body, record->size, &entry) != RAFT_OK) {
-    return; /* replay has already reported it */
+    return; /* replay has already reported the invalid entry */
   }
   summary->entries++;
   summary->compact_entries += entry.is_compact;

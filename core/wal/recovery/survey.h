@@ -2,10 +2,11 @@
 **
 ** survey.h - inspects a log segment by segment without changing it.
 **
-** Reports what recovery would accept (replay.h) and counts the contents.
-** Segments must be passed in ascending order. After a damaged segment, the
-** survey can start again with the next one, as if all segments before it had
-** been removed. In this way every segment is checked. */
+** The survey applies the checks of recovery (replay.h) to each segment, and
+** counts its batches and entries. Segments must be passed in ascending order.
+** After a damaged segment, the survey can start again with the next one, as if
+** all segments before it had been removed. In this way every segment is
+** checked. */
 
 #ifndef RAFT_WAL_RECOVERY_SURVEY_H
 #define RAFT_WAL_RECOVERY_SURVEY_H
@@ -46,12 +47,15 @@ void wal_survey_init (struct wal_survey *survey, struct raft_memory *memory);
 void wal_survey_free (struct wal_survey *survey);
 
 /* Starts or restarts the survey. 'first' is the number of the next segment, and
-** 'covered' is the last index of the newest snapshot. */
+** 'covered' is the last index of the newest snapshot. To restart after a
+** damaged or missing segment, pass a 'covered' above all indexes. */
 void wal_survey_begin (struct wal_survey *survey, uint64_t first,
                        raft_index covered);
 
-/* Checks the next segment. Always sets *summary. Errors, with an explanation
-** in survey->detail: RAFT_ECORRUPT, RAFT_EUNSUPPORTED, RAFT_ENOMEM. */
+/* Checks segment 'number', whose whole file is in 'bytes'. 'is_last' tells
+** whether it is the log's last segment. Sets *summary even on error. Errors,
+** with an explanation in survey->detail: RAFT_ECORRUPT, RAFT_EUNSUPPORTED,
+** RAFT_ENOMEM. */
 int wal_survey_segment (struct wal_survey *survey, uint64_t number,
                         bool is_last, struct wal_bytes *bytes,
                         struct wal_segment_summary *summary);
@@ -66,8 +70,8 @@ int wal_survey_end (struct wal_survey *survey);
 bool wal_survey_has_entry (const struct wal_survey *survey, raft_index index,
                            uint64_t segment, uint64_t offset);
 
-/* Decodes and verifies the batch at 'at'. Returns false if there is no valid
-** one. */
+/* Decodes and verifies the batch at file offset 'at'. Returns false if there is
+** no valid one. */
 bool wal_survey_batch (const struct wal_bytes *bytes, uint64_t at,
                        struct wal_batch_head *head);
 

@@ -15,7 +15,7 @@
 **   offset  size  field
 **        0     8  magic           "luasnap" and a zero byte
 **        8     4  format version  1 or 2, the format of the content
-**       12     4  feature bits    0; unknown bits must not be ignored
+**       12     4  feature bits    0; a reader refuses unknown bits
 **       16     8  cluster
 **       24     8  member
 **       32     8  incarnation     of this directory, not of the member that
@@ -36,9 +36,8 @@
 **
 ** The header is written last. Then the file is synced and renamed, and the
 ** directory is synced, so a snapshot with its final name is always complete.
-** While it is being written, it is also synced after each MiB. Otherwise the
-** syncs of the log, which uses the same disk, would have to wait for the whole
-** snapshot.
+** The writer also syncs the file after each MiB. Otherwise one long sync of the
+** whole snapshot would delay the syncs of the log, which uses the same disk.
 ** Sources: Paper 7; the treatment of file names in SQLite and LMDB. */
 
 #ifndef RAFT_WAL_SNAPSHOT_FORMAT_H
@@ -94,7 +93,7 @@ int wal_snapshot_head_decode (const uint8_t *bytes, size_t size,
                               struct wal_snapshot_head *head,
                               struct raft_detail *detail);
 
-/* Returns the checksum of a block. */
+/* Returns the checksum of block number 'block', whose content is 'data'. */
 uint64_t wal_snapshot_checksum (const struct wal_snapshot_head *head,
                                 uint64_t block, const uint8_t *data,
                                 size_t size);
@@ -125,32 +124,35 @@ struct wal_snapshot_writer {
   size_t slice_count;
   struct fs_request request;
   int status;       /* the error to report once the file is removed */
-  /* Syncing the directory failed. Recent renames of other files, such as log
-  ** segments, may be lost as well. */
+  /* Set if the sync of the directory failed after the rename. Recent renames of
+  ** other files, such as log segments, may be lost as well. */
   bool is_directory_lost;
-  bool replaces; /* set by the owner if a snapshot with this name exists */
+  /* Set by the owner if a snapshot with the same final name exists. The writer
+  ** then keeps the new file even if the sync of the directory fails. */
+  bool replaces;
   struct raft_detail detail;
   /* Called when the requested operation has finished: more content can be
-  ** added, or the snapshot is complete. After an error the file was removed, if
-  ** possible. If is_directory_lost is set, the member must stop. */
+  ** added, or the snapshot is complete. Before it reports an error, the writer
+  ** tries to remove the file. If is_directory_lost is set, the member must
+  ** stop. */
   void (*done) (struct wal_snapshot_writer *writer, int status);
   void *owner;
 };
 
 /* Creates the file "snapshot-new", replacing any file of that name. The caller
-** has set 'fs', 'done', 'owner' and the header except its size. Calls
+** has set 'fs', 'done', 'owner' and all fields of 'head' except 'size'. Calls
 ** 'done'. */
 void wal_snapshot_begin (struct wal_snapshot_writer *writer);
 /* Appends bytes to the snapshot. Returns true if this starts the write of a
-** block, or if memory runs out. The caller must then wait for 'done'. Returns
-** false if more content can be added immediately. Errors are reported with
-** 'done'. */
+** block, or if memory runs out. In both cases the caller must wait for 'done'.
+** Returns false if more content can be added immediately. Errors are reported
+** with 'done'. */
 bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
                        size_t size);
 /* Completes the snapshot. Calls 'done'. */
 void wal_snapshot_end (struct wal_snapshot_writer *writer);
-/* Cancels writing. Calls 'done' with RAFT_ECANCELLED. Not allowed while
-** is_busy. */
+/* Removes the incomplete file and calls 'done' with RAFT_ECANCELLED. Must not
+** be called while 'is_busy' is set. */
 void wal_snapshot_cancel (struct wal_snapshot_writer *writer);
 /* Frees the buffer. Call it when no request is pending, or when the runtime
 ** will not complete any more requests. */
@@ -181,15 +183,17 @@ struct wal_snapshot_reader {
   void *owner;
 };
 
-/* Opens the snapshot for an index and reads its header. */
+/* Opens the snapshot whose last entry is 'index', reads its header into
+** reader->head, and calls 'done'. */
 void wal_snapshot_open (struct wal_snapshot_reader *reader,
                         raft_index index);
 /* Opens a copy of a snapshot that may have any file name. The string 'name'
 ** must outlive the reader. */
 void wal_snapshot_open_backup (struct wal_snapshot_reader *reader,
                                const char *name);
-/* Returns the number of blocks. */
+/* Returns the number of blocks in the open snapshot. */
 uint64_t wal_snapshot_blocks (const struct wal_snapshot_reader *reader);
+/* Reads and verifies block number 'block' (from 0), and passes it to 'done'. */
 void wal_snapshot_read (struct wal_snapshot_reader *reader, uint64_t block);
 /* Closes the file and calls 'done'. */
 void wal_snapshot_close (struct wal_snapshot_reader *reader);

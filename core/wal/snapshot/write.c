@@ -165,9 +165,10 @@ bool wal_snapshot_add (struct wal_snapshot_writer *writer, const void *data,
 ** such as the next segment of the log, and a later successful sync does not
 ** restore them (Rebello et al., USENIX ATC 2020). The member therefore has to
 ** stop, as after a failed sync of the log. The snapshot is removed, so that the
-** next run does not use a file whose name is not durable. If the snapshot
-** replaced a file of the same name, it is kept, because its name tells recovery
-** which entries may be missing from the log. */
+** next run does not use a file whose name is not durable. The exception is a
+** snapshot that replaced a file of the same name. It is kept, because the log
+** may already lack the entries that it covers, and recovery accepts that only
+** if a snapshot of this name exists. */
 static void on_directory_synced (struct fs_request *request) {
   struct wal_snapshot_writer *writer = request->owner;
   if (request->status == RAFT_OK) {
