@@ -4,9 +4,9 @@
 **
 ** A keyword or symbol becomes a string without its colon; a vector, list or set
 ** becomes a list. The elements of a set are sorted, so that equal sets are
-** equal lists. Tags are ignored. The parser also accepts other forms that
-** Clojure programs print: characters (\a), numbers such as 3N and 1.5M,
-** #"patterns" and #<objects>. */
+** equal lists. A tag such as #inst is dropped, and the value after it is kept.
+** The parser also accepts other forms that Clojure programs print: characters
+** (\a), numbers such as 3N and 1.5M, #"patterns" and #<objects>. */
 
 #include <string.h>
 

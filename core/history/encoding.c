@@ -118,8 +118,9 @@ static int read_bytes (struct encoding *encoding, const uint8_t *data,
            : raft_buffer_append (text, data, size);
 }
 
-/* Detects the style of line endings. If the text so far ends with its first
-** carriage return, the decision is postponed, because a newline may follow. */
+/* Sets encoding->ends from the first line ending at or after 'from'. If that is
+** a carriage return in the last byte of the text, the decision is postponed,
+** because a newline may follow. */
 static void recognise_ends (struct encoding *encoding,
                             const struct raft_buffer *text, size_t from) {
   size_t at = from;

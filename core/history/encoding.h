@@ -23,8 +23,9 @@ struct encoding {
 
 RAFT_HIDDEN_BEGIN
 
-/* Appends the next bytes of a file to 'text'. 'encoding' must be zeroed before
-** the first call. 'is_last' is true for the last bytes of the file.
+/* Converts the next bytes of a file, and appends them to 'text'. 'encoding'
+** must be zeroed before the first call. 'is_last' is true for the last bytes of
+** the file.
 ** Errors: RAFT_ENOMEM. */
 int encoding_read (struct encoding *encoding, const uint8_t *data, size_t size,
                    bool is_last, struct raft_buffer *text);

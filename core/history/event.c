@@ -193,8 +193,9 @@ static int refuse (struct meaning *meaning, enum reader_field field,
                     what, got.text);
 }
 
-/* Reads a time as microseconds. Jepsen writes -1 for an event without a
-** time. */
+/* Sets *time to the field's value in microseconds, or to HISTORY_NO_TIME if the
+** field is missing. Jepsen writes -1 for an event without a time. 'what'
+** describes the expected value, for the error message. */
 static int read_time (struct meaning *meaning, enum reader_field field,
                       const char *what, double *time) {
   const struct wire_value *value = &meaning->values[field];
@@ -307,8 +308,8 @@ static bool says_not_equal (const struct wire_value *reason) {
 }
 
 /* Reads the reason of a failure. A compare-and-set that failed because of a
-** mismatch has still observed the value, so it is recorded as 'ok' with the
-** result false. Other failures reveal nothing about the value. */
+** mismatch has still observed the register's value, so it is recorded as 'ok'
+** with the result false. Other failures reveal nothing about that value. */
 static int read_failure (struct meaning *meaning,
                          struct history_event *event) {
   static const uint8_t no = 0xc2; /* false in MessagePack */

@@ -10,9 +10,9 @@
 #include "base/panic.h"
 #include "wire/value.h"
 
-/* Events are recorded slightly later than they happen, so their timestamps can
-** be a little out of order. Backward jumps in time of up to 1/TOLERANCE of the
-** history's duration are therefore ignored. */
+/* Events are written to the file slightly later than they happen, so their
+** times can be a little out of order. Backward jumps in time of up to
+** 1/TOLERANCE of the history's duration are therefore ignored. */
 #define TOLERANCE 1000
 
 void history_init (struct history *history, struct raft_memory *memory) {

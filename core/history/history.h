@@ -2,11 +2,11 @@
 **
 ** history.h - a recorded history: the calls of clients and their results.
 **
-** An operation is called by a process and ends at most once: with 'ok' (it took
-** effect), 'fail' (it had no effect) or 'info' (unknown). A process (Jepsen's
-** term for a client) has at most one pending operation. Operations and events
-** are numbered from 0. An operation takes about 70 bytes of memory, and equal
-** values are stored only once. */
+** A process (Jepsen's term for a client) calls one operation at a time. An
+** operation ends at most once: with 'ok' (it took effect), 'fail' (it had no
+** effect) or 'info' (unknown). Its call and its end are each an event.
+** Operations and events are numbered from 0. An operation takes about 70 bytes
+** of memory, and equal values are stored only once. */
 
 #ifndef RAFT_HISTORY_HISTORY_H
 #define RAFT_HISTORY_HISTORY_H
@@ -41,8 +41,9 @@ struct history_process {
   double time;      /* the latest time of the process's events */
 };
 
-/* The pool 'words' contains plain text. The other pools contain values in the
-** canonical form of wire/value.h. */
+/* A pool stores each distinct byte string once, under an index. The pool
+** 'words' contains the names of operations as plain text. The other pools
+** contain values in the canonical form of wire/value.h. */
 struct history {
   struct raft_memory *memory;
   struct raft_pool processes;
@@ -69,12 +70,13 @@ struct history {
   } clock;
 };
 
-/* An event, as it was read. */
+/* An event, as it was read from the file. Its process, name and values are
+** indexes into the pools of struct history. */
 struct history_event {
   enum history_type type;
   uint32_t process;
-  /* The name of the operation. An end event may have HISTORY_NONE, which stands
-  ** for the name in the call. */
+  /* The name of the operation. In an end event it may be HISTORY_NONE, which
+  ** means the same name as in the call event. */
   uint32_t f;
   uint32_t key;   /* only calls have 'key' and 'age' */
   uint32_t value; /* the input of a call, or the output at its end */
@@ -97,22 +99,26 @@ int history_add (struct history *history, const struct history_event *event,
 
 /* Sorts the events by time if their times jump backwards by more than a
 ** thousandth of the history's duration. This happens when the files of several
-** clients were concatenated. Sorting requires that all events have times, and
-** that the times within each process are in order. *is_sorted tells whether the
-** events were sorted. Errors: RAFT_ENOMEM. */
+** clients were concatenated. Does nothing if an event has no time, or if such a
+** jump occurs between two events of the same process. *is_sorted tells whether
+** the events were sorted. Errors: RAFT_ENOMEM. */
 int history_sort (struct history *history, bool *is_sorted);
+/* Returns whether the times, in the order in which the events were added, jump
+** backwards by more than a thousandth of the history's duration. */
 bool history_goes_back (const struct history *history);
 
-/* Splits values that are pairs of a key and a value, as jepsen.independent
-** writes them: [KEY 3], [KEY [OLD NEW]], or [KEY OLD NEW] for a
-** compare-and-set. Does nothing if the operations have keys already, or if
-** their values are not such pairs.
+/* Moves the key out of each operation's input and output into its field 'key'.
+** This is for histories of jepsen.independent, which writes key and value as
+** one list: [KEY 3], [KEY [OLD NEW]], or [KEY OLD NEW] for a compare-and-set.
+** Does nothing if the operations have keys already, or if their inputs are not
+** such lists.
 ** Errors: RAFT_ENOMEM. */
 int history_split_pairs (struct history *history);
 
-/* Sets *begins if the initial value of registers appears to be 0, as in numeric
-** database columns. This is assumed if a read or compare-and-set saw 0 before 0
-** was written, and no read saw nil.
+/* Sets *begins to whether the registers that the history reads and writes
+** appear to start as 0 instead of nil, as numeric database columns do. This is
+** assumed if a read or compare-and-set saw 0 before 0 was written, and no read
+** saw nil.
 ** Errors: RAFT_ENOMEM. */
 int history_begins_with_zero (struct history *history, bool *begins);
 

@@ -94,8 +94,8 @@ static int read_escape (struct parse *parse, size_t *at) {
   return raft_buffer_append (&parse->scratch, bytes + (name - names), 1);
 }
 
-/* Continues to read a string. 'from' is the position of its first byte, 'at'
-** the position of its first escape. */
+/* Reads a string that contains escapes. 'from' is the position of its first
+** byte, 'at' the position of its first escape. */
 static int read_escaped (struct parse *parse, size_t from, size_t at) {
   int status = RAFT_OK;
   parse->scratch.size = 0;

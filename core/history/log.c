@@ -2,8 +2,9 @@
 **
 ** log.c - the lines of Jepsen's logs; see reader.h.
 **
-** A line has tabs between process, type, name and value, and perhaps a reason
-** at its end. history.txt has only such lines. In jepsen.log and on the
+** The line of an event has the process, the type, the operation's name and the
+** value, separated by tabs, and perhaps the reason for a failure at its end.
+** Jepsen's file history.txt has only such lines. In jepsen.log and on the
 ** console, each line has a logger prefix, which depends on the version of
 ** Jepsen:
 **
@@ -11,7 +12,8 @@
 **   INFO [2019-04-01 11:25:23,791] jepsen worker 1 - jepsen.util 1    :ok …
 **   2022-07-28 07:53:02,859{GMT} INFO [jepsen worker 2] jepsen.util: 2 …
 **
-** With --logging-json each line is a record in the format of Logstash:
+** With Jepsen's option --logging-json, each line is a record in the format of
+** Logstash:
 **
 **   {"message":"1\t:invoke\t:write\t3","logger_name":"jepsen.util", …} */
 
@@ -90,7 +92,8 @@ static int read_field (struct reader *reader, struct reader_event *event,
 }
 
 /* Reads the rest of the line as the reason for a failure. Old logs have the
-** reason in place of the value: ":fail :read :timed-out". */
+** reason in place of the value: ":fail :read :timed-out". 'value' is the
+** position of the value in the text. */
 static int read_reason (struct reader *reader, size_t value,
                         struct reader_event *event) {
   struct parse *parse = &reader->parse;
@@ -180,9 +183,9 @@ static int read_other_line (struct reader *reader,
   return status;
 }
 
-/* The message is stored in reader->values, which may be reallocated during
-** parsing, so this function parses a copy. Only the first line of a message can
-** describe an operation. */
+/* The record's "message" field is in reader->values, which parsing may
+** reallocate, so this function parses a copy. Only the first line of a message
+** can describe an operation. */
 int reader_read_record (struct reader *reader,
                         const struct reader_event *record) {
   struct wire_cursor cursor = { reader->values.data,

@@ -181,7 +181,7 @@ static double double_of (const struct literal *literal, const uint8_t *text,
 }
 
 /* Returns whether the literal is an integer within the range given by
-** 'integer_max'. */
+** 'integer_max', and if so sets *integer to it. */
 static bool integer_of (const struct parse *parse,
                         const struct literal *literal, int64_t *integer) {
   uint64_t most = (uint64_t)parse->integer_max;
@@ -320,7 +320,8 @@ static int arrange (struct parse *parse, size_t start, size_t first,
   return status;
 }
 
-/* Reads the keys of the items, which are strings or integers. */
+/* Prepares the items from 'first' on for sorting: decodes the key of each into
+** its fields 'text' and 'size', or 'integer'. */
 static void read_keys (struct parse *parse, size_t first) {
   size_t i;
   for (i = first; i < parse->item_count; i++) {

@@ -2,11 +2,12 @@
 **
 ** parse.h - what the parsers of JSON and EDN have in common.
 **
-** A parser reads one value from a text and appends it to 'out' in the canonical
-** form of wire/value.h, so that equal values have equal bytes. There is one
-** exception: a map with the keys 1, 2, … is not converted to an array. The text
-** may be incomplete: then the parser returns PARSE_MORE, and the caller starts
-** again at the same position when more of the text has arrived.
+** The state of a parser is a struct parse. A parser reads one value from 'text'
+** at position 'at', and appends it to 'out' in the canonical form of
+** wire/value.h, so that equal values have equal bytes. There is one exception:
+** a map with the keys 1, 2, … is not converted to an array. The text may be
+** incomplete: then the parser returns PARSE_MORE, and the caller starts again
+** at the same position when more of the text has arrived.
 **
 ** Unless stated otherwise, the status that a function returns is RAFT_OK,
 ** PARSE_MORE, RAFT_ENOMEM, RAFT_ETOO_LARGE or RAFT_EMALFORMED. After
@@ -42,7 +43,8 @@ struct parse {
   /* The program that uses the history can represent the integers from
   ** -integer_max to integer_max exactly. */
   int64_t integer_max;
-  size_t inexact; /* position of a number that was rounded, or PARSE_NONE */
+  /* Position in 'text' of the first number that was rounded, or PARSE_NONE. */
+  size_t inexact;
   struct raft_buffer *out;
   struct raft_buffer scratch;
   struct parse_item *items; /* items of all open containers */
@@ -61,13 +63,14 @@ void parse_free (struct parse *parse);
 ** Returns PARSE_MORE instead if the text ends there and more may arrive. */
 int parse_expected (struct parse *parse, size_t at, const char *what);
 
-/* Appends the string of 'size' bytes at 'at'. */
+/* Appends the 'size' bytes of the text at position 'at' to 'out' as a
+** string. */
 int parse_put_string (struct parse *parse, size_t at, size_t size);
 
 /* Appends the number that is written in 'size' bytes at 'at'. Returns
 ** RAFT_EINVALID if it is not a number. A number may end in N or M, as in
-** Clojure. A number that cannot be represented exactly is rounded, and
-** 'inexact' is set. */
+** Clojure. An integer beyond 'integer_max', or a number with M and more than 15
+** digits, is rounded to a double, and parse->inexact records its position. */
 int parse_put_number (struct parse *parse, size_t at, size_t size);
 
 /* These functions encode a container. parse_open appends a provisional header
@@ -79,8 +82,9 @@ int parse_open (struct parse *parse, unsigned depth, size_t *start);
 int parse_close_list (struct parse *parse, size_t start, size_t count);
 int parse_close_map (struct parse *parse, size_t start, size_t first);
 int parse_close_set (struct parse *parse, size_t start, size_t first);
-/* Adds an item. 'key' and 'value' are the offsets in 'out' at which its key and
-** value begin. The value extends to the current end of 'out'. */
+/* Adds the map pair or set element that was just parsed to 'items'. 'key' and
+** 'value' are the offsets in 'out' at which its key and value begin. The value
+** extends to the current end of 'out'. */
 int parse_add_item (struct parse *parse, size_t key, size_t value);
 
 /* These functions parse the value at 'at' and append it to 'out'. 'depth'
@@ -88,7 +92,7 @@ int parse_add_item (struct parse *parse, size_t key, size_t value);
 int parse_json (struct parse *parse, unsigned depth);
 int parse_edn (struct parse *parse, unsigned depth);
 
-/* Appends the string in quotation marks at 'at'. */
+/* Parses the quoted string at parse->at, and appends it to 'out'. */
 int parse_json_string (struct parse *parse);
 
 /* Skips white space. In EDN that includes commas, comments and discarded values

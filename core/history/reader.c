@@ -27,7 +27,7 @@ void reader_free (struct reader *reader) {
 
 /* ---- counting lines -------------------------------------------------- */
 
-/* Counts the lines before a position of the text. */
+/* Advances reader->line to the line that contains position 'at' of the text. */
 static void count_lines (struct reader *reader, size_t at) {
   const uint8_t *text = reader->text.data;
   while (reader->counted < at) {
@@ -76,8 +76,9 @@ static int refuse_binary (struct parse *parse) {
   return RAFT_OK;
 }
 
-/* Skips white space and detects the format from the text that follows. An
-** object with quoted keys means JSON, and any other bracket means EDN. */
+/* Skips white space and detects the format from the text that follows. Opening
+** brackets followed by a quotation mark mean JSON. Other text that begins with
+** a bracket, # or ; is EDN, and all the rest is a Jepsen log. */
 static int recognise (struct reader *reader) {
   struct parse *parse = &reader->parse;
   size_t at;

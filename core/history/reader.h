@@ -8,10 +8,11 @@
 **   EDN    {:process 1, :type :invoke, :f :write, :value 3, :time 1000000}
 **   log    1    :invoke    :write    3
 **
-** In JSON and EDN the events may be elements of lists. Jepsen writes logs with
-** and without the prefix of a logger; other lines of such a log are skipped.
-** Events of the process "nemesis", which injects the faults in a Jepsen test,
-** are skipped too.
+** In JSON and EDN the events may simply follow each other, or be enclosed in
+** lists. A log is the text output of Jepsen. Its lines may begin with a
+** logger's prefix, such as "INFO jepsen.util -"; in that case lines without an
+** event are skipped. Events of the process "nemesis", which injects the faults
+** in a Jepsen test, are skipped too.
 **
 ** Times are in microseconds, except in EDN, where Jepsen writes nanoseconds. */
 
@@ -43,8 +44,8 @@ struct reader {
 
 RAFT_HIDDEN_BEGIN
 
-/* See struct parse for the meaning of 'integer_max'. The history must be
-** empty. */
+/* Prepares to read events into 'history', which must be empty. 'integer_max' is
+** the largest integer that the caller can represent exactly. */
 void reader_init (struct reader *reader, struct history *history,
                   int64_t integer_max);
 void reader_free (struct reader *reader);

@@ -4,8 +4,8 @@
 ** value of registers; see history.h.
 **
 ** jepsen.independent gives each operation a pair: [KEY 3] to write 3, [KEY nil]
-** to read. The format is recognised by these reads, because in a history
-** without keys the argument of a read is plain nil. */
+** to read. has_pairs recognises such a history by the input [KEY nil], because
+** in a history without keys the input of a read is plain nil. */
 
 #include <string.h>
 
@@ -84,8 +84,8 @@ static int number_of (struct history *history, const struct wire_view *value,
                                          value->size, number);
 }
 
-/* Given the elements [KEY OLD NEW], interns the value [OLD NEW] and sets
-** *number to its number. */
+/* Given the elements [KEY OLD NEW], adds the list [OLD NEW] to the pool
+** history->values and sets *number to its index there. */
 static int number_of_rest (struct history *history,
                            const struct elements *elements,
                            uint32_t *number) {

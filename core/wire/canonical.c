@@ -12,8 +12,9 @@
 struct check_level {
   bool is_map;
   uint64_t missing;       /* keys and values still to be read */
-  /* The keys 1 to 'dense' have been seen in this map. A map with no other keys
-  ** is not canonical, because it must be encoded as an array. */
+  /* The keys 1 to 'dense' have been seen in this map. A map whose keys are
+  ** exactly 1 to n is not canonical, because such a table must be encoded as an
+  ** array. */
   uint32_t dense;
   uint32_t pairs;         /* number of pairs in the map */
   bool has_key;
@@ -166,8 +167,8 @@ static int check_open (struct check *check, const struct wire_value *value) {
   return RAFT_OK;
 }
 
-/* Checks one scalar or container header, and for a map key, its type and
-** order. */
+/* Checks the next scalar, string or container header. If it is a map key, also
+** checks its type and that it sorts after the previous key. */
 static int check_step (struct check *check) {
   struct check_level *level
     = check->depth > 0 ? &check->levels[check->depth - 1] : NULL;

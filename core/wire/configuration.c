@@ -250,8 +250,9 @@ static int read_used (struct configuration_reader *reader) {
   return RAFT_OK;
 }
 
-/* If the next key of the map equals 'key', consumes it, decrements *pairs and
-** returns true. Otherwise the cursor does not move. */
+/* *pairs is the number of unread pairs in the map. If the next key equals
+** 'key', consumes the key, decrements *pairs and returns true. Otherwise the
+** cursor does not move. */
 static bool read_optional (struct configuration_reader *reader,
                            const char *key, uint32_t *pairs) {
   struct wire_cursor before = reader->cursor;

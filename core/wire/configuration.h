@@ -6,19 +6,19 @@
 **   { name = "…", members = [[id, "host:port", role], …], lease_us = 0 }
 **
 ** Members are sorted by id. 'role' is a sum of 1 (voter), 2 (learner) and 4
-** (outgoing voter). A fourth element is the priority of the member, if it is
-** not the default. The encoding is canonical (value.h): equal values have
-** equal bytes.
+** (outgoing voter). A member whose priority in elections is not the default has
+** that priority as a fourth element. The encoding is canonical (value.h): equal
+** values have equal bytes.
 **
 ** Optional keys, omitted when they have their default value:
 **   used       the highest id that any member ever had, if that member was
 **              removed. Ids are never reused.
 **   drift_ppm  the clock drift assumed for leases, if not RAFT_DRIFT_PPM
-**   recovered  a number that gives the cluster a new id, because that id is a
-**              hash of entry 1. After recovery from a lost majority
-**              (recover/recover.h), the number is random. After a restore, it
-**              is derived from the backup's checksum, so that all restored
-**              members compute the same id. */
+**   recovered  a number that changes entry 1, and so gives the cluster a new
+**              id, which is a hash of that entry. After recovery from a lost
+**              majority (recover/recover.h), the number is random. After a
+**              restore, it is derived from the backup's checksum, so that all
+**              restored members compute the same id. */
 
 #ifndef RAFT_WIRE_CONFIGURATION_H
 #define RAFT_WIRE_CONFIGURATION_H
@@ -82,13 +82,15 @@ int wire_configuration_decode (struct wire_view payload,
 const struct wire_member *wire_configuration_find (
   const struct wire_configuration *value, raft_id id);
 
-/* Converts a configuration to the engine's format. */
+/* Fills *sets with the configuration in the form that the Raft engine takes:
+** sets of ids, without addresses. */
 void wire_configuration_to_engine (const struct wire_configuration *value,
                                    struct raft_configuration *sets);
 
-/* Creates an encoded log entry with the configuration as its payload. Sets
-** kind, payload and checksum in 'envelope'; the caller sets the other fields.
-** Returns NULL if out of memory. */
+/* Creates an encoded log entry with the configuration as its payload.
+** 'envelope' is the entry's header. The caller fills it in beforehand, except
+** for the kind, payload and checksum, which this function sets. Returns NULL if
+** out of memory. */
 struct raft_block *wire_configuration_entry (
   struct raft_memory *memory, struct wire_entry *envelope,
   const struct wire_configuration *value);

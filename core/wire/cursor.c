@@ -44,8 +44,8 @@ static int cursor_read_string (struct wire_cursor *cursor, uint64_t size,
   return RAFT_OK;
 }
 
-/* Each value has at least one byte, so a container cannot have more values
-** than bytes are left. */
+/* Rejects a container that announces more values than there are bytes left,
+** because each value takes at least one byte. */
 static int cursor_read_container (const struct wire_cursor *cursor,
                                   enum wire_value_type type, uint64_t count,
                                   struct wire_value *value) {
@@ -110,7 +110,8 @@ static int cursor_read_wide (struct wire_cursor *cursor, uint8_t head,
   return RAFT_OK;
 }
 
-/* Reads a str, bin, array or map with a separate length of 'width' bytes. */
+/* Reads a str, bin, array or map whose length is in the 'width' bytes after its
+** first byte. */
 static int cursor_read_long (struct wire_cursor *cursor, size_t width,
                              enum wire_value_type type,
                              struct wire_value *value) {

@@ -213,7 +213,8 @@ static bool get_fixed (struct wire_view *rest, struct wire_entry *read) {
   return read->kind != 0 && bytes[1] == 0 && bytes[2] == 0 && bytes[3] == 0;
 }
 
-/* Returns whether Lua can represent all numbers exactly. */
+/* Returns whether the entry's term, index, session numbers and times are below
+** 2^53, so that Lua can represent them exactly. */
 static bool entry_numbers_fit (const struct wire_entry *entry) {
   return entry->term <= RAFT_INDEX_MAX && entry->index <= RAFT_INDEX_MAX
          && entry->session <= RAFT_INDEX_MAX

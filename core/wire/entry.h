@@ -11,7 +11,7 @@
 **        1     1  flags              0
 **        2     2  reserved           0
 **        4     4  payload size       bytes
-**        8     8  group
+**        8     8  group              the number of the Raft group
 **       16     8  term
 **       24     8  index
 **       32     8  session            0: none (at-least-once)
@@ -19,14 +19,18 @@
 **       48     8  first unacknowledged sequence: results of lower ones
 **                                    are no longer needed
 **       56     8  time               the leader's wall clock, microseconds
-**       64     8  random
+**       64     8  random             a random number chosen by the leader
 **       72     8  payload checksum   XXH3-64, computed by the client or by
-**                                    the first member, never recomputed
-**       80        payload            one canonical value, or empty
+**                                    the member that received the command
+**                                    from it, never recomputed
+**       80        payload            one MessagePack value, or empty; canonical
+**                                    unless a third-party client encoded it
 **
-** Format 2 is used once the members have agreed on it. NOOP, CONFIGURATION and
-** AGREED stay in format 1 (the cluster's id is a hash of entry 1), and so do
-** the kinds that a member may skip.
+** Format 2 is used once the members have agreed on it. Entries of the kinds
+** NOOP, CONFIGURATION and AGREED stay in format 1 (the cluster's id is a hash
+** of the bytes of entry 1). So do the kinds from 128 on, which a member skips
+** if it does not know them. In the table, "bit N" marks an optional field that
+** is present if the byte 'fields' has the bit of value N.
 **        0     1  0x40 + kind        a kind from 3 to 63
 **        1     1  fields             bits: which optional fields follow
 **        2     8  random
@@ -77,7 +81,8 @@ struct wire_entry {
   ** fields. */
   bool is_compact;
   bool is_from_owner;      /* the client is the one that opened the session */
-  /* The client's name, unless 'is_from_owner' is set; may be empty. */
+  /* The name of the client that sent the command, or empty. It is left out if
+  ** 'is_from_owner' is set, because the session already has the name. */
   struct wire_view client;
   /* Idempotency key of a command without a session; empty: none. */
   struct wire_view key;
@@ -101,9 +106,9 @@ static inline size_t wire_entry_weight (const struct wire_entry *entry) {
 size_t wire_entry_encode (const struct wire_entry *entry, uint8_t *bytes);
 
 /* Decodes the entry at the start of 'bytes'. More bytes may follow it.
-** Errors: RAFT_EMALFORMED: incomplete, index, term or kind is 0, a number is
-** not below 2^53, or a reserved bit is set; *entry is undefined on error. Does
-** not verify the payload checksum. */
+** Errors: RAFT_EMALFORMED if the entry is incomplete, its index, term or kind
+** is 0, a number is not below 2^53, or a reserved bit is set. *entry is
+** undefined on error. Does not verify the payload checksum. */
 int wire_entry_decode (const uint8_t *bytes, size_t size,
                        struct wire_entry *entry);
 

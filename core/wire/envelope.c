@@ -19,7 +19,7 @@ int wire_envelope_find (const uint8_t *data, size_t size,
     params->size = size - WIRE_ENVELOPE_PREFIX_BYTES;
     return RAFT_OK;
   }
-  /* MessagePack also allows longer encodings of the prefix. */
+  /* Slow path: MessagePack also allows longer encodings of [2, "raft", …]. */
   if (wire_rpc_decode (data, size, &rpc) != RAFT_OK
       || rpc.type != WIRE_NOTIFICATION
       || rpc.method.size != sizeof WIRE_MESSAGE_METHOD - 1
@@ -59,8 +59,9 @@ static bool read_head (struct wire_cursor *cursor, uint32_t *count,
 
 #define USUAL_HEAD_BYTES 18
 
-/* Like read_head, but only for what message_encode.c writes if the group and
-** the ids are below 128. The fields then have fixed offsets:
+/* The fast path of read_head. It accepts only the layout that message_encode.c
+** writes if 'group', 'from' and 'to' are below 128, and returns false for any
+** other. In that layout the fields have fixed offsets:
 **
 **   0         1     2         10     11    12  13    14    18
 **   fixarray  0xcf  checksum  group  from  to  0xc6  size  body */

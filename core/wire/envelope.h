@@ -28,7 +28,8 @@ struct wire_envelope {
 
 RAFT_HIDDEN_BEGIN
 
-/* Finds the params of a "raft" notification without validating them.
+/* Sets *params to the params of the message [2, "raft", params] in 'data',
+** without validating them.
 ** Errors: RAFT_EMALFORMED. */
 int wire_envelope_find (const uint8_t *data, size_t size,
                         struct wire_view *params);

@@ -2,9 +2,10 @@
 **
 ** greeting.c - encodes and decodes the first message of a connection.
 **
-** The keys of the map may come in any order. Unknown keys are skipped, because
-** later versions may add some. The scanner limits the size of the map before
-** anything is decoded. */
+** That message, the greeting, carries one map, whose keys may come in any
+** order. The decoder skips unknown keys, because later releases may add some.
+** Before it decodes anything, it checks the size and depth of the map with
+** scan.h. */
 
 #include "wire/greeting.h"
 
@@ -13,7 +14,8 @@
 #include "wire/scan.h"
 #include "wire/value.h"
 
-/* The numeric fields of a greeting, in the order of their keys. */
+/* The numeric fields that every greeting of this build has, sorted by key, as
+** X(name, maximum). */
 #define GREETING_NUMBERS(X)                                           \
   X(cluster, UINT64_MAX) X(features, UINT64_MAX) X(group, UINT64_MAX) \
   X(incarnation, UINT64_MAX) X(machine_hash, UINT64_MAX)              \
@@ -224,7 +226,7 @@ static int read_value (struct wire_view key, struct wire_cursor value,
   return RAFT_OK;
 }
 
-/* A key that is not a string is treated as unknown. */
+/* Reads a key and its value. Skips the pair if the key is not a string. */
 static int read_pair (struct wire_cursor *cursor,
                       struct wire_greeting *greeting,
                       struct raft_detail *detail) {

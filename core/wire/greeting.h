@@ -4,8 +4,8 @@
 **
 **   [2, "hello", [{ role = "member" | "client", protocol = 1, … }]]
 **
-** Third-party clients may omit the greeting. Clients that omit it receive
-** errors with two elements instead of three (rpc.h). */
+** Third-party clients may omit the greeting. They then receive errors as
+** [number, "message"], without the map of details (rpc.h). */
 
 #ifndef RAFT_WIRE_GREETING_H
 #define RAFT_WIRE_GREETING_H
@@ -25,7 +25,8 @@ enum wire_role { WIRE_ROLE_MEMBER = 1, WIRE_ROLE_CLIENT = 2 };
 struct wire_greeting {
   enum wire_role role;
   uint32_t protocol;     /* highest supported protocol version */
-  uint32_t oldest;       /* lowest version; omitted if equal to 'protocol' */
+  /* Lowest supported protocol version; not sent if it equals 'protocol'. */
+  uint32_t oldest;
   uint64_t features;     /* a bit set of enum wire_feature */
   /* The cluster id, or 0 from a client that does not know it. Clients may also
   ** send the id as a string of 16 hexadecimal digits, as a member's status
@@ -34,7 +35,7 @@ struct wire_greeting {
   uint64_t group;
   raft_id member;        /* 0 if the sender is a client */
   uint64_t incarnation;  /* id of the data directory; 0 from a client */
-  uint64_t machine_hash; /* 0: unknown */
+  uint64_t machine_hash; /* hash of the machine's code; 0: unknown */
   /* The highest version of the sandbox rules that the sender supports
   ** (machine_version.h), or 0 if the sender does not support machine
   ** versions. */
@@ -42,16 +43,17 @@ struct wire_greeting {
   /* The random number that identifies this start of the member's process
   ** (wal/record.h), or 0 from a release that has no such number. */
   uint64_t start;
-  /* Set in the answer to a greeting: the last log batch that the connecting
-  ** member is known to have synced, or 0. If the connecting member lacks that
-  ** batch, its directory was replaced by an older copy. */
+  /* Set by the member that answers a greeting: the last position (start number
+  ** and batch number) that it has recorded of the connecting member's log, or
+  ** 0. If the connecting member lacks that batch, its directory was replaced by
+  ** an older copy. */
   uint64_t noted_start;
   uint64_t noted_batch;
   char vm[16];           /* such as "Lua 5.4"; empty for a client */
   bool bulk;             /* the connection is for snapshots (NET_BULK) */
   /* Set by a client that can only display errors that are strings (rpc.h).
-  ** Decoded from errors = "text"; wire_greeting_encode never writes this
-  ** key. */
+  ** Such a client sends errors = "text" in its greeting. wire_greeting_encode
+  ** never writes that key. */
   bool text_errors;
   /* Set by a client that retries after the error 'busy', which members return
   ** during a leadership transfer. Other clients get 'overloaded' instead.

@@ -2,11 +2,12 @@
 **
 ** head.h - the meaning of the first byte of a MessagePack value.
 **
-** The table has one row per byte. The length of a value is either in the low
-** bits of the first byte ('mask') or in the 'length_size' bytes that follow it.
-** A string, number or extension then continues for that length plus 'count'
-** bytes. An array or map continues with 'count' values per element, which is
-** one for an array and two for a map. */
+** The table wire_heads has one row for each possible first byte. A value states
+** its length either in the low bits of that byte ('mask') or in the
+** 'length_size' bytes that follow it. If both fields are 0, the length is 0.
+** After this header, a string, number or extension has length + 'count' bytes.
+** An array or map has length * 'count' nested values, where 'count' is 1 for an
+** array and 2 for a map. */
 
 #ifndef RAFT_WIRE_HEAD_H
 #define RAFT_WIRE_HEAD_H

@@ -7,19 +7,22 @@
 **   { name = "shop.lua", options = …, sandbox = true, semantics = 1,
 **     sources = { [module] = text or hash } }
 **
-** The XXH3-64 of this map is the hash of the version. The payload of a VERSION
-** entry adds the settings that the leader chose:
+** The XXH3-64 of this map is the hash of the version. A VERSION entry proposes
+** a version. Its payload is the code with the settings that the leader chose
+** (see struct wire_machine_version):
 **
 **   [replaces, closes first, vm, sessions, session_bytes, session_expire_us,
 **    code]
 **
-** The payload of a SWITCH entry is true or false. Readers skip unknown keys,
-** and extra elements at the end of the array.
+** Readers skip unknown keys of the map, and extra elements at the end of this
+** array. A later SWITCH entry accepts or rejects the proposed version: its
+** payload is true or false.
 **
-** A snapshot stores the active version with its first index, and up to
-** WIRE_EARLIER_MAX earlier ones (number, index and hash, 8 bytes each). If the
-** snapshot's last entry proposes a new version, the second form is used, which
-** also stores that proposal:
+** A snapshot stores the first index and the VERSION payload of the active
+** version, and up to WIRE_EARLIER_MAX earlier versions (number, index and hash,
+** 8 bytes each). If the snapshot's last entry is a VERSION entry, the snapshot
+** uses the second form below, which adds that entry's payload, index, time and
+** random number:
 **
 **   [index, payload, earlier]
 **   [index, payload, earlier, payload, index, time, random] */
@@ -52,6 +55,7 @@ struct wire_session_limits {
 struct wire_machine_version {
   /* Number of the previous version; this version's number is one higher. */
   uint64_t replaces;
+  /* The machine may close its old state before it builds the new one. */
   bool closes_first;
   char vm[16];       /* Lua VM of the leader that proposed the version */
   struct wire_session_limits limits;
@@ -91,7 +95,8 @@ RAFT_HIDDEN_BEGIN
 /* Appends the payload of a VERSION entry. Errors: RAFT_ENOMEM. */
 int wire_machine_version_encode (struct raft_buffer *out,
                                  const struct wire_machine_version *version);
-/* The decoded structs point into the input bytes. Errors: RAFT_EMALFORMED. */
+/* These functions decode the payload of a VERSION entry, and the code map in
+** it. The results point into the input bytes. Errors: RAFT_EMALFORMED. */
 int wire_machine_version_decode (struct wire_view payload,
                                  struct wire_machine_version *version);
 int wire_code_decode (struct wire_view bytes, struct wire_code *code);
@@ -100,8 +105,9 @@ int wire_code_decode (struct wire_view bytes, struct wire_code *code);
 ** proposed before that entry. */
 bool wire_switch_is_yes (struct wire_view payload);
 
-/* Appends the versions. If 'replaced' is not NULL, it is added to the end of
-** the list of earlier versions, and a full list loses its oldest element.
+/* Appends the versions in the form that a snapshot stores. If 'replaced' is not
+** NULL, it is added to the end of the list of earlier versions, and a full list
+** loses its oldest element.
 ** Errors: RAFT_ENOMEM. */
 int wire_versions_encode (struct raft_buffer *out,
                           const struct wire_versions *versions,

@@ -6,8 +6,9 @@
 **
 ** 'body' is a bin that contains [kind, term, …fields…]. 'checksum' is XXH3-64
 ** over group, from, to and the bytes of the body, mixed with 'start' and
-** 'batch'. These two identify the last log batch that the sender has synced
-** (wal/record.h); they are sent only to members with WIRE_FEATURE_POSITION.
+** 'batch'. 'start' and 'batch' identify the last log batch that the sender has
+** synced (wal/record.h); they are sent only to members with
+** WIRE_FEATURE_POSITION. 'group' is the number of the Raft group.
 ** Fields by kind:
 **
 **   PRE_VOTE, VOTE         last_index, last_term, transfer (optional in VOTE)
@@ -67,12 +68,15 @@ enum wire_message_kind {
 ** little-endian. */
 #define WIRE_TRAIL_MAX 256
 
+/* Members compare this hash to detect a machine whose commands return different
+** results on different members. */
 struct wire_result_hash {
   raft_term term;
   raft_index index; /* a multiple of hash_interval (256 by default) */
   uint64_t hash;    /* hash of all results up to 'index' */
-  /* The values that 'hash' had at the most recent indexes up to 'index'. They
-  ** let the receiver find the first result that differs. Empty if not sent. */
+  /* The values that 'hash' had after each of the last few entries, one per
+  ** consecutive log index, ending at 'index'. They let the receiver find the
+  ** first result that differs. Empty if not sent. */
   struct wire_view trail;
 };
 
@@ -97,14 +101,14 @@ struct wire_snapshot {
 enum wire_snapshot_outcome {
   WIRE_SNAPSHOT_CONTINUE,   /* send block 'next', if there is one */
   WIRE_SNAPSHOT_INSTALLED, /* durably installed, or no longer needed */
-  WIRE_SNAPSHOT_REFUSED    /* cannot be received now */
+  WIRE_SNAPSHOT_REFUSED    /* the receiver cannot accept the snapshot now */
 };
 
 struct wire_snapshot_result {
   raft_term term;
   raft_index index;
   uint64_t salt;
-  uint64_t next; /* number of blocks written so far */
+  uint64_t next; /* number of blocks that the receiver has written */
   enum wire_snapshot_outcome outcome;
 };
 
@@ -169,7 +173,9 @@ struct wire_message_scratch {
   size_t view_capacity;
   struct raft_configuration *configurations;
   size_t configuration_capacity;
-  struct wire_version version; /* determines the supported kinds of entries */
+  /* This member's features, which determine the kinds of entries and messages
+  ** that the decoder accepts. */
+  struct wire_version version;
 };
 
 RAFT_HIDDEN_BEGIN
@@ -230,10 +236,11 @@ static inline uint64_t wire_position_checksum (uint64_t checksum,
 
 /* Decodes and validates the params of a "raft" notification. The checksum must
 ** match, ids and terms must not be 0, and ids, terms and times must be below
-** 2^53. Each entry must have the right index, group and payload checksum. The
-** terms of the entries must neither decrease nor exceed the term of the
-** message. The result is valid as long as the received bytes are, and until
-** 'scratch' is used again.
+** 2^53. In an AppendEntries, each entry must have the message's group and a
+** correct payload checksum, and the indexes must count up from previous_index +
+** 1. The terms of the entries must neither decrease nor exceed the term of the
+** message. *message points into 'params' and 'scratch', and is valid until
+** either is freed or reused.
 ** Errors: RAFT_EMALFORMED with an explanation in *detail, RAFT_ECORRUPT (wrong
 ** checksum), RAFT_EUNSUPPORTED (unknown kind of message, or of an entry that
 ** must not be skipped), RAFT_ENOMEM. *message is undefined on error. */
@@ -248,8 +255,8 @@ int wire_message_open (const struct wire_envelope *envelope,
                        struct wire_message *message,
                        struct raft_detail *detail);
 
-/* Returns whether a build understands messages of this kind, an enum
-** raft_message_kind or enum wire_message_kind. */
+/* Returns whether a member with the features in 'version' understands messages
+** of this kind, an enum raft_message_kind or enum wire_message_kind. */
 static inline bool wire_version_supports_message (
   const struct wire_version *version, uint64_t kind) {
   if (kind == RAFT_MESSAGE_READ || kind == RAFT_MESSAGE_READ_RESULT) {

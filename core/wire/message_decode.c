@@ -4,8 +4,9 @@
 **
 ** This is the hot path of a follower. Entries are decoded in place. The only
 ** allocated memory is the reusable struct wire_message_scratch, which grows to
-** the size of the largest message. Element counts are compared with the number
-** of received bytes before memory is allocated for them. */
+** the size of the largest message. Before the decoder allocates memory for the
+** entries that a message announces, it checks that the message is long enough
+** to contain them. */
 
 #include <string.h>
 
@@ -115,7 +116,7 @@ static int read_numbers (struct message_reader *reader,
   return RAFT_OK;
 }
 
-/* Reads a vote request. Its last field, 'transfer', is omitted when false. */
+/* Reads a vote request of 'count' fields. 'transfer' is sent only if true. */
 static int read_vote (struct message_reader *reader, uint32_t count) {
   struct raft_message *message = &reader->message->message;
   struct raft_message_vote *vote = &message->as.vote;
@@ -132,7 +133,8 @@ static int read_vote (struct message_reader *reader, uint32_t count) {
   return status;
 }
 
-/* Reads 'idle', which is valid only if this member has WIRE_FEATURE_IDLE. */
+/* Reads the flag 'idle' (a pause of heartbeats). A message with this field is
+** malformed unless this member has WIRE_FEATURE_IDLE. */
 static int read_idle (struct message_reader *reader, bool *idle) {
   if ((reader->scratch->version.features & WIRE_FEATURE_IDLE) == 0) {
     return raft_fail (reader->detail, RAFT_EMALFORMED,

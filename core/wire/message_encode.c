@@ -2,9 +2,9 @@
 **
 ** message_encode.c - encodes messages between members.
 **
-** Each message is written in one pass. Checksum and body length have a fixed
-** size (uint 64, bin 32) and are filled in at the end. All memory is reserved
-** first, so the functions called in between cannot fail. */
+** Each message is written in one pass. frame_begin reserves all memory, so
+** writing the fields cannot fail. The checksum and the length of the body have
+** a fixed size (uint 64, bin 32), so frame_end can fill them in afterwards. */
 
 #include <string.h>
 
@@ -38,7 +38,8 @@ uint64_t wire_message_checksum (uint64_t group, raft_id from, raft_id to,
   return raft_checksum (body.data, body.size, salt_of (group, from, to));
 }
 
-/* This function is not inlined, to keep the code for each field short. */
+/* This function is not inlined, so that put_number, which is inlined for every
+** field, stays small. */
 __attribute__ ((noinline))
 static uint8_t *put_wide_number (uint8_t *at, uint64_t number) {
   return wire_put_number (at, number);
@@ -54,8 +55,8 @@ static void put_boolean (struct message_frame *frame, bool value) {
   frame->at = wire_put_boolean (frame->at, value);
 }
 
-/* Extends the buffer's size over the bytes written so far, so that a
-** wire_value_ function can append after them. */
+/* Sets out->size to include the bytes written so far, so that a wire_value_
+** function can append after them. Returns the buffer. */
 static struct raft_buffer *frame_flush (struct message_frame *frame) {
   frame->out->size = (size_t)(frame->at - frame->out->data);
   return frame->out;
@@ -185,8 +186,8 @@ static uint32_t count_optional (const struct raft_message *m) {
 static void put_body (struct message_frame *frame,
                       const struct raft_message *message,
                       const struct raft_slice *entries) {
+  /* Number of mandatory fields, indexed by message kind. */
   static const uint32_t counts[] = { 0, 4, 3, 4, 3, 8, 9, 2,
-                                     /* Number of fields by message kind. */
                                      4, 4 };
   uint32_t optional = count_optional (message);
   raft_assert (message->kind >= RAFT_MESSAGE_PRE_VOTE
@@ -330,8 +331,8 @@ int wire_probe_encode (struct raft_buffer *out, uint64_t group, raft_id from,
     put_number (&frame, WIRE_MESSAGE_PROBE);
     put_number (&frame, probe->term);
     put_boolean (&frame, probe->is_answer);
-    /* Clamp the times, so that a wrong clock does not cause the receiver to
-    ** reject the message and close the connection. */
+    /* Clamp the times to below 2^53, so that a wrong clock does not cause the
+    ** receiver to reject the message and close the connection. */
     for (size_t i = 0; i < 5; i++) {
       put_number (&frame,
                   times[i] < RAFT_INDEX_MAX ? times[i] : RAFT_INDEX_MAX);

@@ -47,7 +47,8 @@ int wire_propose_encode (struct raft_buffer *out,
   return params_end (out, start, status);
 }
 
-/* Reads the three or four numbers after the command. */
+/* Reads the 'count' numbers after the command: session, sequence, first
+** unacknowledged sequence, and the checksum if 'count' is 4. */
 static int propose_read_numbers (struct wire_cursor *cursor, int count,
                                  struct wire_propose *read,
                                  struct raft_detail *detail) {

@@ -4,9 +4,9 @@
 **
 **   [2, "refused", [code, cluster, member, "expected …, got …"]]
 **
-** The member closes the connection afterwards. The other side accepts this
-** message only on connections that it opened itself, and shows the text to
-** people with all unprintable characters replaced. */
+** The member closes the connection afterwards. The receiver accepts a refusal
+** only on a connection that it opened itself. It replaces all unprintable
+** characters in the text, which is meant for people to read. */
 
 #ifndef RAFT_WIRE_REFUSAL_H
 #define RAFT_WIRE_REFUSAL_H

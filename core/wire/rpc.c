@@ -3,8 +3,9 @@
 ** rpc.c - encodes and decodes requests, responses and notifications.
 **
 ** If memory runs out, an encoder restores the previous size of the buffer, so
-** that it never contains an incomplete message. The functions called here can
-** only fail with RAFT_ENOMEM, so their results may be combined with |=.
+** that it never contains an incomplete message. The functions that an encoder
+** calls can only fail with RAFT_ENOMEM, so the encoder may combine their
+** results with |=.
 **
 ** The decoder returns views of the params and results, which are decoded later
 ** by the code that needs them. */
@@ -19,7 +20,8 @@
 
 static const uint8_t rpc_nil[1] = { 0xc0 };
 static const uint8_t rpc_no_params[1] = { 0x90 };
-/* The first bytes of a message: an array of four values, and its type. */
+/* The first bytes of a message: the header of an array of four values, and the
+** message type. */
 static const uint8_t rpc_request[2] = { 0x94, WIRE_REQUEST };
 static const uint8_t rpc_response[2] = { 0x94, WIRE_RESPONSE };
 

@@ -36,8 +36,8 @@ struct wire_rpc {
   uint32_t id;             /* set in requests and responses */
   struct wire_view method; /* set in requests and notifications */
   struct wire_view params; /* one MessagePack array */
-  /* Response: 0 or a RAFT_E… code. Errors of an unknown format become
-  ** RAFT_EUNKNOWN. */
+  /* Response: 0 or a RAFT_E… code. It is RAFT_EUNKNOWN if the response has an
+  ** error in a format that the decoder does not know. */
   int error;
   struct wire_view message; /* response with error: its text, or empty */
   struct wire_view detail;  /* response with error: one map, or empty */
@@ -47,6 +47,7 @@ struct wire_rpc {
 /* The params of the method "propose": [command],
 ** [command, session, sequence, first],
 ** [command, session, sequence, first, checksum], or [command, { key = "…" }].
+** 'first' is the lowest sequence number whose result the client still needs.
 ** The command may be any value; its bytes become the payload of the log
 ** entry. */
 struct wire_propose {
@@ -74,7 +75,7 @@ struct wire_query {
   struct wire_view question;
   enum wire_read read;
   raft_time max_age_us; /* STALE: maximum age of the state; 0: any */
-  raft_index index;     /* STALE: index that must be applied; 0: any */
+  raft_index index;     /* STALE: minimum applied index; 0: any */
 };
 
 RAFT_HIDDEN_BEGIN
@@ -105,8 +106,8 @@ int wire_rpc_result (struct raft_buffer *out, uint32_t id,
 ** 'detail' is one map or empty. */
 int wire_rpc_error (struct raft_buffer *out, uint32_t id, int error,
                     const char *text, struct wire_view detail);
-/* Encodes the error as a string, such as "not_leader: this member is not the
-** leader". */
+/* Appends an error response whose error is one string, such as "not_leader:
+** this member is not the leader". */
 int wire_rpc_error_text (struct raft_buffer *out, uint32_t id, int error,
                          const char *text);
 int wire_rpc_notification (struct raft_buffer *out, const char *method,
@@ -117,8 +118,8 @@ int wire_rpc_notification (struct raft_buffer *out, const char *method,
 ** Errors: RAFT_ENOMEM. */
 int wire_leader_detail (struct raft_buffer *out, raft_id leader,
                         const char *address);
-/* Decodes the detail map of not_leader. Sets an id of 0 and an empty view for
-** missing keys. Errors: RAFT_EMALFORMED. */
+/* Decodes the detail map of not_leader. If a key is missing, sets *leader to 0
+** or *address to empty. Errors: RAFT_EMALFORMED. */
 int wire_leader_detail_decode (struct wire_view detail, raft_id *leader,
                                struct wire_view *address);
 

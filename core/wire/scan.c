@@ -2,9 +2,9 @@
 **
 ** scan.c - finds the end of a MessagePack object, within limits.
 **
-** Between two calls the scanner is in one of three states: inside a length
-** ('missing' > 0), inside bytes that need no interpretation ('skip' > 0), or
-** before the first byte of a value.
+** Between two calls the scanner is in one of three states: inside the length
+** field of a value ('missing' > 0), inside the bytes of a string, number or
+** extension ('skip' > 0), or before the first byte of a value.
 **
 ** 'open' is a stack with the number of values that each open container still
 ** needs, and 'owed' is their sum. Each value has at least one byte, so the
@@ -115,8 +115,9 @@ static int scan_fail (struct wire_scan *scan, int status) {
 
 /* Returns the size of the object at 'data' if it is complete and certainly
 ** within the limits, as most objects are. Otherwise returns 0, and the object
-** has to be scanned step by step. The number of containers is an upper bound of
-** the depth, so no stack is needed. */
+** has to be scanned step by step. This fast path has no stack and does not
+** track the depth. It compares the total number of containers with the depth
+** limit instead, because the depth cannot exceed that number. */
 static size_t scan_whole (const struct wire_scan_limits *limits,
                           const uint8_t *data, size_t size) {
   uint64_t at = 0, elements = 1;

@@ -2,8 +2,10 @@
 **
 ** scan.h - finds the end of a MessagePack object in a stream of bytes.
 **
-** The scanner can stop and continue at any byte. It limits size, depth and
-** number of elements, allocates no memory and reads each byte at most twice. */
+** An object is one top-level value with all values nested in it, such as a
+** whole message. The scanner can stop and continue at any byte. It limits size,
+** depth and number of elements, allocates no memory and reads each byte at most
+** twice. */
 
 #ifndef RAFT_WIRE_SCAN_H
 #define RAFT_WIRE_SCAN_H
@@ -29,12 +31,12 @@ struct wire_scan {
   /* The sum of the counts in 'open'. It lets the scan refuse an oversized
   ** object before all its values have arrived. */
   uint64_t owed;
-  uint64_t length;   /* the length read so far */
+  uint64_t length;   /* a length field, as far as it has been read */
   /* For each open container, the number of values that are still to be read. */
   uint64_t open[WIRE_DEPTH_MAX];
   uint32_t depth;  /* number of open containers */
-  uint8_t head;    /* first byte of the value whose length is read */
-  uint8_t missing; /* bytes of that length still to be read */
+  uint8_t head;    /* first byte of the value with that length field */
+  uint8_t missing; /* bytes of that length field still to be read */
   int status;      /* 0, or the error that ended the scan */
 };
 
@@ -44,9 +46,10 @@ void wire_scan_init (struct wire_scan *scan,
                      const struct wire_scan_limits *limits);
 
 /* Scans the next bytes of the stream. When an object is complete, sets
-** *object_size to its total size and is ready for the next object; bytes after
-** the object are not scanned. Otherwise sets *object_size to 0: call it again
-** with more data.
+** *object_size to its size, including the bytes of earlier calls, and resets
+** the scanner for the next object; bytes after the object are not scanned.
+** Otherwise sets *object_size to 0, and the caller continues with the bytes
+** that arrive next.
 ** Errors: RAFT_EMALFORMED (the byte 0xc1, or too deep), RAFT_ETOO_LARGE (too
 ** many bytes or elements). Errors are reported as early as possible, even if
 ** the rest of the object has not arrived. After an error every further call

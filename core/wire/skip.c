@@ -9,7 +9,8 @@
 #include "wire/value.h"
 
 /* Skips the header of one value, and its bytes if it is not a container. Sets
-** *inside to the number of values that a container has.
+** *inside to the number of values directly inside a container, counting the
+** keys of a map too, or else to 0.
 **
 ** The code multiplies by 0 or 1 instead of branching on the type, because such
 ** branches are often mispredicted in a large command with mixed types. */
@@ -54,7 +55,8 @@ int wire_cursor_skip (struct wire_cursor *cursor) {
   return RAFT_OK;
 }
 
-/* Whether a valid first byte begins a string or an integer. */
+/* Returns whether a value with this valid first byte may be a map key, that is,
+** whether it is a string or an integer. */
 static bool begins_key (uint8_t byte) {
   return wire_heads[byte].kind == WIRE_HEAD_BYTES
            ? byte != 0xca && byte != 0xcb : byte <= 0x7f || byte >= 0xe0;

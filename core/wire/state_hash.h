@@ -24,8 +24,9 @@ struct wire_state_hash {
   uint64_t code;     /* hash of the machine's code */
   uint64_t evidence; /* what unequal hashes prove (enum machine_evidence) */
   bool differs;      /* the receiver's state differed when last compared */
-  /* Hash of the state after it was saved and restored, or 0. It allows a
-  ** comparison when a machine saves equal states in different ways. */
+  /* Hash of a copy of the state that the sender restored from its snapshot, or
+  ** 0. Members compare this hash if their machine may save equal states as
+  ** different bytes, so that unequal values of 'hash' prove nothing. */
   uint64_t restored;
 };
 

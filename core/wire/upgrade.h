@@ -2,7 +2,10 @@
 **
 ** upgrade.h - the message with which members coordinate machine upgrades:
 **
-**   [69, term, subject, index, hash, name, options, limits, text] */
+**   [69, term, subject, index, hash, name, options, limits, text]
+**
+** In an upgrade, a VERSION entry proposes new code for the machine. Each member
+** converts its state for that code, and reports the outcome to the leader. */
 
 #ifndef RAFT_WIRE_UPGRADE_H
 #define RAFT_WIRE_UPGRADE_H
@@ -14,21 +17,23 @@
 #define WIRE_UPGRADE_TEXT_MAX 511
 
 enum wire_upgrade_subject {
-  /* Tells the leader which code the sender runs, in 'hash' and 'parts'. */
+  /* Tells the leader which code the sender runs, in the fields 'hash' and
+  ** 'parts' of struct wire_upgrade_report. */
   WIRE_UPGRADE_RUNS,
-  /* The leader's answer to WIRE_UPGRADE_RUNS if its log has no machine code
-  ** yet. */
+  /* The leader's answer to WIRE_UPGRADE_RUNS if the cluster has no version of
+  ** the machine's code yet. */
   WIRE_UPGRADE_NO_VERSION,
-  WIRE_UPGRADE_READY,      /* the state is converted, and has this 'hash' */
-  WIRE_UPGRADE_FAILED,     /* the state cannot be converted */
-  /* The sender failed to convert its state for a version that is already
-  ** active. */
+  /* The sender has converted its state. 'hash' is the hash of the new state. */
+  WIRE_UPGRADE_READY,
+  WIRE_UPGRADE_FAILED,     /* the sender cannot convert its state */
+  /* The sender stops, because it failed to convert its state for a version that
+  ** is already active. */
   WIRE_UPGRADE_STOPPED,
   /* Forwards an operator's upgrade request to the leader. 'text' holds its
   ** params, and 'hash' is a request id that the answer repeats. */
   WIRE_UPGRADE_REQUEST,
-  /* Answers WIRE_UPGRADE_REQUEST. 'text' is the encoded result, or explains
-  ** 'error'. The active version begins at 'index'. */
+  /* Answers WIRE_UPGRADE_REQUEST. 'text' is the encoded result if 'error' is 0,
+  ** and otherwise the error message. The active version begins at 'index'. */
   WIRE_UPGRADE_ANSWER
 };
 

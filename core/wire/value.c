@@ -2,10 +2,10 @@
 **
 ** value.c - encodes values in canonical form.
 **
-** msgpack-c passes each header or scalar to our callback in one piece, so that
-** it is appended completely or not at all, and returns the result of the
-** callback. A string takes two calls, for header and bytes, so memory for both
-** is reserved first.
+** A function that runs out of memory must append nothing. For a header or
+** scalar this holds by itself: msgpack-c passes it to value_write in a single
+** call, and returns that call's result. A string takes two appends, for header
+** and bytes, so value_bytes reserves memory for both first.
 **
 ** Only inline functions of msgpack-c are used, because the name of its library
 ** differs between versions. */
@@ -63,7 +63,7 @@ int wire_value_double (struct raft_buffer *out, double value) {
   return msgpack_pack_double (&packer, value);
 }
 
-/* Appends a header and the bytes after it. */
+/* Appends 'data' with its header, as a str if 'is_text', or else as a bin. */
 static inline int value_bytes (struct raft_buffer *out, const void *data,
                                size_t size, bool is_text) {
   msgpack_packer packer = packer_of (out);
@@ -108,7 +108,8 @@ int wire_value_map (struct raft_buffer *out, uint32_t count) {
 int wire_key_compare (const void *a, size_t a_size, const void *b,
                       size_t b_size) {
   size_t size = a_size < b_size ? a_size : b_size;
-  /* Most keys differ in their first byte, which saves the call of memcmp. */
+  /* Compare the first bytes here: most keys differ there, which saves a call of
+  ** memcmp. */
   int order = size > 0 ? *(const uint8_t *)a - *(const uint8_t *)b : 0;
   if (order == 0 && size > 1) {
     order = memcmp (a, b, size);

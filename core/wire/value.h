@@ -6,8 +6,8 @@
 ** whichever Lua version produced it:
 **
 **   number   if integral and |n| < 2^53: the shortest int (-0 becomes 0);
-**            a larger Lua 5.3 integer: int; all others: float 64, with a
-**            single NaN
+**            a larger Lua 5.3 integer: int; all others: float 64, with one
+**            fixed bit pattern for NaN
 **   string   str if valid UTF-8, otherwise bin; with the shortest header
 **   array    keys 1..n without gaps, and the empty table
 **   map      everything else. Keys are integers in ascending order, then
@@ -33,8 +33,8 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Each function appends one value or the header of one container. After an
-** error nothing is appended. Errors: RAFT_ENOMEM. */
+/* Each function appends one value or the header of one container. A function
+** that fails appends nothing. Errors: RAFT_ENOMEM. */
 int wire_value_nil (struct raft_buffer *out);
 int wire_value_boolean (struct raft_buffer *out, bool value);
 int wire_value_integer (struct raft_buffer *out, int64_t value);
@@ -96,7 +96,7 @@ int wire_cursor_skip (struct wire_cursor *cursor);
 ** Errors: RAFT_EMALFORMED: the next value is incomplete or of another type. */
 int wire_cursor_map (struct wire_cursor *cursor, uint32_t *count);
 int wire_cursor_string (struct wire_cursor *cursor, struct wire_view *value);
-/* Returns the encoded bytes of the next complete value. */
+/* Skips the next value, of any type, and sets *value to its encoded bytes. */
 int wire_cursor_value (struct wire_cursor *cursor, struct wire_view *value);
 
 /* The slow path of wire_cursor_unsigned, for errors and for numbers of more

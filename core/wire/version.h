@@ -5,10 +5,10 @@
 ** A greeting announces the highest and the lowest protocol version that a
 ** build supports. Two members use the highest version that both support.
 **
-** Features are announced as a set of bits; unknown bits are ignored. A feature
-** that changes the meaning of log entries, or adds a kind of entry, may be
-** used only after all members of the cluster have it
-** (replica/members/features.c). */
+** A greeting also announces the build's features as a set of bits; the receiver
+** ignores unknown bits. A feature that changes the meaning of log entries, or
+** adds a kind of entry, may be used only after all members of the cluster have
+** it (replica/members/features.c). */
 
 #ifndef RAFT_WIRE_VERSION_H
 #define RAFT_WIRE_VERSION_H
@@ -52,8 +52,8 @@ RAFT_HIDDEN_BEGIN
 
 /* Returns the protocol versions and features of this build. */
 struct wire_version wire_version_own (void);
-/* Like wire_version_own, but for a member whose highest allowed storage format
-** is 'format' (1 or 2). */
+/* Like wire_version_own, but for a member that may use stored formats only up
+** to 'format' (1 or 2). With 1, the result has only WIRE_FEATURES_PAIRWISE. */
 struct wire_version wire_version_of_format (uint64_t format);
 
 /* Sets *both to the versions and features that 'own' and 'theirs' share.
@@ -64,8 +64,8 @@ int wire_version_negotiate (const struct wire_version *own,
                             struct wire_version *both,
                             struct raft_detail *detail);
 
-/* Returns whether a build understands log entries of this kind or may skip
-** them. */
+/* Returns whether a member with the features in 'version' understands log
+** entries of this kind, or may skip them because the kind is 128 or higher. */
 bool wire_version_supports_entry (const struct wire_version *version,
                                   uint8_t kind);
 
