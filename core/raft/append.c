@@ -13,7 +13,7 @@
 **
 ** A follower acknowledges new entries once per disk sync, not once per message.
 ** An accepted message is answered immediately only if all its entries are
-** already durable or if it starts a new heartbeat round.
+** already durable, or if it is the first to arrive with a new round number.
 **
 **   index         1   2   3   4   5   6   7
 **   leader        1   1   4   4   5   5   6
@@ -52,8 +52,9 @@ static void append_answer (struct raft *raft, uint64_t round) {
 }
 
 /* Rejects an AppendEntries, with a hint that saves the leader from going back
-** one index at a time. The hint is the last local entry with a term of at most
-** previous_term, because later entries cannot match (end of Paper 5.3). */
+** one index at a time. The hint is the last local entry up to previous_index
+** with a term of at most previous_term, because later entries cannot match (end
+** of Paper 5.3). */
 static void append_reject (struct raft *raft,
                            const struct raft_message_append *append) {
   struct raft_message m
@@ -124,10 +125,10 @@ static uint32_t append_count_known (const struct raft *raft,
   return known;
 }
 
-/* Returns how many of the message's entries this member accepts. With a full
-** disk, the only new entries it accepts are no-ops. They are exempt because
-** they need almost no space, and a new leader cannot serve reads until its
-** no-op is committed. */
+/* Returns how many of the message's entries this member accepts, including the
+** first 'known' ones, which it already has. With a full disk, the only new
+** entries it accepts are no-ops, because they need almost no space, and a new
+** leader cannot serve reads until its no-op is committed. */
 static uint32_t append_acceptable (const struct raft *raft,
                                    const struct raft_message_append *append,
                                    uint32_t known) {
@@ -164,10 +165,10 @@ static void append_entries (struct raft *raft,
   }
 }
 
-/* Appends entries after previous_index, up to which the logs match. Returns
-** the last index of the message that this log now contains. Sets *legal to
-** false if committed entries would be truncated, which a correct leader never
-** requests. */
+/* Appends the message's new entries. The caller has checked that the logs match
+** up to previous_index. Returns the last index of the message that this log now
+** contains. Sets *legal to false if committed entries would be truncated, which
+** a correct leader never requests. */
 static raft_index append_new (struct raft *raft,
                               const struct raft_message_append *append,
                               bool *legal) {

@@ -7,9 +7,10 @@
 **      └────────────► joint ────────────────────────────────┘
 **           both majorities decide     only the new voters decide
 **
-** A direct step between two simple configurations adds or removes at most one
-** voter, so that their majorities overlap. Larger changes use a joint
-** configuration, in which a majority of both sets must agree (Diss. 4.1, 4.3).
+** A simple configuration has a single set of voters. A direct step between two
+** simple configurations adds or removes at most one voter, so that their
+** majorities overlap. Larger changes use a joint configuration, in which a
+** majority of both sets must agree (Diss. 4.1, 4.3).
 **
 ** No change may start before an entry of the current term is committed.
 ** Otherwise two successive leaders could each make a change without knowing of
@@ -96,8 +97,8 @@ int raft_on_configure (struct raft *raft, const struct raft_event *event) {
 
 /* ---- completing a change ------------------------------------------------ */
 
-/* Sends the commit index to all members, including removed members, before the
-** leader stops tracking their progress. */
+/* Sends the commit index to all members, so that removed members also learn
+** that the change is committed. The leader then stops sending to them. */
 static void change_finish (struct raft *raft) {
   raft_broadcast_heartbeat (raft);
   raft_update_followers (raft);

@@ -2,8 +2,8 @@
 **
 ** commit.c - advances the commit index and the applied index.
 **
-** A leader commits only entries of its own term by counting replicas. Older
-** entries are committed with them (Paper 5.4.2, Fig. 8).
+** A leader counts replicas only to commit entries of its own term. Entries of
+** older terms become committed when a later entry does (Paper 5.4.2, Fig. 8).
 **
 ** Only entries that are durable on this member are applied, so a state machine
 ** that keeps its own state on disk is never ahead of the log.
@@ -140,8 +140,9 @@ void raft_set_applied (struct raft *raft, raft_index index) {
   }
   raft->applied = index;
   if (raft->log.first_cached <= index + 1) {
-    /* All evicted entries are applied now. Reset their byte count, which may
-    ** still include entries that were truncated instead of applied. */
+    /* All entries that have left the cache are applied now. Reset their byte
+    ** count, which may still include entries that were truncated instead of
+    ** applied. */
     raft->evicted_bytes = 0;
   }
 }
@@ -171,9 +172,9 @@ static bool loaded_is_right (const struct raft *raft,
   return true;
 }
 
-/* Subtracts the loaded entries from 'evicted_bytes'. Entries written before
-** this process started were never added to it, so the subtraction has to stop
-** at zero. */
+/* Subtracts the loaded entries from 'evicted_bytes', the size of the unapplied
+** entries that have left the cache. Entries written before this process started
+** were never added to that count, so the subtraction has to stop at zero. */
 static void apply_is_loaded (struct raft *raft,
                              const struct raft_event *event) {
   for (uint32_t i = 0; i < event->as.loaded.count; i++) {

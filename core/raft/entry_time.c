@@ -2,13 +2,13 @@
 **
 ** entry_time.c - the times that a leader gives to new entries.
 **
-** Entry times never decrease, so a jump into the future cannot be undone. Such
-** a jump also expires client sessions early. Two rules limit the harm of wrong
-** clocks:
+** Each entry carries a time, normally the leader's wall clock. Entry times
+** never decrease, so a jump into the future cannot be undone. Such a jump also
+** expires client sessions early. Two rules limit the harm of wrong clocks:
 **
-** - An entry advances the time by at most the elapsed monotonic time plus
-**   clock_step_us, unless the median of the voters' known wall clocks confirms
-**   a larger step.
+** - An entry's time exceeds that of the previous entry by at most the elapsed
+**   monotonic time plus the limit clock_step_us. A larger step is allowed only
+**   if the median of the voters' known wall clocks confirms it.
 ** - If the latest entry time is more than clock_step_us ahead of the wall
 **   clocks, entry times advance at 15/16 of real time until the clocks catch
 **   up. */

@@ -3,7 +3,7 @@
 ** event.h - the events that the engine handles.
 **
 ** raft.h describes how to pass an event to the engine and what to do with the
-** effects that it returns. */
+** effects that it returns. PERSIST and LOAD, for example, are effects. */
 
 #ifndef RAFT_RAFT_EVENT_H
 #define RAFT_RAFT_EVENT_H
@@ -11,7 +11,8 @@
 #include "raft/message.h"
 
 enum raft_event_kind {
-  /* raft_deadline has been reached. An early event is harmless. */
+  /* The time that raft_deadline returned has come. Passing this event too early
+  ** is harmless. */
   RAFT_EVENT_TIME = 1,
   RAFT_EVENT_MESSAGE,   /* a decoded and validated message from a member */
   RAFT_EVENT_PROPOSE,   /* a batch of commands */
@@ -19,7 +20,7 @@ enum raft_event_kind {
   RAFT_EVENT_LOADED,    /* the result of a LOAD effect */
   /* The state machine has applied all entries up to an index. */
   RAFT_EVENT_APPLIED,
-  RAFT_EVENT_READ,      /* a batch of reads of one kind */
+  RAFT_EVENT_READ,      /* a batch of reads of one raft_read_kind */
   RAFT_EVENT_LINK_UP,   /* messages may reach a member again */
   RAFT_EVENT_LINK_DOWN,
   RAFT_EVENT_DISK_FULL, /* the disk became full, or has space again */
@@ -36,13 +37,15 @@ enum raft_event_kind {
   RAFT_EVENT_SENT,      /* the result of a SNAPSHOT effect */
   /* A new timing measurement is available. The event produces no effects. */
   RAFT_EVENT_MEASURED,
-  /* An idle follower must check whether its leader is still alive. */
+  /* A client is looking for the leader. An idle follower (idle.c) must
+  ** therefore check whether its leader is still alive. */
   RAFT_EVENT_WAKE
 };
 
 enum raft_read_kind {
   RAFT_READ_LINEAR = 1, /* linearizable, confirmed by a majority */
-  /* Linearizable. A leader with a lease need not contact a majority. */
+  /* Linearizable. A leader that holds a lease (lease.c) need not contact a
+  ** majority. */
   RAFT_READ_LEASE,
   /* Linearizable on any member. A follower gets the read index from the
   ** leader. */
@@ -60,8 +63,8 @@ struct raft_snapshot {
   raft_index configuration_index;
 };
 
-/* The engine expects the round trip to each voter to be measured at this
-** interval. */
+/* The engine's caller must measure the round trip to each voter at this
+** interval, and pass the result in a MEASURED event. */
 #define RAFT_PROBE_US (500 * RAFT_MILLISECOND)
 /* A member counts as replaying its log if it needs at least this long to apply
 ** its remaining entries. */
@@ -73,7 +76,7 @@ struct raft_snapshot {
 ** (replica/probe.c). */
 struct raft_report {
   raft_time sync_us;       /* duration of its latest syncs */
-  raft_time backlog_us;    /* estimated time to apply its log */
+  raft_time backlog_us;    /* estimated time to apply the rest of its log */
   raft_time round_trip_us; /* its round trip to a majority of voters */
   raft_time wall;          /* its wall clock */
 };
@@ -86,14 +89,16 @@ struct raft_event {
   union {
     struct raft_message message;
     struct {
-      /* Only kind, size and checksum are set. Valid during raft_step. */
+      /* The caller sets only the kind, size and checksum of each entry. The
+      ** array must stay valid during raft_step. */
       const struct raft_entry *entries;
-      uint32_t count;                   /* 1 … append_entries */
+      uint32_t count;                   /* 1 … limits.append_entries */
     } propose;
     struct {
       uint64_t ticket;
-      /* If set, only the term and vote are durable. The entries of this write
-      ** or of earlier writes still wait for free disk space. */
+      /* If set, only the term and vote of the write 'ticket' are durable. The
+      ** entries of that write or of earlier writes still wait for free disk
+      ** space. */
       bool is_vote;
     } persisted;
     struct {
@@ -119,13 +124,14 @@ struct raft_event {
     struct {
       const struct raft_configuration *value; /* valid during raft_step */
       struct raft_entry entry; /* size and checksum of the encoded entry */
-      /* The change is refused unless the latest configuration has this log
-      ** index. 0 disables the check. */
+      /* The engine refuses the change unless its latest configuration has this
+      ** log index. 0 disables the check. */
       raft_index expected;
     } configure;
     /* The new leader; RAFT_ID_NONE: the engine chooses. */
     struct { raft_id member; } transfer;
-    /* The last index in the snapshot. It must have been applied. */
+    /* The last index in the snapshot. The engine must already know that this
+    ** index is applied. */
     struct { raft_index index; } snapshot;
     struct {
       raft_id from;

@@ -3,21 +3,23 @@
 ** idle.c - one heartbeat per second while a cluster has no work.
 **
 ** After idle_after_us without work, a leader's heartbeats announce a pause. A
-** follower confirms that in its result and extends its election timeout. The
-** leader pauses only when all followers that respond have confirmed:
+** follower confirms the pause by setting the 'idle' flag in its AppendEntries
+** result, and extends its election timeout. The leader pauses only when all
+** followers that respond have confirmed:
 **
 **   leader     ─┬─────── 1 s ───────┬───────────┬─────── 1 s ───────┬─
 **   heartbeat   │ ▲                 ✗ lost      │ ▲ repeated        │
 **   follower    ▼─┘ confirmed                   ▼─┘                 ▼
 **
-** So a lost heartbeat starts no election, and if any follower does not support
+** The leader repeats an unanswered heartbeat before the extended timeout ends,
+** so a lost heartbeat starts no election. If any follower does not support
 ** pauses, the leader keeps the usual heartbeat rate.
 **
 ** A follower that suspects that the leader is down, for example because a
 ** client is waiting, returns to the usual timeout. It also wakes all voters, by
 ** sending them an AppendEntries result without the 'idle' flag. A live leader
-** then resumes its heartbeats. If the leader is dead, the other voters are now
-** ready to vote. */
+** then resumes its heartbeats. If the leader is dead, the woken voters are back
+** at the usual timeout too, and so grant their votes sooner. */
 
 #include "raft/idle.h"
 
@@ -42,8 +44,8 @@ void raft_idle_reset (struct raft *raft) {
 
 /* Returns how long a leader waits for answers to the first heartbeat after a
 ** pause, before it sends another heartbeat. The delay is longer than a round
-** trip, but allows several attempts before the leader would have to step
-** down. */
+** trip, but allows several attempts before the leader would have to step down
+** because no majority responds. */
 static raft_time repeat_us (const struct raft *raft) {
   raft_time repeat = raft_election_us (raft);
   limit_to (&repeat, raft_check_quorum_us (raft) / 2);
@@ -116,9 +118,11 @@ void raft_idle_send_heartbeat (struct raft *raft) {
   maybe_pause (raft);
 }
 
-/* A response to a heartbeat round from before the pause was announced neither
-** confirms nor refuses the pause. If such a response arrives during a pause,
-** its sender has just become reachable again. */
+/* Handles a follower's result after the leader has announced a pause. A result
+** that does not confirm the pause wakes the leader, unless it answers a
+** heartbeat from before the announcement. During a pause even such an old
+** result wakes the leader, because its sender has just become reachable
+** again. */
 static void on_result (struct raft *raft,
                        const struct raft_message_append_result *result) {
   if (result->idle && result->match_index == raft->log.last) {
@@ -149,9 +153,9 @@ static bool loses_follower (struct raft *raft, const struct raft_event *event) {
   return progress != NULL && progress->paused_until > raft->now;
 }
 
-/* Ends idleness if the event gives the leader work. Even a read served under
-** the lease counts as work, because further reads need heartbeats to keep the
-** lease valid. */
+/* Ends idleness if the event gives the leader work. Even a read that the leader
+** serves under its lease, without any message, counts as work: only heartbeats
+** keep the lease valid for further reads. */
 static void after_leader_event (struct raft *raft,
                                 const struct raft_event *event) {
   if (has_work (raft) || event->kind == RAFT_EVENT_READ

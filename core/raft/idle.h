@@ -2,9 +2,12 @@
 **
 ** idle.h - one heartbeat per second while a cluster has no work.
 **
-** Idleness only moves deadlines. Votes, reads and leases follow the same rules
-** as in a busy cluster, so a member that is wrong about being idle can cause a
-** delay, but cannot violate safety. */
+** A leader without work is idle: it pauses its heartbeats for a second at a
+** time. It announces each pause in a heartbeat, and the followers confirm the
+** pause in their responses. Being idle changes only when timeouts expire.
+** Votes, reads and leases follow the same rules as in a busy cluster, so a
+** member that is wrong about being idle can cause a delay, but cannot violate
+** safety. */
 
 #ifndef RAFT_RAFT_IDLE_H
 #define RAFT_RAFT_IDLE_H
@@ -12,8 +15,8 @@
 #include "raft/progress.h"
 
 struct raft_idle {
-  /* On a leader, true if it has paused its heartbeats since it last had work.
-  ** On a follower, true if it expects such a pause. */
+  /* True on a leader that has paused its heartbeats at least once since it last
+  ** had work, and on a follower that expects such a pause. */
   bool is_idle;
   raft_time ended; /* when 'is_idle' last became false; 0: never */
   /* On a leader: */
@@ -30,8 +33,8 @@ RAFT_HIDDEN_BEGIN
 /* Called after each event. Ends idleness if the event brings work or suggests
 ** that a member has failed. */
 void raft_idle_after_event (struct raft *raft, const struct raft_event *event);
-/* Clears the idle state. It wakes no other member, and leaves the heartbeat and
-** election deadlines as they are. */
+/* Clears this member's idle state. This function sends no message, and leaves
+** the heartbeat and election deadlines as they are. */
 void raft_idle_reset (struct raft *raft);
 
 /* On a leader: sends the heartbeat that is due. */
@@ -42,15 +45,18 @@ void raft_idle_on_announcement (struct raft *raft);
 ** its leader. The result is 0 if the follower is not idle. */
 raft_time raft_idle_grace_us (const struct raft *raft);
 
-/* Returns the time from which a follower counts as silent. That is the time of
-** its last response or the end of a heartbeat pause that it has confirmed,
-** whichever is later. The result may be in the future. */
+/* Returns the time from which the leader measures a follower's silence. That is
+** the time of the follower's last response, or the end of a heartbeat pause
+** that the follower has confirmed, whichever is later. The result may be in the
+** future. */
 static inline uint64_t raft_silent_since (
   const struct raft_progress *progress) {
   return progress->heard > progress->paused_until ? progress->heard
                                                   : progress->paused_until;
 }
 
+/* Returns the time elapsed since raft_silent_since, or 0 if that is in the
+** future. */
 raft_time raft_silence_us (const struct raft *raft,
                            const struct raft_progress *progress);
 

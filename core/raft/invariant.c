@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
 **
-** invariant.c - conditions that always hold between two steps.
+** invariant.c - conditions that always hold between two calls of raft_step.
 **
 ** Each one has a name, so that a failure can be reported and searched for. The
-** simulator checks them after every event that has stepped the engine.
+** simulator checks them after every simulated event that has called raft_step.
 ** Sources: Paper Fig. 2 and 3; the idea is from the invariant class of
 ** LogCabin. */
 
@@ -93,8 +93,9 @@ static bool holds_only_leader_leads (const struct raft *raft) {
          || (raft->progress_count == 0 && raft->term_start == 0);
 }
 
-/* A follower has a pending READ message exactly while reads are waiting, and it
-** then knows the leader. A leader never has a pending READ message. */
+/* A follower waits for the result of a READ message (read_context != 0) if and
+** only if it has waiting reads. While it has, it knows the leader. A leader
+** never waits for such a result. */
 static bool holds_reads_wait (const struct raft *raft) {
   return raft->role == RAFT_LEADER
          ? raft->read_context == 0

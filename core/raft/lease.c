@@ -7,11 +7,11 @@
 ** a majority, no other member can become leader, and the leader can serve
 ** reads without contacting any member.
 **
-** The leader's lease starts with the heartbeat round that was acknowledged,
-** counted from the time of sending, because no voter can have received that
-** heartbeat earlier. Clocks need not be correct, but their speed must stay
-** within the configured drift. The leader therefore uses a shorter time than
-** the voters:
+** The leader counts its lease from the time at which it sent the heartbeat that
+** a majority has acknowledged, because no voter can have received that
+** heartbeat earlier. Clocks need not show the correct time, but their speed may
+** be wrong by at most the configured drift. To allow for that drift, the
+** leader's lease is shorter than the time for which the voters refuse to vote:
 **
 **   leader    │◄── lease * (1 - drift) / (1 + drift) ──►│ serves reads
 **     round ──┴──────┐                            then needs a majority
@@ -19,15 +19,16 @@
 **
 ** A voter that restarts no longer knows which leases it has acknowledged. So it
 ** refuses to vote for the longer of the lease durations in its last two
-** configurations. A leader therefore grants leases only to followers that have
-** durably stored the configuration with that lease.
+** configurations. For this to work, a leader sends a lease only to followers
+** that have durably stored the configuration that sets the lease's duration.
 **
 ** Once a leader has told another member to start an election, it has no lease
 ** for the rest of its term. That election may start at any later time, and
-** voters ignore the lease in it.
+** members vote in it even during a lease.
 **
-** Difference from Diss. 6.4.1: the duration is not the election timeout but
-** part of the configuration, so that all members use the same value. */
+** Difference from Diss. 6.4.1: the duration of a lease is not the election
+** timeout but part of the configuration, so that all members use the same
+** value. */
 
 #include "raft/state.h"
 
@@ -91,9 +92,10 @@ static uint64_t progress_leased (const struct raft_progress *progress) {
   return progress->leased;
 }
 
-/* Returns the shortest lease that a follower has promised, at most the
-** configured one. After a new configuration lengthens the lease, followers are
-** bound only by the old duration until the next heartbeat round. */
+/* Returns the shortest lease duration that the leader currently sends to any
+** follower, at most the configured one. After a new configuration lengthens the
+** lease, followers are bound only by the old duration until the next heartbeat
+** round. */
 static raft_time lease_promised (const struct raft *raft) {
   raft_time shortest = raft->membership.latest.lease_us;
   for (uint32_t i = 0; i < raft->progress_count; i++) {

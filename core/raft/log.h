@@ -19,9 +19,9 @@
 **
 ** Several writes may be pending at once (Diss. 10.2.1). If an entry is
 ** truncated and replaced while its write is pending, the new entry becomes
-** durable with its own write and not with the first one (the "append aba race"
-** of etcd/raft). Truncating therefore also lowers the index that each pending
-** write will make durable. */
+** durable only with its own write, not with the write of the old entry (the
+** "append aba race" of etcd/raft). Truncating the log therefore also lowers the
+** last index that a pending write will make durable (raft_log_write.last). */
 
 #ifndef RAFT_RAFT_LOG_H
 #define RAFT_RAFT_LOG_H
@@ -73,7 +73,8 @@ int raft_log_copy (const struct raft_log *log, struct raft_memory *memory,
 int raft_log_reserve (struct raft_log *log, size_t entries, size_t runs);
 
 /* Gets the term of an entry. Index 0 has term 0.
-** Errors: RAFT_ENOT_FOUND: below 'base' or after the last entry. */
+** Errors: RAFT_ENOT_FOUND if 'index' is below 'base' or after the last
+** entry. */
 int raft_log_term (const struct raft_log *log, raft_index index,
                    raft_term *term);
 /* Returns the term of an entry that must exist. */
@@ -87,21 +88,23 @@ static inline raft_term raft_log_last_term (const struct raft_log *log) {
 ** least as up to date as this log (Paper 5.4.1). */
 bool raft_log_permits_vote (const struct raft_log *log, raft_index index,
                             raft_term term);
-/* Returns the last index up to 'index' whose term is at most 'term'. Indexes
-** up to 'base' always qualify: they are committed, so all members have the
-** same entries there. */
+/* Returns the last index up to 'index' whose term is at most 'term'. This finds
+** where another member's log may match this one. The term of an index up to
+** 'base' is not checked: those entries are committed, so they are the same on
+** all members. */
 raft_index raft_log_find (const struct raft_log *log, raft_index index,
                           raft_term term);
 bool raft_log_is_cached (const struct raft_log *log, raft_index index);
 const struct raft_entry *raft_log_entry (const struct raft_log *log,
                                          raft_index index);
-/* Returns how many of the cached entries 'first' to 'last' fit into
-** 'max_entries' and *bytes, but at least one. Sets *bytes to their size. */
+/* Returns how many of the cached entries 'first' to 'last' form one batch of at
+** most 'max_entries' entries and at most *bytes bytes. The first entry always
+** counts, even if it is larger. Sets *bytes to the size of the batch. */
 uint32_t raft_log_page (const struct raft_log *log, raft_index first,
                         raft_index last, uint64_t max_entries,
                         uint64_t *bytes);
 
-/* Appends an entry. The memory must have been reserved. */
+/* Appends an entry. The caller must have called raft_log_reserve. */
 void raft_log_append (struct raft_log *log, const struct raft_entry *entry);
 /* Removes all entries from 'first' on. */
 void raft_log_truncate (struct raft_log *log, raft_index first);
@@ -109,8 +112,8 @@ void raft_log_truncate (struct raft_log *log, raft_index first);
 ** current entries. Returns the write's sequence number, called its ticket. */
 uint64_t raft_log_write_begin (struct raft_log *log, raft_term term,
                                raft_id vote);
-/* Gets the newest pending write with a ticket up to 'ticket'. Returns false if
-** there is none. */
+/* Copies to *newest the newest pending write whose ticket is at most 'ticket'.
+** Returns false if there is none. */
 bool raft_log_write_covers (const struct raft_log *log, uint64_t ticket,
                             struct raft_log_write *newest);
 /* Records that all writes up to 'ticket' are durable, and copies the newest of
@@ -128,7 +131,8 @@ void raft_log_compact (struct raft_log *log, raft_index index);
 ** 'index', because the log may not know it. */
 void raft_log_compact_with_term (struct raft_log *log, raft_index index,
                                  raft_term term);
-/* Empties the log. It continues after 'index', an entry of term 'term'. */
+/* Replaces the whole log by a snapshot whose last entry has this index and
+** term. The next entry gets the index 'index' + 1. */
 void raft_log_reset (struct raft_log *log, raft_index index, raft_term term);
 
 RAFT_HIDDEN_END

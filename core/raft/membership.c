@@ -105,8 +105,9 @@ bool raft_configuration_is_valid (const struct raft_configuration *value) {
       return false;
     }
   }
-  /* The sum is an upper limit, since a member may be in two sets. The exact
-  ** number is only computed if the sum is too large. */
+  /* The sum of the three counts may exceed the number of members, since a
+  ** member may be in two sets. The members are counted exactly only if the sum
+  ** is too large. */
   return value->voters.count + value->outgoing.count + value->learners.count
            <= RAFT_MEMBERS_MAX
          || raft_configuration_members (value, ids) <= RAFT_MEMBERS_MAX;

@@ -55,12 +55,13 @@ void raft_membership_append (struct raft_membership *membership,
 void raft_membership_truncate (struct raft_membership *membership,
                                raft_index first);
 
-/* Sets the configuration of an installed snapshot. */
+/* Replaces both configurations by 'value', the configuration of an installed
+** snapshot. 'index' is the log index of that configuration. */
 void raft_membership_restore (struct raft_membership *membership,
                               const struct raft_configuration *value,
                               raft_index index);
 
-/* Returns the number of ids that are in only one of the sets. */
+/* Returns the number of ids that are in one of the two sets but not in both. */
 uint32_t raft_id_set_difference (const struct raft_id_set *one,
                                  const struct raft_id_set *other);
 bool raft_id_set_equals (const struct raft_id_set *one,

@@ -20,14 +20,14 @@ enum raft_entry_kind {
   /* Opens a client session. The entry's index becomes the session's id. */
   RAFT_ENTRY_SESSION_OPEN = 4,
   RAFT_ENTRY_SESSION_CLOSE = 5,
-  RAFT_ENTRY_AGREED = 6,       /* enables protocol features */
+  RAFT_ENTRY_AGREED = 6,       /* enables features that all members have */
   RAFT_ENTRY_VERSION = 7,      /* proposes code for the state machine */
   RAFT_ENTRY_SWITCH = 8,       /* accepts or rejects the proposed code */
   /* Makes all members take a snapshot and compare their states. */
   RAFT_ENTRY_SNAPSHOT = 128
 };
-/* A member may skip an entry of unknown kind if the kind is at least this
-** value. */
+/* A member may skip an entry whose kind it does not know if the number of that
+** kind is at least this value. It must understand all lower kinds. */
 #define RAFT_ENTRY_MUST_UNDERSTAND 128
 
 /* The metadata of a log entry. The engine never sees its payload. */
@@ -46,7 +46,7 @@ struct raft_id_set {
 };
 
 #define RAFT_PPM 1000000
-/* The default limit for clock drift, well above that of working clocks. */
+/* The default of 'drift_ppm' below: 5%, far more than working clocks drift. */
 #define RAFT_DRIFT_PPM 50000
 
 /* Leadership priorities. A voter with priority 0 leads only if no other can. */
@@ -67,8 +67,8 @@ struct raft_configuration {
   struct raft_priority priorities[RAFT_MEMBERS_MAX];
   uint32_t priority_count;
   uint64_t lease_us; /* maximum duration of a leader's lease; 0: no leases */
-  /* How much too fast or too slow clocks may be while there are leases, in
-  ** parts per million; 0: RAFT_DRIFT_PPM. */
+  /* Leases are safe only if no member's clock runs too fast or too slow by more
+  ** than this, in parts per million; 0: RAFT_DRIFT_PPM. */
   uint64_t drift_ppm;
 };
 
@@ -89,8 +89,9 @@ enum raft_message_kind {
 struct raft_message_vote { /* for PRE_VOTE and VOTE; 'term' is the new term */
   raft_index last_index;
   raft_term last_term;
-  /* The leader has requested this election. Members vote although they still
-  ** receive messages from that leader (Diss. 4.2.3). */
+  /* Set if the leader has asked the candidate to start this election. Members
+  ** then vote although they still receive messages from that leader
+  ** (Diss. 4.2.3). */
   bool transfer;
 };
 
@@ -105,17 +106,18 @@ struct raft_message_append {
   raft_term previous_term;
   raft_index commit; /* the leader's commit index */
   /* Counts the leader's heartbeat broadcasts in this term. The follower echoes
-  ** the number, which tells the leader which reads the response confirms
-  ** (ReadIndex, Diss. 6.4). */
+  ** the number, so that the leader knows which heartbeat was answered, and
+  ** hence which waiting reads it may serve (ReadIndex, Diss. 6.4). */
   uint64_t round;
-  uint64_t lease_us;    /* duration of the granted lease; 0: none */
+  uint64_t lease_us;    /* how long the receiver must not vote; 0: no lease */
   uint32_t entry_count; /* number of entries, from previous_index + 1 on */
   bool idle;            /* announces a pause of heartbeats (idle.c) */
   /* In a received message, this array is valid during raft_step. In a message
   ** to be sent it is NULL, and the engine's caller attaches the encoded
   ** entries. */
   const struct raft_entry *entries;
-  /* The contents of the configuration entries, in log order. */
+  /* The decoded contents of the configuration entries in 'entries', in log
+  ** order. */
   const struct raft_configuration *configurations;
   uint32_t configuration_count;
 };
@@ -137,11 +139,13 @@ struct raft_message_append_result {
 };
 
 struct raft_message_read { /* for READ and READ_RESULT */
-  /* Matches a result to its request. The follower chooses a random number below
-  ** 2^53, so that it does not accept the result of a request from before a
-  ** restart. */
+  /* An id below 2^53 that the leader copies from the request to the result. The
+  ** follower chooses it at random, so that after a restart it does not accept
+  ** the result of an old request. */
   uint64_t context;
-  raft_index index; /* READ_RESULT: apply this index before reading */
+  /* READ_RESULT: the follower must apply the log up to this index before it
+  ** serves its reads. */
+  raft_index index;
 };
 
 struct raft_message {

@@ -11,11 +11,11 @@ static size_t sets_count (const struct raft_configuration *value) {
   return value->voters.count + value->outgoing.count + value->learners.count;
 }
 
-/* Reserves space for the largest number of effects that one step can produce.
-** For each member, a step may send the maximum number of in-flight
-** AppendEntries, a heartbeat and the messages that waited for the disk, and may
-** start one log read. Each of these may add a trace record. A few slots are
-** added for other effects. */
+/* Reserves space for the largest number of effects that one step (one call of
+** raft_step) can produce. For each member, a step may send the maximum number
+** of in-flight AppendEntries, a heartbeat and the messages that waited for the
+** disk, and may start one log read. Each of these may add a trace record. A few
+** slots are added for other effects. */
 int raft_outbox_reserve (struct raft *raft, size_t reads) {
   struct raft_outbox *outbox = &raft->outbox;
   size_t members = sets_count (&raft->membership.latest)
@@ -100,8 +100,9 @@ static void outbox_emit (struct raft *raft, const struct raft_message *m) {
   }
 }
 
-/* Withholds a message until the write 'ticket' is durable. It replaces any
-** withheld message of the same kind to the same member. */
+/* Withholds a message until the write 'ticket' is durable. If 'is_vote' is set,
+** it is enough that the term and vote of that write are durable. The message
+** replaces any withheld message of the same kind to the same member. */
 static void outbox_withhold (struct raft *raft, const struct raft_message *m,
                              uint64_t ticket, bool is_vote) {
   struct raft_outbox *outbox = &raft->outbox;
@@ -121,8 +122,9 @@ static void outbox_withhold (struct raft *raft, const struct raft_message *m,
 }
 
 /* Returns the ticket (sequence number) of the disk write that must finish
-** before a message with this 'need' is sent. Any changes made by the current
-** step belong to the next write. */
+** before a message with this 'need' is sent. If the current step has changed
+** the data that the message needs, that is the write which this step has yet to
+** start (log.ticket + 1). */
 static uint64_t outbox_ticket (const struct raft *raft, enum raft_need need) {
   switch (need) {
     case RAFT_NEED_TERM:

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** outbox.h - the effects of a step, and messages that wait for the disk.
+** outbox.h - the effects of a step (one call of raft_step), and messages that
+** wait for the disk.
 **
 ** A message that depends on data being durable is withheld until the write
 ** with that data has finished (Paper Fig. 2: "updated on stable storage before
@@ -42,24 +43,25 @@ enum raft_need {
 
 RAFT_HIDDEN_BEGIN
 
-/* Reserves memory for the effects of one step, which adds at most 'reads' new
-** reads. Errors: RAFT_ENOMEM. */
+/* Reserves memory for the effects of one step. 'reads' is the maximum number of
+** read requests that the step's event brings. Errors: RAFT_ENOMEM. */
 int raft_outbox_reserve (struct raft *raft, size_t reads);
 struct raft_effect *raft_outbox_add (struct raft *raft,
                                      enum raft_effect_kind kind);
-/* Sends a message, or withholds it until 'need' is satisfied. Sets its sender,
-** and also its term if the message's term is 0. */
+/* Sends a message, or withholds it until the data named by 'need' is durable.
+** Sets message->from to this member, and message->term to the current term if
+** it is 0. */
 void raft_outbox_send (struct raft *raft, struct raft_message *message,
                        enum raft_need need);
 /* Sends the withheld messages whose write has finished. */
 void raft_outbox_release (struct raft *raft);
-/* Drops withheld vote requests, because the election is over. */
+/* Drops withheld vote requests. Called when this member's election ends. */
 void raft_outbox_drop_campaign (struct raft *raft);
 /* Adds one PERSIST effect if this step has changed the term, the vote or the
 ** log. */
 void raft_outbox_persist (struct raft *raft);
-/* Adds a trace record, whose 'fields' the caller must set. Returns NULL if the
-** level of the record is disabled. */
+/* Adds a trace record, whose 'fields' the caller must set. Returns NULL if
+** options.trace_levels disables records of this kind. */
 struct raft_trace *raft_outbox_trace (struct raft *raft,
                                       enum raft_trace_kind kind);
 

@@ -3,12 +3,13 @@
 ** priority.c - priorities of voters as leaders.
 **
 ** A priority influences when a member starts an election and to which member a
-** leader transfers leadership. It does not influence who may win: voters
-** ignore it, so the election restriction (Paper 5.4.1) always applies.
+** leader transfers leadership. It does not influence who may win: voters ignore
+** priorities when they vote, so the election restriction (Paper 5.4.1) always
+** applies.
 **
-** Leadership is transferred only to a member that has been healthy for
-** priority_settle_us without interruption. An unstable member therefore causes
-** at most one transfer in that time.
+** A leader hands over to a member of higher priority only after that member has
+** been healthy for priority_settle_us without interruption. An unstable member
+** therefore causes at most one transfer in that time.
 **
 ** The Raft papers have no priorities; other implementations do. */
 
@@ -18,10 +19,11 @@ static uint32_t priority_of (const struct raft *raft, raft_id id) {
   return raft_configuration_priority (&raft->membership.latest, id);
 }
 
-/* Members with a lower priority wait longer, to let the preferred ones start
-** first. A member with priority 0 or without a usable state machine waits even
-** longer. Such a member must still start an election eventually, since it may
-** have the only copy of a committed entry. */
+/* Members with a lower priority wait longer before they start an election, so
+** that those with the highest priority start first. A member with priority 0 or
+** without a usable state machine waits even longer. Such a member must still
+** start an election eventually, since it may have the only copy of a committed
+** entry. */
 raft_time raft_priority_pause (const struct raft *raft) {
   const struct raft_id_set *voters = &raft->membership.latest.voters;
   uint32_t own = priority_of (raft, raft->options.id);

@@ -82,8 +82,9 @@ void raft_progress_sent (struct raft_progress *progress, raft_index last,
 }
 
 /* Marks the pending disk read for this follower as outdated, so that its
-** entries are discarded. No new read starts until it has finished. Otherwise
-** each late acknowledgement could start another read. */
+** entries are discarded. The read stays pending, so no new read starts until it
+** has finished. Otherwise each late acknowledgement could start another
+** read. */
 static void load_mark_outdated (struct raft_progress *progress) {
   progress->load_is_outdated = progress->load_ticket != 0;
 }
@@ -103,11 +104,13 @@ bool raft_progress_on_ack (struct raft_progress *progress,
     return news;
   }
   if (progress->mode == RAFT_SNAPSHOT && match + 1 < progress->next) {
-    /* This only answers a heartbeat. The snapshot is not installed yet. */
+    /* The result only answers a heartbeat: the snapshot is not installed
+    ** yet. */
     return news;
   }
-  /* The follower has responded, so the next probe may be sent. If it has
-  ** confirmed the guessed nextIndex, normal replication starts. */
+  /* The follower has responded, so the leader may send the next AppendEntries.
+  ** If the follower has confirmed the guessed nextIndex, normal replication
+  ** starts. */
   progress->waits = false;
   if (match + 1 >= progress->next) {
     progress->mode = RAFT_REPLICATE;

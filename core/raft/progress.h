@@ -8,16 +8,18 @@
 **                  ┌───────┐ │ acknowledged  ┌──────────┐
 **                  │ PROBE │─┴──────────────►│REPLICATE │
 **                  └───────┘                 └──────────┘
-**   PROBE      Sends one message at a time until the follower has confirmed
-**              where the logs match. nextIndex is only a guess.
-**   REPLICATE  Sends messages without waiting for results, up to the window
-**              (Diss. 10.2.1). nextIndex is ahead of matchIndex.
-**   SNAPSHOT   The next entry is compacted. Sends only heartbeats until the
-**              follower has installed a snapshot (Paper 7).
+**   PROBE      The leader sends one message at a time until the follower has
+**              confirmed where the logs match. nextIndex is only a guess.
+**   REPLICATE  The leader sends without waiting for results, up to the limits
+**              inflight_messages and inflight_bytes (Diss. 10.2.1). nextIndex
+**              is ahead of matchIndex.
+**   SNAPSHOT   The follower needs a compacted entry. The leader sends only
+**              heartbeats until the follower has installed a snapshot
+**              (Paper 7).
 **
-** Invariant: match < next. A late result never decreases match. The window
-** contains the messages sent since the mode last became REPLICATE, oldest
-** first. */
+** Invariant: match < next. A late result never decreases match. 'window' lists
+** the unacknowledged messages that were sent since the mode last became
+** REPLICATE, oldest first. */
 
 #ifndef RAFT_RAFT_PROGRESS_H
 #define RAFT_RAFT_PROGRESS_H
@@ -47,21 +49,24 @@ struct raft_progress {
   /* End of the last heartbeat pause that the follower has confirmed
   ** (idle.c). */
   raft_time paused_until;
-  /* The time since which the follower has been fit to take over leadership
-  ** (priority.c), or 0 if it is unfit. */
+  /* Since when the follower has been healthy enough to become leader
+  ** (priority.c); 0 if it is not. */
   raft_time healthy_since;
-  /* Start of the current series of rejections; 0 if there is none. */
+  /* Since when the follower has rejected every AppendEntries; 0 if it accepted
+  ** the last one. */
   raft_time rejects_since;
   uint64_t round;     /* last heartbeat round that the follower has answered */
-  raft_time lease_us; /* lease granted in the current round; 0: none */
+  /* Duration of the lease (lease.c) that the leader's messages to this follower
+  ** carry in the current heartbeat round; 0: none. */
+  raft_time lease_us;
   uint64_t lease_round; /* first heartbeat round that carried 'lease_us' */
-  /* Start time of the latest heartbeat round whose lease the follower has
-  ** acknowledged, or 0. */
+  /* When the leader sent the latest heartbeat that carried a lease and that the
+  ** follower has answered; 0: none. */
   raft_time leased;
   /* Identifies the pending log read (LOAD effect) for this follower; 0: none. A
   ** follower has at most one such read at a time. */
   uint64_t load_ticket;
-  bool load_is_outdated; /* 'next' has changed since the load started */
+  bool load_is_outdated; /* 'next' or 'mode' changed during that LOAD */
   uint64_t window_bytes;
   /* Oldest slot of 'window', the ring buffer of unacknowledged messages. */
   uint32_t window_start;
@@ -71,8 +76,9 @@ struct raft_progress {
 
 RAFT_HIDDEN_BEGIN
 
-/* Initialises the progress at the start of a term. The first guess is that the
-** follower has the same log as the leader. */
+/* Initialises the progress at the start of a term. 'last' is the leader's last
+** index: the first guess is that the follower has the same log as the
+** leader. */
 void raft_progress_init (struct raft_progress *progress, raft_id id,
                          raft_index last, raft_time now);
 /* Returns how many more bytes may be sent to the follower. If nothing is in
@@ -80,21 +86,23 @@ void raft_progress_init (struct raft_progress *progress, raft_id id,
 ** inflight_bytes can be sent alone. */
 uint64_t raft_progress_free_bytes (const struct raft_progress *progress,
                                    const struct raft_limits *limits);
-/* Returns whether entries may be sent to this follower now. They may not while
-** entries are being loaded for it, a probe is unanswered, a snapshot is being
-** sent, or a limit on data in flight is reached. */
+/* Returns whether entries may be sent to this follower now. The result is false
+** while entries are being read from disk for it, an AppendEntries of PROBE mode
+** is unanswered, a snapshot is being sent, or a limit on data in flight is
+** reached. */
 bool raft_progress_may_send (const struct raft_progress *progress,
                              const struct raft_limits *limits);
-/* Records a message that contained entries up to 'last'. */
+/* Records that the leader has sent 'bytes' bytes of entries, up to index
+** 'last'. */
 void raft_progress_sent (struct raft_progress *progress, raft_index last,
                          uint64_t bytes);
 /* Handles an acknowledgement up to 'match'. Returns whether the follower's
 ** match index has advanced. */
 bool raft_progress_on_ack (struct raft_progress *progress,
                            raft_index match);
-/* Handles a rejection of the previous index 'rejected'. 'hint' is the last
-** index at which the logs may match. Returns false if the rejection is
-** outdated. */
+/* Handles the rejection of an AppendEntries whose previous index was
+** 'rejected'. 'hint' is the last index at which the logs may match. Returns
+** false if the rejection is outdated. */
 bool raft_progress_on_reject (struct raft_progress *progress,
                               raft_index rejected, raft_index hint);
 /* Records that a snapshot up to 'index' is being sent. */

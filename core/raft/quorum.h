@@ -33,9 +33,10 @@ static inline void raft_quorum_insert (uint64_t *sorted, uint32_t count,
 ** has one value per voter, 0 for a voter without any. For an empty set (count
 ** 0) the result is UINT64_MAX. 'count' is at most RAFT_MEMBERS_MAX.
 **
-** With match indexes the result is the index that may be committed. With
-** heartbeat rounds it is the last confirmed round. With the times of the last
-** responses it is the latest time since which a majority has responded. */
+** If the values are match indexes, the result is the index that may be
+** committed. If they are heartbeat rounds, it is the last round that a majority
+** has answered. If they are the times of the voters' last responses, a majority
+** has responded at or after the resulting time. */
 uint64_t raft_quorum_reached (const uint64_t *reached, uint32_t count);
 
 /* Returns the result of an election among 'count' voters. An empty set counts

@@ -2,14 +2,14 @@
 **
 ** raft.c - creates the engine, and dispatches each event to its handler.
 **
-** All memory that a step may need is reserved before anything changes. Each
-** handler also makes its checks first, so a failed step updates only the
-** engine's time, random bits and step count.
+** A step is one call of raft_step. It reserves all memory that it may need
+** before it changes anything. Each handler also makes its checks first, so a
+** failed step updates only the engine's time, random bits and step count.
 **
 ** A message with a higher term makes this member a follower. A message with a
 ** lower term is ignored or answered with the current term (Paper 5.1).
-** Pre-votes are exceptions to both, because they contain a term that has not
-** started yet. */
+** Pre-votes are exceptions to both rules, because they contain a term that has
+** not started yet. */
 
 #include "raft/raft.h"
 
@@ -34,8 +34,9 @@ uint64_t raft_next_random (struct raft *raft) {
 
 /* ---- memory ------------------------------------------------------------- */
 
-/* Reserves progress records for the members of this configuration and of any
-** other configuration that may be in use at the same time. */
+/* Reserves a struct raft_progress for each member of 'value', of the latest
+** configuration and of the previous one, since a leader may have to replicate
+** to all of them. */
 static int step_reserve_progress (struct raft *raft,
                                   const struct raft_configuration *value) {
   raft_id ids[RAFT_MEMBERS_MAX * 3];
@@ -131,8 +132,9 @@ static void step_trace_receive (struct raft *raft,
 }
 
 /* Returns whether a higher term in this message makes the receiver a follower
-** of that term. For vote requests, vote.c decides that. Pre-vote requests and
-** granted pre-votes name a term that has not started yet. */
+** of that term. The result is false for vote requests, because vote.c makes
+** that decision for them. It is also false for pre-vote requests and granted
+** pre-votes, which name a term that has not started yet. */
 static bool message_adopts_term (const struct raft_message *m) {
   switch (m->kind) {
     case RAFT_MESSAGE_PRE_VOTE:
@@ -218,7 +220,8 @@ static void set_durable_vote (struct raft *raft,
   raft_outbox_release (raft);
 }
 
-/* Term and vote are durable, while the entries wait for free disk space. */
+/* Called when the term and vote of the write 'ticket' are durable, but its
+** entries still wait for free disk space. */
 static void step_vote_persisted (struct raft *raft, uint64_t ticket) {
   struct raft_log_write done;
   if (raft_log_write_covers (&raft->log, ticket, &done)) {
@@ -291,8 +294,8 @@ static int step_dispatch (struct raft *raft, const struct raft_event *event) {
 
 /* Evicts the oldest durable entries while the cache exceeds its limit. The
 ** sizes of entries that the state machine still needs move from
-** 'unapplied_bytes' to 'evicted_bytes', so that they still count towards the
-** limit on proposals. */
+** 'unapplied_bytes' to 'evicted_bytes', so that they still count towards
+** limits.unapplied_bytes, beyond which a leader refuses commands. */
 static void step_evict (struct raft *raft) {
   struct raft_log *log = &raft->log;
   uint64_t bytes = raft->options.limits.cached_bytes;

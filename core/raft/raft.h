@@ -3,12 +3,13 @@
 ** raft.h - the Raft engine: takes one event at a time and returns effects.
 **
 ** The engine has no clock, no random numbers, no files and no sockets, and it
-** never sees the payload of an entry. All of this enters with an event or
-** leaves as an effect, so each run can be reproduced.
+** never sees the payload of an entry. Its caller passes all input as events and
+** performs all output that the effects request, so each run can be reproduced.
+** The caller keeps the newest entries in memory: the cache.
 **
-** Invariant: the engine never reports anything that is not durable. It sends
-** vote requests, votes and acknowledgements only after the PERSISTED event for
-** the write that contains what they claim.
+** Invariant: the engine sends a vote request, vote or acknowledgement only
+** after a PERSISTED event has shown that the term, vote or entries on which the
+** message relies are durable.
 **
 ** Sources: Paper (Ongaro & Ousterhout 2014) Fig. 2; Diss. (Ongaro 2014)
 ** chapters 3, 4.2.3, 6.4, 9.6, 10.2.
@@ -70,8 +71,8 @@ struct raft_effect {
   union {
     /* The leader has appended entries [first, first + count): a no-op, the
     ** commands of the PROPOSE event or the configuration of the CONFIGURE
-    ** event. Encode and cache them now. Entry i has the time 'time + i' and
-    ** the random number raft_mix (random + i). */
+    ** event. The caller must encode and cache them now. Entry first + i has the
+    ** time 'time + i' and the random number raft_mix (random + i). */
     struct {
       raft_index first;
       uint32_t count;
@@ -93,30 +94,33 @@ struct raft_effect {
       uint32_t count;
     } persist;
     /* Read the durable entries [first, first + count), which are not in the
-    ** cache. Return at least one, and more only up to max_bytes. */
+    ** cache. Answer with LOADED, which must contain at least the first entry,
+    ** and further entries only while the total fits into max_bytes. */
     struct {
       uint64_t ticket;
       raft_index first;
       uint32_t count;
       uint64_t max_bytes;
     } load;
-    /* Send a message. message.as.append.entries is NULL: take the encoded
-    ** entries from the cache, or from the LOAD with this ticket if it is not
-    ** 0. */
+    /* Send a message. To an AppendEntries the caller must attach the encoded
+    ** entries: from the cache if 'ticket' is 0, and otherwise from the result
+    ** of the LOAD effect with that ticket. */
     struct {
       struct raft_message message;
       uint64_t ticket;
     } send;
     /* Pass entries [first, first + count) to the state machine and send
     ** APPLIED. 'ticket' identifies the LOAD that read the entries, or is 0 if
-    ** they are cached. There is one APPLY at a time. */
+    ** they are cached. The engine emits no further APPLY until these entries
+    ** are applied. */
     struct {
       uint64_t ticket;
       raft_index first;
       uint32_t count;
     } apply;
     /* Serve the read 'id' once 'index' is applied. If status is
-    ** RAFT_ENOT_LEADER, the read must be sent to another member. */
+    ** RAFT_ENOT_LEADER, refuse the read instead: the client must try another
+    ** member. */
     struct {
       uint64_t id;
       raft_index index;
@@ -154,11 +158,12 @@ struct raft_effect {
       raft_id to;
       raft_index index;
     } snapshot;
-    /* Install the received snapshot. First make it the newest snapshot. Next
-    ** remove the log up to 'index' if keeps_log is set, or else the whole log,
-    ** which then continues after 'index'. Last, restore the state machine. Each
-    ** step must be durable before the next starts. Then send INSTALLED. Unless
-    ** keeps_log is set, no entries are written until then. */
+    /* Install the received snapshot in three steps, each durable before the
+    ** next starts, and answer with INSTALLED. (1) Make it the newest snapshot.
+    ** (2) Remove the entries up to 'index' if keeps_log is set; otherwise
+    ** remove all entries, so that the next one is index + 1. (3) Restore the
+    ** state machine. If keeps_log is false, the engine appends no entries while
+    ** it waits for INSTALLED. */
     struct {
       raft_index index;
       raft_term term;
@@ -201,8 +206,8 @@ struct raft_term_run {
 struct raft_recovered {
   raft_term term;
   raft_id vote;
-  /* The first index of each term in the log, in ascending order. The array is
-  ** empty for an empty log. */
+  /* The first index of each term in the log, in ascending order. The array has
+  ** 'run_count' elements. */
   const struct raft_term_run *runs;
   /* The log starts after this entry. The state machine has applied this entry
   ** and all entries before it. 0: the log starts at 1. */
@@ -231,8 +236,8 @@ RAFT_HIDDEN_BEGIN
 
 void raft_options_default (struct raft_options *options);
 
-/* Creates an engine in the role of a follower. 'memory' must stay valid until
-** raft_free.
+/* Creates an engine in the role of a follower. 'random' seeds the first
+** election timeout. 'memory' must stay valid until raft_free.
 ** Errors: RAFT_ENOMEM; RAFT_EINVALID: id 0, an election timeout that is not
 ** longer than the heartbeat interval or is longer than check_quorum_us, a batch
 ** or window limit of 0, or an inconsistent recovered state. */
@@ -247,21 +252,21 @@ void raft_free (struct raft *raft);
 ** Errors: RAFT_ENOMEM, and by event:
 ** - PROPOSE: RAFT_ENOT_LEADER; RAFT_EOVERLOADED (limit unapplied_bytes);
 **   RAFT_ETOO_LARGE; RAFT_EDISK_FULL (on this member or on a majority);
-**   RAFT_EBUSY (leadership is being transferred, or the leader has lost its
-**   snapshots)
+**   RAFT_EBUSY (leadership is being transferred, or the leader has no usable
+**   state: see awaits_snapshot)
 ** - READ: RAFT_ENOT_LEADER; RAFT_EOVERLOADED (limit reads); RAFT_EBUSY (the
-**   leader has lost its snapshots)
-** - CONFIGURE: RAFT_ENOT_LEADER; RAFT_EDISK_FULL; RAFT_ECONFLICT (based on
-**   another configuration); RAFT_EBUSY (the last change or the first entry of
-**   this term is not committed, or leadership is being transferred);
-**   RAFT_EINVALID (not a valid step, see change.c)
+**   leader has no usable state)
+** - CONFIGURE: RAFT_ENOT_LEADER; RAFT_EDISK_FULL; RAFT_ECONFLICT ('expected' is
+**   not the latest configuration's index); RAFT_EBUSY (the last change or the
+**   first entry of this term is not committed, or leadership is being
+**   transferred); RAFT_EINVALID (change.c does not allow this change)
 ** - TRANSFER: RAFT_ENOT_LEADER; RAFT_EBUSY (already in progress);
-**   RAFT_EINVALID (not another voter)
+**   RAFT_EINVALID (the target is not another voter)
 ** - INSTALL: RAFT_ENOT_LEADER (sent by the leader of an older term);
-**   RAFT_EBUSY (already in progress); RAFT_ENOT_FOUND (ends before this log
-**   starts)
-** - LOADED: RAFT_ECORRUPT (unreadable or not as expected: the member must
-**   stop) */
+**   RAFT_EBUSY (already in progress); RAFT_ENOT_FOUND (the snapshot ends before
+**   this log starts)
+** - LOADED: RAFT_ECORRUPT (the entries are unreadable or have the wrong terms:
+**   the member must stop) */
 int raft_step (struct raft *raft, const struct raft_event *event);
 
 /* Returns the effects of the last step, in order. Valid until the next step. */
@@ -278,7 +283,7 @@ struct raft_member_status {
   raft_index match;
   raft_index next;
   raft_time heard;   /* time of the last result, or when tracking began */
-  raft_time rejecting_us; /* for how long it has rejected every message */
+  raft_time rejecting_us; /* how long it has rejected every AppendEntries */
   uint64_t inflight_bytes;
   uint32_t inflight_messages;
   /* The leader is still searching for the index at which the logs match. */
@@ -336,11 +341,13 @@ uint64_t raft_step_count (const struct raft *raft);
 ** only one heartbeat per second (idle.c). */
 bool raft_is_idle (const struct raft *raft);
 
-/* Returns whether transfer_interval_us still forbids automatic transfers. */
+/* Returns whether leadership was transferred to this member less than
+** transfer_interval_us ago. If so, it must not pass leadership on by itself. */
 bool raft_transfer_is_too_soon (const struct raft *raft);
-/* Returns the best of the 'candidates' that is healthy, has caught up with
-** applying, and could answer commands within 'within_us' of a transfer. Returns
-** RAFT_ID_NONE if there is none. */
+/* Returns the best next leader among the 'candidates' that are healthy, have
+** applied about as much as this leader, and could answer commands within
+** 'within_us' of a leadership transfer. Returns RAFT_ID_NONE if there is
+** none. */
 raft_id raft_ready_successor (const struct raft *raft,
                               const struct raft_id_set *candidates,
                               raft_time within_us);
@@ -358,7 +365,8 @@ void raft_get_timing (const struct raft *raft,
 bool raft_round_trip_has_jumped (const struct raft *raft, raft_id member);
 
 /* How far this member's clock and the log's timestamps are from the voters'
-** median wall clock. A difference of up to clock_step_us is reported as 0. */
+** median wall clock. A difference within the limit clock_step_us is reported as
+** 0. */
 struct raft_clock_status {
   raft_time ahead_us;     /* how far this member's wall clock is ahead */
   raft_time behind_us;

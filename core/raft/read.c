@@ -9,19 +9,21 @@
 ** leader's term is committed, because until then the leader may not know
 ** everything that earlier leaders have committed.
 **
-** Heartbeat rounds are numbered within a term. An answer confirms its own
-** round and earlier ones, never a later one (etcd-raft#397). Any reads that
-** arrive during a round wait for the next one, which serves them all:
+** Heartbeat rounds are numbered within a term. A follower's answer to one round
+** counts for that round and earlier ones, never for a later one
+** (etcd-raft#397). Reads that arrive while a round is in progress all wait for
+** the next round:
 **
 **   reads   a b        c d e
 **   round   ──7──────┐ ──8──────┐
 **   answers      7 7 ▼      8 8 ▼       serves a b; then c d e
 **
-** A follower requests the index from the leader, with one message for all
-** waiting reads, and then serves them itself. That index covers everything that
-** was committed when the request was sent. The follower remembers the index and
-** that time. Later stale reads reuse the index while that time is within their
-** age limit. */
+** A follower asks the leader for such a confirmed commit index (the read
+** index), with one message for all waiting reads, and then serves the reads
+** itself. The read index covers everything that was committed when the follower
+** sent its request. The follower remembers the index and the time of the
+** request. A later stale read (one that accepts a state up to max_age_us old)
+** reuses the index if the request is at most that old. */
 
 #include "raft/state.h"
 
@@ -180,8 +182,8 @@ void raft_on_read_result (struct raft *raft, const struct raft_message *m) {
 
 /* ---- reads of this member ----------------------------------------------- */
 
-/* Returns the index at which the reads can be served immediately, or
-** RAFT_INDEX_MAX if they have to wait. */
+/* Returns the read index for the event's reads if this member knows it without
+** asking any other member. Otherwise returns RAFT_INDEX_MAX. */
 static raft_index read_immediate_index (const struct raft *raft,
                                         const struct raft_event *event) {
   enum raft_read_kind kind = event->as.read.kind;
@@ -213,7 +215,8 @@ int raft_on_read (struct raft *raft, const struct raft_event *event) {
     return RAFT_ENOT_LEADER;
   }
   if (raft->awaits_snapshot) {
-    /* This leader has no state to read from, and will transfer leadership. */
+    /* This leader has lost its snapshots, so it has no state to read from. It
+    ** will transfer leadership. */
     return RAFT_EBUSY;
   }
   if (known != RAFT_INDEX_MAX) {

@@ -4,8 +4,9 @@
 ** and handles the responses.
 **
 ** - A leader never overwrites or truncates its own log (Paper 5.3).
-** - It sends AppendEntries before its own entries are durable. It counts
-**   itself, like any other member, when its write has finished (Diss. 10.2.1).
+** - It sends AppendEntries before its own entries are durable. It counts itself
+**   towards an entry's majority only when its own write of that entry has
+**   finished (Diss. 10.2.1).
 ** - It refuses commands if a majority has no disk space for them, because
 **   entries that cannot be committed would only fill the log.
 ** - It steps down if no majority has responded for check_quorum_us, so that
@@ -112,8 +113,8 @@ static int propose_is_allowed (const struct raft *raft,
     }
     bytes += size;
   }
-  /* The limit is ignored while all entries are applied, so that even a very
-  ** large command can be accepted. */
+  /* The limit unapplied_bytes is ignored if no entry is waiting to be applied,
+  ** so that even a very large command can be accepted. */
   if (waiting > 0 && waiting + bytes > limits->unapplied_bytes) {
     return RAFT_EOVERLOADED;
   }
@@ -229,8 +230,9 @@ void raft_replicate (struct raft *raft) {
   }
 }
 
-/* Sends loaded entries to the follower they are for. They are dropped if flow
-** control does not allow sending them now, and are loaded again later. */
+/* Sends loaded entries to the follower they are for. If the limits on data in
+** flight do not allow sending them now, the leader drops them and loads them
+** again later. */
 int raft_on_loaded_for (struct raft *raft, const struct raft_event *event) {
   uint64_t bytes = 0;
   for (uint32_t i = 0; i < raft->progress_count; i++) {
@@ -315,8 +317,8 @@ void raft_on_append_result (struct raft *raft, const struct raft_message *m) {
   }
 }
 
-/* Returns to PROBE mode after a reconnect, since messages sent on the old
-** connection are probably lost. */
+/* After a reconnect, searches again for the follower's last matching entry
+** (PROBE mode), since messages sent on the old connection are probably lost. */
 void raft_on_link_up (struct raft *raft, raft_id member) {
   struct raft_progress *progress = raft_find_progress (raft, member);
   if (progress != NULL && progress->mode != RAFT_SNAPSHOT) {
@@ -329,8 +331,9 @@ void raft_on_link_up (struct raft *raft, raft_id member) {
 /* ---- quorum check ------------------------------------------------------- */
 
 /* Steps down if no majority has responded for check_quorum_us. 'heard' is the
-** latest time since which a majority has responded. An agreed pause of
-** heartbeats counts as a response at its end, which may be in the future. */
+** latest time since which a majority has responded. A follower that has
+** confirmed a pause of heartbeats (idle.c) counts as responding until the pause
+** ends, so 'heard' may be in the future. */
 void raft_check_quorum (struct raft *raft) {
   uint64_t heard = raft_majority_value (raft, raft_silent_since, raft->now);
   raft_time limit = raft_check_quorum_us (raft);

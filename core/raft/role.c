@@ -175,8 +175,8 @@ void raft_update_followers (struct raft *raft) {
   leader_add_progress (raft, &raft->membership.previous);
 }
 
-/* Appends a no-op first, which commits the entries of earlier leaders and
-** allows reads (Diss. 6.4). */
+/* A new leader first appends a no-op. Committing it also commits the entries of
+** earlier leaders, and allows the leader to serve reads (Diss. 6.4). */
 void raft_become_leader (struct raft *raft) {
   enum raft_role from = raft->role;
   raft_assert (from == RAFT_CANDIDATE);

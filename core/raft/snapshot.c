@@ -2,24 +2,25 @@
 **
 ** snapshot.c - snapshots on the leader and on followers (Paper 7).
 **
-** Entries that a durable snapshot covers are removed from the log. Some are
-** retained, so that a follower that is slightly behind does not need the whole
-** state. A follower that needs removed entries gets the snapshot. If its log
-** contains the last entry of the snapshot, the log is correct up to there and
-** is kept. Otherwise the snapshot replaces the whole log. The term of the
-** snapshot's last entry never replaces the member's current term (WRaft#118.4).
+** Entries that a durable snapshot covers are removed from the log. The newest
+** of them (limit retained_entries) stay, so that a follower that is slightly
+** behind does not need the snapshot. A follower that needs removed entries gets
+** the snapshot. If its log contains the last entry of the snapshot, the log is
+** correct up to there and is kept. Otherwise the snapshot replaces the whole
+** log. The term of the snapshot's last entry never replaces the member's
+** current term (WRaft#118.4).
 **
 ** While a snapshot is being installed, the member does not apply entries or
 ** start elections, and it does not append to a log that will be replaced.
 **
 ** A member whose snapshots are all damaged, but whose log is intact, waits for
-** a snapshot from the leader. Its votes and its acknowledgements count, since
+** a snapshot from the leader. It still votes and acknowledges entries, since
 ** both depend only on the log. It does not apply entries or serve reads. It
-** starts an election only if no other member does, because it may have the
-** only copy of a committed entry (priority.c). As a leader it refuses commands
-** and transfers leadership to the first member that has all entries
-** (transfer.c). When it installs a snapshot that ends within its log, it keeps
-** the entries after it, since they may be committed.
+** lets other members start an election first (priority.c), but does start one
+** in the end, because it may have the only copy of a committed entry. As a
+** leader it refuses commands and transfers leadership to the first member that
+** has all entries (transfer.c). When it installs a snapshot that ends within
+** its log, it keeps the entries after it, since they may be committed.
 **
 **   base            snapshot_index       applied    last
 **    |  retained         |                  |         |
@@ -62,8 +63,9 @@ void raft_send_snapshot (struct raft *raft, struct raft_progress *progress) {
 }
 
 /* Called when a snapshot transfer has ended. After a success, replication
-** continues with the entry after the snapshot. After a failure it restarts
-** after the follower's match index, which may start another transfer. */
+** continues with the entry after the snapshot. After a failure, replication
+** restarts after the follower's match index, so the leader may send a snapshot
+** again. */
 void raft_on_sent (struct raft *raft, const struct raft_event *event) {
   struct raft_progress *progress
     = raft_find_progress (raft, event->as.sent.member);
@@ -106,8 +108,8 @@ static bool install_is_needed (const struct raft *raft,
   return !install_is_in_log (raft, value);
 }
 
-/* The log already matches the leader's log up to the end of the snapshot, so
-** nothing has to be installed. */
+/* Handles a received snapshot that need not be installed, because this log
+** already matches the leader's up to 'index', the end of the snapshot. */
 static void install_nothing (struct raft *raft, raft_index index) {
   if (raft->verified < index) {
     raft->verified = index;

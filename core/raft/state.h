@@ -22,15 +22,15 @@
 
 #define RAFT_ROUNDS 16 /* heartbeat rounds whose start times are kept */
 
-/* A waiting read. On a leader it waits for its heartbeat round, on a follower
-** for the leader's read index. */
+/* A waiting read. On a leader it waits until a majority has answered a new
+** heartbeat; on a follower it waits for the read index from the leader. */
 struct raft_read {
   uint64_t id;
   /* The follower that requested this read, or RAFT_ID_NONE for a local read.
   ** For a follower's read, 'id' is the context of its READ message. */
   raft_id origin;
-  /* The heartbeat round that must be confirmed; 0: not assigned yet. On a
-  ** follower, 1 means that the request was sent to the leader. */
+  /* The heartbeat round that a majority must answer; 0: not assigned yet. On a
+  ** follower, 1 means that the pending READ message was sent for this read. */
   uint64_t round;
   raft_index index; /* commit index at the start of that heartbeat round */
   raft_time since;  /* start time of that heartbeat round */
@@ -64,7 +64,7 @@ struct raft {
   raft_id leader;
   /* When the leader was last heard from, or its heartbeat pause ended. */
   raft_time last_leader_contact;
-  raft_time no_vote_until;     /* a lease prevents votes until then */
+  raft_time no_vote_until;     /* a lease blocks voting until this time */
   /* The leader's process has ended: a connection to it was refused. */
   bool leader_has_ended;
   raft_time election_deadline; /* unused by a leader */
@@ -87,8 +87,8 @@ struct raft {
   uint64_t unapplied_bytes;    /* size of cached, unapplied entries */
   uint64_t evicted_bytes;      /* size of evicted, unapplied entries */
   uint64_t load_ticket;        /* ticket of the newest LOAD */
-  raft_time time_floor;        /* new entries must get a later time */
-  raft_time time_floor_at;     /* when that entry was seen */
+  raft_time time_floor;        /* newest entry time; new entries exceed it */
+  raft_time time_floor_at;     /* 'now' when time_floor was last raised */
   raft_index snapshot_index;   /* last index in the newest snapshot; 0: none */
   bool awaits_snapshot;        /* see raft_recovered */
   bool is_installing;
@@ -101,12 +101,12 @@ struct raft {
   uint64_t round_seen; /* newest heartbeat round received from this leader */
 
   uint64_t read_context; /* context of the pending READ message; 0: none */
-  raft_time read_requested;  /* when it was first sent */
-  raft_time read_sent;   /* when it was last sent */
+  raft_time read_requested;  /* when that message was first sent */
+  raft_time read_sent;   /* when that message was last sent */
 
-  /* Everything that was committed at time 'fresh' has an index up to
-  ** 'fresh_index'. This remains true when the leader changes. 'fresh' is 0
-  ** until a read has been confirmed. */
+  /* For stale reads: every entry that the cluster had committed by the time
+  ** 'fresh' has an index up to 'fresh_index'. A change of leader does not
+  ** affect this. 'fresh' is 0 until this member has obtained a read index. */
   raft_time fresh;
   raft_index fresh_index;
 
@@ -122,8 +122,7 @@ struct raft {
   size_t progress_capacity;
   raft_index term_start; /* index of the no-op that started the term */
   uint64_t round;        /* number of the current heartbeat round */
-  /* Start times of the latest heartbeat rounds, indexed by round %
-  ** RAFT_ROUNDS. */
+  /* Start times of the latest heartbeat rounds, at round % RAFT_ROUNDS. */
   raft_time round_began[RAFT_ROUNDS];
   /* This leader has sent TIMEOUT_NOW, so it uses no more leases this term. */
   bool lease_is_over;
@@ -134,7 +133,7 @@ struct raft {
   raft_time transfer_deadline;
   /* Start of a problem with this member's disk or state machine; 0: none. */
   raft_time problem_since;
-  bool has_reported_staying; /* "no healthy successor" was already traced */
+  bool has_reported_staying; /* the lack of a successor is already traced */
   struct raft_read *reads;   /* oldest first */
   size_t read_count;
   size_t read_capacity;
@@ -207,7 +206,8 @@ bool raft_is_changing (const struct raft *raft);
 ** being installed, or while a member that restarted without a usable snapshot
 ** waits for one from the leader. */
 bool raft_has_state (const struct raft *raft);
-/* Returns whether installing the snapshot keeps the log entries after it. */
+/* Returns whether the entries after the snapshot 'installing' stay in the
+** log. */
 bool raft_install_keeps_log (const struct raft *raft);
 void raft_on_snapshot (struct raft *raft, raft_index index);
 /* Sends a snapshot because the next entry for this follower is compacted. */
@@ -233,8 +233,8 @@ bool raft_can_take_over (const struct raft *raft,
 /* Returns the time that is added to this member's election timeout so that
 ** voters with a higher priority can start an election first. */
 raft_time raft_priority_pause (const struct raft *raft);
-/* Returns the member to which this leader should transfer leadership because
-** of its priority, or RAFT_ID_NONE. */
+/* Returns a member that should take over leadership because its priority is
+** higher than this leader's, or RAFT_ID_NONE. */
 raft_id raft_preferred_successor (struct raft *raft);
 
 /* ---- successor.c ------------------------------------------------------ */
@@ -247,7 +247,8 @@ bool raft_is_replaying (const struct raft *raft, raft_id member);
 ** clearly faster than this member's. */
 bool raft_is_as_slow (const struct raft *raft, raft_id member);
 bool raft_knows_better_candidate (const struct raft *raft);
-/* Returns whether this pre-candidate should withdraw for the sender of 'm'. */
+/* Returns whether this pre-candidate should withdraw in favour of the sender of
+** the pre-vote request 'm'. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m);
 
 /* ---- entry_time.c ----------------------------------------------------- */
@@ -256,16 +257,15 @@ void raft_note_entry_time (struct raft *raft, raft_time time);
 raft_time raft_next_entry_time (const struct raft *raft);
 
 /* ---- commit.c --------------------------------------------------------- */
-/* Returns the highest value of 'field' that a majority has reached. 'own' is
-** the value of this member. In a joint configuration both majorities count. */
+/* Returns the highest value that a majority (both, in a joint configuration)
+** has reached. 'field' gets a follower's value; 'own' is this member's. */
 uint64_t raft_majority_value (const struct raft *raft,
                               uint64_t (*field) (const struct raft_progress *),
                               uint64_t own);
 void raft_maybe_commit (struct raft *raft);              /* on a leader */
 void raft_commit_to (struct raft *raft, raft_index index);
 void raft_maybe_apply (struct raft *raft);
-/* Sets the applied index to 'index' and updates the amount of unapplied
-** data. */
+/* Sets the applied index, and updates the counts of unapplied bytes. */
 void raft_set_applied (struct raft *raft, raft_index index);
 void raft_on_applied (struct raft *raft, raft_index index);
 int raft_on_loaded (struct raft *raft, const struct raft_event *event);
@@ -281,18 +281,17 @@ void raft_on_read_result (struct raft *raft, const struct raft_message *m);
 void raft_maybe_resend_read (struct raft *raft);
 
 /* ---- lease.c ---------------------------------------------------------- */
-/* Called on a voter that acknowledges a lease. */
+/* Blocks voting for 'lease_us', as a leader's AppendEntries has requested. */
 void raft_lease_acknowledge (struct raft *raft, raft_time lease_us);
 /* Blocks voting for one lease duration. Called when a member starts, since it
-** may have acknowledged a lease before it stopped. */
+** may have promised a leader not to vote just before it stopped. */
 void raft_lease_assume (struct raft *raft);
 /* Returns whether a lease prevents this member from voting. */
 bool raft_lease_blocks_vote (const struct raft *raft);
 void raft_lease_grant (struct raft *raft, struct raft_progress *progress);
 void raft_lease_on_result (struct raft *raft, struct raft_progress *progress,
                            uint64_t round);
-/* Returns whether the leader has a valid lease: no other member can be
-** leader. */
+/* Returns whether this member holds a lease, so that no other can be leader. */
 bool raft_lease_is_valid (const struct raft *raft);
 
 RAFT_HIDDEN_END

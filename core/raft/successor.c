@@ -3,22 +3,22 @@
 ** successor.c - which member can serve soonest as the next leader.
 **
 ** Members are compared by, in this order:
-**   1. whether they still have to replay their log;
+**   1. whether they are replaying their log, that is, far behind in applying;
 **   2. their priority (priority.c);
 **   3. the time until they could answer a command, if it clearly differs.
 **
 ** A leader transfers leadership to the best one. In an election a member lets
-** better candidates start first. It waits only once, because it may have the
-** only copy of a committed entry, and then no other member can win (Paper
-** 5.4.1). */
+** better candidates start first. It delays its own election only once, because
+** it may have the only copy of a committed entry, and then no other member can
+** win (Paper 5.4.1). */
 
 #include "raft/state.h"
 
 /* Members whose measured delays differ by less than this count as equally
 ** fast. */
 #define NOISE_US (100 * RAFT_MILLISECOND)
-/* A follower has caught up with applying if its backlog exceeds the leader's by
-** at most this much. */
+/* A follower has caught up if its backlog, the estimated time to apply the rest
+** of its log, exceeds the leader's by at most this much. */
 #define CAUGHT_UP_US (20 * RAFT_MILLISECOND)
 
 bool raft_is_replaying (const struct raft *raft, raft_id member) {
@@ -26,9 +26,9 @@ bool raft_is_replaying (const struct raft *raft, raft_id member) {
   return report != NULL && report->backlog_us >= RAFT_REPLAYING_US;
 }
 
-/* Estimates how soon a member could answer a command as the new leader. It has
-** to apply its backlog, and both the election and the command take one sync and
-** one round trip. */
+/* Estimates how soon a member could answer a command as the new leader. The
+** member has to apply the rest of its log (backlog_us). The election and the
+** command each add one disk sync and one round trip. */
 static raft_time time_to_serve (const struct raft_report *report) {
   return report->backlog_us + 2 * (report->sync_us + report->round_trip_us);
 }
@@ -67,9 +67,10 @@ bool raft_is_preferred (const struct raft *raft,
              && one->match > other->match);
 }
 
-/* A stalled leader uses this check to avoid a successor that is just as slow.
-** If all disks are slow, every member appears stalled during part of each sync,
-** and leadership would otherwise be passed around endlessly. */
+/* A leader whose disk or state machine has stalled uses this check to avoid a
+** successor that is just as slow. If all disks are slow, every member appears
+** stalled during part of each sync, and leadership would otherwise be passed
+** around endlessly. */
 bool raft_is_as_slow (const struct raft *raft, raft_id member) {
   const struct raft_report *own = &raft->timing.own;
   const struct raft_report *report = raft_report_of (raft, member);
@@ -124,8 +125,9 @@ bool raft_knows_better_candidate (const struct raft *raft) {
 }
 
 /* Returns whether split votes are worth avoiding. They are expensive if slow
-** disks or links have lengthened the vote timeout. They are frequent if a round
-** trip exceeds a tenth of the random part of the election timeout. */
+** disks or links have lengthened the time allowed for an election
+** (raft_vote_us). They are frequent if a round trip exceeds a tenth of the
+** random part of the election timeout. */
 static bool are_elections_slow (const struct raft *raft) {
   return raft_vote_us (raft) > raft->options.election_us
          || (!raft->options.has_fixed_timeouts
@@ -135,8 +137,8 @@ static bool are_elections_slow (const struct raft *raft) {
 
 /* On slow links, two members often request pre-votes at the same time. Both
 ** would succeed and then split the real vote, which costs another long timeout.
-** So the member with the older log, or with the higher id if the logs are
-** equal, withdraws. It does so only once per term, because its rival may be
+** So the member whose log is less up to date, or with the higher id if the logs
+** are equal, withdraws. It does so only once per term, because its rival may be
 ** unable to reach a majority. */
 bool raft_gives_way (const struct raft *raft, const struct raft_message *m) {
   return raft->role == RAFT_PRE_CANDIDATE && raft->gave_way_in != raft->term

@@ -7,7 +7,8 @@
 ** two timeouts, and slow disks do not delay the detection of a dead leader.
 **
 ** The election timeout, which detects a silent leader, allows for three round
-** trips. The vote timeout, which limits one election, adds four disk syncs.
+** trips. The vote timeout, which limits one election, is the election timeout
+** plus the time of four disk syncs.
 **
 ** Four syncs are allowed because the candidate and then the voter sync their
 ** votes, and each may have to finish another sync first. */
@@ -25,8 +26,8 @@
 #define VOTE_MAX_US (60 * RAFT_SECOND)
 /* A member counts as responsive if it answered one of the last four probes. */
 #define RESPONDS_US (4 * RAFT_PROBE_US)
-/* A round trip is measured again at once if it took more than twice the
-** estimate plus this margin. */
+/* If a round trip took more than twice the estimated round trip plus this
+** margin, the engine's caller measures it again at once. */
 #define JITTER_US (50 * RAFT_MILLISECOND)
 
 static raft_time shorter (raft_time a, raft_time b) { return a < b ? a : b; }
@@ -67,8 +68,10 @@ const struct raft_measured *raft_measured_of (const struct raft *raft,
   return slot < RAFT_MEASURED_MAX ? &raft->timing.others[slot] : NULL;
 }
 
-/* An idle member sends fewer probes. After it wakes, the old answers therefore
-** stay valid until new answers have had time to arrive. */
+/* Returns for how long a voter counts as responsive after it has answered a
+** probe. That time is longer while this member is idle (idle.c), because it
+** then sends fewer probes. It stays longer after the member wakes, until new
+** answers have had time to arrive. */
 static raft_time responds_us (const struct raft *raft) {
   bool was_idle
     = raft->idle.is_idle
@@ -76,8 +79,9 @@ static raft_time responds_us (const struct raft *raft) {
   return RESPONDS_US + (was_idle ? 2 * RAFT_IDLE_PROBE_US : 0);
 }
 
-/* Older builds answer no probes. A member that runs an older build counts as
-** responding from its greeting until its link goes down. */
+/* Older releases of luaraft answer no probes. A member that runs such a release
+** (reported == 0) counts as responding from its greeting until its link goes
+** down. */
 static inline bool responds (const struct raft *raft,
                              const struct raft_measured *other) {
   return other != NULL && other->answered != 0
@@ -204,8 +208,8 @@ raft_time raft_check_quorum_us (const struct raft *raft) {
 }
 
 /* A leader ignores its own sync time here, because its successor can be elected
-** without it. The time for the syncs is added only if it exceeds half of the
-** election timeout. */
+** without the leader's vote. The time for the syncs is added only if it exceeds
+** half of the election timeout. */
 raft_time raft_vote_us (const struct raft *raft) {
   raft_time own = raft->role == RAFT_LEADER ? 0 : raft->timing.own.sync_us;
   raft_time syncs = SYNCS * longer (own, raft->timing.sync_us);

@@ -17,7 +17,7 @@
 /* What is known about another voter. */
 struct raft_measured {
   raft_id id;              /* RAFT_ID_NONE: the slot is free */
-  raft_time answered;      /* end of the last round trip; 0: no link */
+  raft_time answered;      /* when it last answered a probe; 0: no link */
   raft_time sample_us;     /* the last round trip */
   raft_time round_trip_us; /* the shorter of the last two round trips */
   raft_time reported;      /* when 'report' arrived; 0: never */

@@ -4,16 +4,17 @@
 **
 ** The leader stops accepting commands, waits until the other member has all
 ** entries, and tells it to start an election immediately. If the transfer has
-** not succeeded after a vote timeout, the leader continues as before. The vote
-** requests of that election are marked, so that members vote although they
-** still receive messages from the leader (Diss. 4.2.3).
+** not succeeded in the time allowed for an election (raft_vote_us), the leader
+** accepts commands again. The vote requests of the other member carry the flag
+** 'transfer', so that members vote although they still receive messages from
+** the leader (Diss. 4.2.3).
 **
 ** A leader with a full disk, or with a stalled disk or state machine,
 ** transfers leadership by itself to a member without these problems. If there
-** is none, it stays leader and reports that. Before a transfer it waits one
-** election timeout, so that the followers can report whether the same command
-** has stalled them too. A new leader that is still replaying its log counts as
-** stalled.
+** is none, it stays leader and emits the trace record raft.stays. Before such a
+** transfer it waits one election timeout, so that the followers can report
+** whether they have stalled too, for example on the same slow command. A new
+** leader that is far behind in applying its log counts as stalled.
 **
 ** A member that got leadership by a transfer keeps it for transfer_interval_us,
 ** unless an operator asks for another transfer. */
@@ -62,18 +63,19 @@ static void transfer_stay (struct raft *raft, enum raft_reason reason) {
   raft->has_reported_staying = true;
 }
 
-/* Returns how long an impaired leader waits to see whether followers report the
-** same problem. That is normally the election timeout, as lengthened for slow
-** links. The configured timeout is enough if a majority has stored an entry
-** before the leader, since that proves that their disks are faster. */
+/* Returns how long a leader with a stall or a full disk waits to see whether
+** followers report the same problem. That is normally the election timeout, as
+** lengthened for slow links. The shorter, configured timeout is enough if a
+** majority has stored an entry that the leader is still writing, since that
+** proves that their disks are faster. */
 static raft_time transfer_patience_us (const struct raft *raft) {
   return raft->commit > raft->log.stable ? raft->options.election_us
                                          : raft_election_us (raft);
 }
 
-/* Transfers leadership if this member is stalled or its disk is full. A
-** transfer blocks commands, so the leader waits check_quorum_us after a failed
-** attempt. */
+/* Transfers leadership if this member is stalled or its disk is full. The
+** leader refuses commands during a transfer, so after a failed attempt it waits
+** check_quorum_us before it tries again. */
 static void transfer_when_unfit (struct raft *raft) {
   bool is_replaying = raft->applied < raft->term_start
                       && raft_is_replaying (raft, raft->options.id);

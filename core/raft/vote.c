@@ -11,9 +11,10 @@
 ** - A member that has received a message from a leader within the minimum
 **   election timeout does not vote and ignores the candidate's term (Diss.
 **   4.2.3).
-** - A member neither votes nor starts an election during a lease that it has
-**   acknowledged (Diss. 6.4.1). After a restart it assumes that it has just
-**   acknowledged a lease. Leadership transfers are exempt from this rule.
+** - A member that acknowledges a leader's lease (lease.c) neither votes nor
+**   starts an election until the lease ends (Diss. 6.4.1). After a restart it
+**   assumes that it has just acknowledged a lease. A lease does not block an
+**   election that the leader itself has requested.
 ** - If the connection to the leader closes and reconnecting is refused, the
 **   leader's process has ended. The member then requests and grants pre-votes
 **   immediately. A leader that merely does not respond may still be running,
@@ -109,8 +110,9 @@ static bool vote_may_campaign (const struct raft *raft) {
                                           raft->options.id));
 }
 
-/* Waits for the end of the lease, plus a random time, so that not all members
-** start an election at the same moment. */
+/* Postpones this member's election until the lease that it has acknowledged
+** ends. A random time is added, so that not all members start an election at
+** the same moment. */
 static void vote_await_lease (struct raft *raft) {
   raft_time spread = raft->options.heartbeat_us;
   raft->election_deadline
@@ -171,8 +173,9 @@ void raft_on_link_down (struct raft *raft, const struct raft_event *event) {
   }
 }
 
-/* The leader transfers its leadership to this member (Diss. 3.10), which has
-** all entries. The vote requests are sent when those entries are durable. */
+/* Handles TIMEOUT_NOW, with which the leader transfers leadership to this
+** member once this member has all entries (Diss. 3.10). The member sends its
+** vote requests when its log, new term and vote are durable. */
 void raft_on_timeout_now (struct raft *raft, const struct raft_message *m) {
   if (raft->role != RAFT_FOLLOWER || raft->leader != m->from
       || m->term != raft->term || !raft_has_state (raft)
