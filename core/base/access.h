@@ -43,7 +43,8 @@ bool raft_access_allows (enum raft_access access, enum raft_right right);
 /* Returns the name of a role, such as "read". */
 const char *raft_access_name (enum raft_access access);
 
-/* Returns the roles that have a right, for messages: "write or admin". */
+/* Returns the names of the roles that have 'right', as text for an error
+** message, such as "write or admin". */
 const char *raft_right_roles (enum raft_right right);
 
 RAFT_HIDDEN_END

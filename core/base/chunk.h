@@ -31,8 +31,8 @@ RAFT_HIDDEN_BEGIN
 void raft_chunk_init (struct raft_chunk *chunk, struct raft_memory *memory);
 void raft_chunk_free (struct raft_chunk *chunk); /* the chunk stays usable */
 
-/* Copies 'size' bytes and sets *slice to the copy. The caller owns the
-** reference. Data larger than a quarter of RAFT_CHUNK_BYTES gets its own block.
+/* Copies 'size' bytes and sets *slice to the copy. The caller must release the
+** slice. Data larger than a quarter of RAFT_CHUNK_BYTES gets its own block.
 ** Errors: RAFT_ENOMEM. */
 int raft_chunk_copy (struct raft_chunk *chunk, const void *data, size_t size,
                      struct raft_slice *slice);

@@ -2,8 +2,8 @@
 **
 ** duration.h - a histogram of durations with their sum and maximum.
 **
-** Invariant: a duration of t microseconds is counted in the first bucket i
-** with t <= 2^i, or in the last bucket if there is none. */
+** Invariant: a duration of t microseconds is counted in the first bucket i with
+** t <= 2^i, or in the last bucket if t is too large for all others. */
 
 #ifndef RAFT_BASE_DURATION_H
 #define RAFT_BASE_DURATION_H

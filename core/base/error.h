@@ -3,10 +3,11 @@
 ** error.h - the codes of all runtime errors, as opposed to failed assertions.
 **
 ** C functions return 0 or one of these codes. A Lua function that fails returns
-** nil, a message and the name of the code. The wire protocol carries the number
-** and a text.
+** nil, a message and the name of the code. Responses on the network carry the
+** code's number and a text.
 **
-** Numbers are part of the wire protocol: never reuse one for another error. */
+** The numbers are part of the wire protocol: never reuse one for another
+** error. */
 
 #ifndef RAFT_BASE_ERROR_H
 #define RAFT_BASE_ERROR_H

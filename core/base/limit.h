@@ -4,7 +4,7 @@
 **
 ** Everything that can grow has a limit. A request that exceeds a limit fails
 ** with RAFT_EOVERLOADED, or with RAFT_ETOO_LARGE if it could never succeed.
-** Specs set limits to values between 2 and 4, so that even short tests reach
+** Tests set limits to values between 2 and 4, so that even short runs reach
 ** them. */
 
 #ifndef RAFT_BASE_LIMIT_H

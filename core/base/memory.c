@@ -151,9 +151,9 @@ static void arena_free_spares (struct raft_arena *arena) {
   arena->spare_bytes = 0;
 }
 
-/* Frees a large block, or keeps a small block for reuse. When the spare blocks
-** exceed their limit, all are freed, so that the arena does not hoard sizes
-** that are no longer requested. */
+/* Frees a large block, or keeps a small block for reuse. When the kept blocks
+** exceed ARENA_SPARE_MAX bytes, all of them are freed, so that the arena does
+** not hoard sizes that are no longer requested. */
 static void arena_give_back (struct raft_arena *arena,
                              struct raft_arena_head *head) {
   struct raft_arena_head **list = arena_spares (arena, head->size);

@@ -4,8 +4,8 @@
 **
 ** All C code allocates through a struct raft_memory, which holds a single
 ** function that allocates, resizes and frees, like lua_Alloc in Lua. Each
-** member owns an arena: an allocator that counts its memory, can fail the Nth
-** allocation for tests, and can free everything at once after a failed
+** member owns an arena: an allocator that counts its memory, can make the Nth
+** allocation fail in tests, and can free everything at once after a failed
 ** assertion. An arena is used by one thread only.
 **
 ** An arena keeps small freed blocks for reuse, because a batch of commands
@@ -62,9 +62,10 @@ static inline void raft_release (struct raft_memory *memory, void *block,
 }
 
 /* These wrappers force a call to the C library's memset and memcpy. When gcc
-** knows an upper bound on the size, it inlines "rep stos" and "rep movs", which
-** are slower for a few hundred bytes. The wrappers are only worth using in code
-** that runs for every event. */
+** knows an upper bound on the size, it replaces direct calls by the x86
+** instructions "rep stos" and "rep movs", which are slower than the library for
+** a few hundred bytes. The wrappers are only worth using in code that runs for
+** every event. */
 void raft_zero_bytes (void *block, size_t size);
 void raft_copy_bytes (void *to, const void *from, size_t size);
 
@@ -98,8 +99,9 @@ static inline int raft_reserve (struct raft_memory *memory, void **array,
 }
 
 void raft_arena_init (struct raft_arena *arena);
-/* Frees all blocks, including the spare blocks kept for reuse. An arena that is
-** never cleared leaks its spare blocks. The arena remains usable. */
+/* Frees all blocks; the arena remains usable. Call this even if every block was
+** released, because the arena keeps released blocks for reuse and would
+** otherwise leak them. */
 void raft_arena_clear (struct raft_arena *arena);
 
 RAFT_HIDDEN_END

@@ -9,8 +9,8 @@
 **
 ** Code that runs under a guard must not assert from within a Lua call or while
 ** it holds a lock, because longjmp would neither unwind Lua nor release the
-** lock. A member that failed is not called again; its memory is freed as a
-** whole (memory.h). */
+** lock. After a failed assertion the runtime never calls that member again, and
+** frees all its memory at once (memory.h). */
 
 #ifndef RAFT_BASE_PANIC_H
 #define RAFT_BASE_PANIC_H

@@ -3,8 +3,9 @@
 ** slice.h - reference-counted byte blocks and slices of them.
 **
 ** The bytes of a block must not change once a second slice refers to it. Only
-** one thread may change reference counts: disk and apply threads may read the
-** bytes while the member's thread holds a reference. */
+** the member's own thread may change reference counts. The threads that access
+** the disk or run the machine may read the bytes while the member's thread
+** holds a reference. */
 
 #ifndef RAFT_BASE_SLICE_H
 #define RAFT_BASE_SLICE_H

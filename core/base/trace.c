@@ -7,8 +7,8 @@
 ** since they are constants of this project; only the text field of a record is
 ** escaped.
 **
-** The names of roles and message kinds are repeated here, because core/base
-** may not include core/raft. A spec compares them with the enums of
+** This file has its own lists of roles and message kinds, because core/base may
+** not include core/raft. A spec compares these lists with the enums of
 ** core/raft. */
 
 #include "base/trace.h"

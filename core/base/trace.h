@@ -2,9 +2,9 @@
 **
 ** trace.h - typed trace records of everything that happens in a cluster.
 **
-** Logs, metrics, reports, diagrams and the trace hash are all produced from
-** these records. If the level of a record is disabled, the record is not
-** created at all. */
+** Logs, metrics, reports and diagrams are all produced from these records. So
+** is the trace hash, by which two simulated runs are compared. If the level of
+** a record is disabled, the record is not created at all. */
 
 #ifndef RAFT_BASE_TRACE_H
 #define RAFT_BASE_TRACE_H
@@ -73,10 +73,11 @@ enum raft_trace_level {
   X(SNAPSHOT_TRANSFER, "replica.snapshot_transfer", INFO, "to:m pause:t")
 
 /* Events of the simulator itself. They are left out of the trace hash, the
-** fingerprint by which two runs are compared. The effects of these events on
-** members do show in that hash. All records about one simulated message carry
-** the same message number. The field 'member' of such a record is the sender or
-** the receiver. In the fields 'from' and 'to', 0 stands for all clients. */
+** fingerprint by which two runs are compared. The records that members emit as
+** a result of these events are hashed. All records about one simulated message
+** carry the same message number. In such a record, raft_trace.member is the
+** message's sender or receiver. In the fields 'from' and 'to', 0 stands for all
+** clients. */
 #define RAFT_SIM_TRACES(X)                                                  \
   X(SIM_SENT, "sim.sent", WIRE, "message:n to:m")                             \
   X(SIM_LOST, "sim.lost", WIRE, "message:n from:m to:m why:w")                \
@@ -169,12 +170,14 @@ struct raft_trace {
   enum raft_trace_kind kind;
   /* the field values in the order that RAFT_TRACES lists them; unused: 0 */
   uint64_t fields[6];
-  /* The value of the field of type s, or NULL. Valid only during the call of
-  ** 'emit': copy it to keep the record. Not part of the trace hash. */
+  /* The value of the field of type s, or NULL. The string is valid only during
+  ** the call of raft_tracer.emit, so a tracer that keeps the record must copy
+  ** it. Not part of the trace hash. */
   const char *text;
 };
 
-/* Receives trace records. Callers check 'levels' before they call 'emit'. */
+/* Receives trace records. Callers must call 'emit' only for records whose level
+** is in 'levels'. */
 struct raft_tracer {
   unsigned levels; /* a bit set of enum raft_trace_level */
   void (*emit) (struct raft_tracer *tracer, const struct raft_trace *trace);
@@ -214,8 +217,8 @@ struct raft_trace_field {
   size_t name_size;
   char type;        /* one of the letters listed at RAFT_TRACES */
   uint64_t value;
-  /* The value as text, for types that have one (e, r, w, k, s). NULL for
-  ** numbers. */
+  /* The value as text if it is an error code, role, reason, message kind or
+  ** string (types e, r, w, k, s). NULL for all other types. */
   const char *word;
 };
 

@@ -2,11 +2,12 @@
 **
 ** check.h - decides whether a concurrent history is linearizable.
 **
-** The search looks for an order of the operations that explains all results,
-** with each operation between its call and its return. A model, such as a
-** register or a queue, is expressed with the actions of enum check_action.
-** lua/raft/check/models.lua translates each operation of a history into such an
-** action.
+** A history is a list of events: the calls and returns of operations. The
+** search looks for an order of the operations that explains all results, with
+** each operation between its call and its return. A model defines how an
+** object, such as a register or a queue, must behave. lua/raft/check/models.lua
+** expresses each operation of a model as an action of enum check_action. For
+** rules that no action can express, the search asks the caller's own model.
 **
 ** The verdicts CHECK_LINEARIZABLE and CHECK_NOT are certain, never a guess.
 ** Running out of memory or reaching a limit always gives CHECK_UNKNOWN.
@@ -23,7 +24,7 @@
 
 /* How an operation changes the state of the object (component) that it acts on.
 ** A state is a byte string, and so are the operation's arguments 'first' and
-** 'second'. The three read-only actions must come first, because
+** 'second'. The three read-only actions must be listed first, because
 ** plan_is_observation compares the enum values. */
 enum check_action {
   CHECK_READ,     /* requires that the state is 'first' */
@@ -57,7 +58,8 @@ struct check_operation {
   ** different components do not affect each other. */
   uint32_t component;
   /* The first argument, as a number returned by check_bytes. For CHECK_OBSERVE
-  ** and CHECK_STEP the caller may use any number. */
+  ** and CHECK_STEP it may be any number, which only the caller's model
+  ** interprets. */
   uint32_t first;
   /* The second argument, in the same form as 'first'. Operations whose four
   ** fields are equal are treated as interchangeable, so the caller's model must
@@ -74,7 +76,7 @@ struct check_counts {
   uint64_t states;     /* number of search nodes visited */
   uint64_t peak_bytes; /* largest amount of memory used */
   /* True if CHECK_UNKNOWN was caused by lack of memory rather than by the limit
-  ** on states. */
+  ** on search nodes (check_limits.states). */
   bool no_memory;
 };
 
@@ -109,10 +111,10 @@ int check_return (struct check *check, uint32_t operation);
 ** or a state number of the caller's model. Returns RAFT_OK or RAFT_ENOMEM. */
 int check_begin (struct check *check, uint32_t initial);
 
-/* Disables the pruning of branches in which a later read cannot succeed. The
-** search becomes slower, but the result of check_furthest is exact. With
-** pruning, that result may end too early in the history. Call this function
-** before check_begin. */
+/* Makes check_furthest report the exact point at which the history stops being
+** linearizable, at the cost of a slower search. By default the search abandons
+** an order as soon as a later read cannot succeed, so check_furthest may report
+** too early a point. Call this function before check_begin. */
 void check_be_exact (struct check *check);
 
 /* Continues the search until it has a verdict, needs an answer from the
@@ -131,17 +133,19 @@ int check_answer (struct check *check, uint32_t next);
 void check_get_counts (const struct check *check,
                        struct check_counts *counts);
 
-/* Returns the order of operations that got furthest in the history. For
+/* Writes to 'order' the order of operations that explains the longest prefix of
+** the history, among the orders that the search has tried. For
 ** CHECK_LINEARIZABLE this is an order that contains every operation that
-** returns. Otherwise it ends before a return event that the search could not
-** get past. If the verdict is CHECK_NOT and check_be_exact was called, that
-** return ends the shortest prefix of the history that is not linearizable.
+** returns. For other verdicts the prefix ends before a return event that the
+** search could not explain. If the verdict is CHECK_NOT and check_be_exact was
+** called, that return ends the shortest prefix of the history that is not
+** linearizable.
 **
 ** 'order' must have space for all operations, and *count is set to the number
 ** written. 'states' receives the state of each operation's object after that
 ** operation. *blocked is set to the operation whose return the search could not
-** get past, or to CHECK_NONE. Ends the search. Returns RAFT_OK or
-** RAFT_ENOMEM. */
+** explain, or to CHECK_NONE. The search cannot be continued after this call.
+** Returns RAFT_OK or RAFT_ENOMEM. */
 int check_furthest (struct check *check, uint32_t *order, uint32_t *states,
                     uint32_t *count, uint32_t *blocked);
 /* Returns the bytes of a state. They are valid until check_free. */

@@ -97,8 +97,9 @@ enum check_verdict configuration_take (struct configuration *configuration,
 
 /* ---- observations and returns ------------------------------------------ */
 
-/* Applies an observation (a read-only operation) if the current state allows
-** it. */
+/* Applies 'operation' if it is an observation (a read-only operation) whose
+** result matches the current state. Unless 'log' is NULL, an applied operation
+** is appended to 'log' at index *count. */
 static enum check_verdict observe (struct configuration *configuration,
                                    uint32_t operation, uint32_t *log,
                                    uint32_t *count) {

@@ -3,12 +3,15 @@
 ** configuration.h - the configuration that a search is working on.
 **
 ** A configuration is a node of the linearizability search, and is unrelated to
-** Raft membership. memo.h describes its fields.
+** Raft membership. It holds the next event (a call or return) of the history,
+** the state of each object (component), and one bit per pending operation: an
+** operation that was called but has not returned. The bit says whether the
+** operation has taken effect. memo.h shows the layout.
 **
-** Observations are operations that change no state. They take effect as soon as
-** they are possible, without any search. This is safe because an order that
-** explains the history still does so if an observation is moved to the earliest
-** possible point.
+** Observations are operations that change no state. The search lets an
+** observation take effect as soon as the state matches its result, and tries no
+** later point. This is safe because an order that explains the history still
+** does so if an observation is moved to the earliest possible point.
 **
 ** Invariant: after configuration_settle the next event is the return of an
 **            operation that has not taken effect, or the end of the
@@ -23,12 +26,13 @@
 struct configuration {
   const struct plan *plan;
   struct states *states;
-  /* Number of words in the bit set of pending operations that will return. */
+  /* How many elements of 'words' hold the bits of the pending operations that
+  ** will return. */
   size_t place_words;
   size_t state_words;
   size_t open_words;
-  /* After CHECK_ASKING, the caller's model must apply this operation to this
-  ** state. */
+  /* When a function below returns CHECK_ASKING, the model of check_run's caller
+  ** must apply 'asked_operation' to 'asked_state'. */
   uint32_t asked_state;
   uint32_t asked_operation;
   uint64_t *words; /* the configuration, as described in memo.h */

@@ -95,8 +95,8 @@ static struct memo_entry *allocate_entry (struct memo *memo) {
   return entry;
 }
 
-/* Returns whether every never-returning operation that has taken effect in
-** 'seen' has also taken effect in 'words'. */
+/* Returns whether every never-returning operation that has taken effect in the
+** visited node 'seen' has also taken effect in the new node 'words'. */
 static bool uses_no_more (const struct memo *memo, const uint64_t *seen,
                           const uint64_t *words) {
   size_t i;

@@ -2,17 +2,19 @@
 **
 ** memo.h - the configurations that a search has visited.
 **
-** A configuration is a node of the search. It consists of the next event, the
-** pending operations that have taken effect, and the state of each component:
+** A configuration is a node of the linearizability search. It consists of the
+** next event of the history, the pending operations (called, but not returned)
+** that have taken effect, and the state of each object (component):
 **
 **   words:  event | places ...  | states, two in each ... | open places ...
 **           `----------- compared as a whole ------------'  `-- as a set --'
 **
 ** A place is the bit that says whether a pending operation has taken effect.
 ** Open places belong to operations that never return. Such an operation can
-** take effect, but does not have to. Suppose that configurations A and B differ
-** only in that B has used up additional operations of this kind. Then every
-** step from B is also possible from A, so B is skipped if A was visited.
+** take effect, but does not have to. Suppose that configurations A and B are
+** equal, except that in B additional operations of this kind have taken effect.
+** Then every step from B is also possible from A, so the search skips B if it
+** has visited A.
 **
 ** Each configuration is stored once, with a pointer to its predecessor. The
 ** search can therefore backtrack, and can list its steps at the end. */
@@ -50,7 +52,8 @@ void memo_init (struct memo *memo, struct raft_memory *memory,
                 size_t key_words, size_t words);
 void memo_free (struct memo *memo);
 
-/* Records a search node as visited, and sets *entry to the stored copy. If
+/* Records the search node 'words' as visited, and sets *entry to the stored
+** copy. The search reached the node by applying 'operation' to 'parent'. If
 ** every step from this node is also possible from a node that was visited
 ** earlier, stores nothing and sets *entry to NULL. Returns RAFT_OK or
 ** RAFT_ENOMEM. */

@@ -65,8 +65,8 @@ static struct parts_range *range_of (const struct check_parts *parts,
 }
 
 /* Computes where each part (the operations on one key) starts in the arrays
-** 'members' and 'events'. The counts are reset to 0, because the caller uses
-** them to fill the arrays. */
+** 'members' and 'events'. The counts are reset to 0, because parts_finish
+** counts them up again as it fills the arrays. */
 static void lay_out (struct check_parts *parts) {
   uint32_t members = 0, events = 0;
   size_t i;
@@ -128,7 +128,8 @@ const struct parts_operation *parts_get (const struct check_parts *parts,
 }
 
 /* *number identifies a value in parts->values. Copies that value into the
-** search, and replaces *number with the number that the search assigns. */
+** linearizability search 'check', and replaces *number with the value's number
+** in that search. */
 static int copy_value (const struct check_parts *parts, struct check *check,
                        uint32_t *number) {
   const struct raft_pool_entry *entry;

@@ -2,11 +2,12 @@
 **
 ** parts.h - a history divided into parts that do not affect each other.
 **
-** The operations on each key form one part. The parts are checked one after the
-** other, so that only one search needs memory at a time. Operations must be
-** added in ascending order of their numbers in the history, each with the
-** action that the model assigns to it. Parts, and the operations within a part,
-** are numbered from 0. */
+** The operations on each key, such as one key of a key-value store, form one
+** part. The parts are checked for linearizability one after the other, so that
+** only one search needs memory at a time. The caller must add operations in
+** ascending order of their numbers in the history, each already translated into
+** an action (check.h). Parts, and the operations within a part, are numbered
+** from 0. */
 
 #ifndef RAFT_CHECK_PARTS_H
 #define RAFT_CHECK_PARTS_H
@@ -43,9 +44,10 @@ struct check_parts {
   uint32_t *indexes;
   size_t index_count;
   size_t index_capacity;
-  /* The events in the order of the history. Each is stored as the operation's
-  ** index * 2, plus 1 for a return. parts_finish groups the events by part, and
-  ** replaces each index with the operation's position in its part. */
+  /* The events (calls and returns) in the order of the history. Each is stored
+  ** as the operation's index * 2, plus 1 for a return. parts_finish groups the
+  ** events by part, and replaces each index with the operation's position in
+  ** its part. */
   uint32_t *events;
   size_t event_count;
   size_t event_capacity;
@@ -61,9 +63,10 @@ RAFT_HIDDEN_BEGIN
 ** a whole. */
 void parts_init (struct check_parts *parts, struct raft_memory *memory);
 
-/* Adds an operation to the part with this key. Its 'first' and 'second' are
-** numbers in parts->values, except for CHECK_OBSERVE and CHECK_STEP, where the
-** caller defines their meaning. This function sets 'part' and 'position'.
+/* Adds an operation to the part with this key. The operation's arguments
+** 'first' and 'second' are the numbers of strings in the pool parts->values,
+** except for CHECK_OBSERVE and CHECK_STEP, where the caller defines their
+** meaning. The caller need not set 'part' and 'position'.
 ** Errors: RAFT_ENOMEM. */
 int parts_add (struct check_parts *parts, const void *key, size_t key_size,
                const struct parts_operation *operation);

@@ -2,8 +2,8 @@
 **
 ** plan.c - preparing a history for the search.
 **
-** Takes linear time except for sorting the operations, and does not
-** recurse. */
+** The preparation takes linear time, except for sorting the operations, and
+** uses no recursion. plan.h describes the result. */
 
 #include "check/plan.h"
 
@@ -153,8 +153,9 @@ static bool is_viewer (enum check_action action) {
 }
 
 /* Divides the array plan->lists among the operation lists of all objects
-** (struct plan_component). The *_end fields first serve as counters, and are
-** then reset to the start of their lists for fill_lists. */
+** (struct plan_component). Each *_end field first counts the operations of its
+** list. It is then set to the start of that list, and fill_lists advances it to
+** the end. */
 static void divide_lists (struct plan *plan) {
   uint32_t at = 0;
   uint32_t i;
@@ -183,8 +184,9 @@ static void divide_lists (struct plan *plan) {
   raft_assert (at <= plan->list_size);
 }
 
-/* Adds 'action' to component->kind, which says whether the object is used like
-** a register, a string or a set (see plan.h). */
+/* Updates component->kind for one more operation with this action. That field
+** says whether the object is used like a register, a string or a set (see
+** plan.h). */
 static void update_kind (struct plan_component *component,
                          enum check_action action) {
   if (is_viewer (action) || action == CHECK_WRITE
@@ -244,8 +246,9 @@ static void fill_lists (struct plan *plan) {
 
 /* ---- values for each event --------------------------------------------- */
 
-/* The current indexes into an object's lists 'closed' and 'reads' during a pass
-** over the events. */
+/* How far walk_events has got in two lists of one object (struct
+** plan_component): 'oldest' indexes the operations that return, and 'reads' the
+** reads. */
 struct walk {
   uint32_t oldest;
   uint32_t reads;

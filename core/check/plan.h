@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: MIT
 **
-** plan.h - a history prepared for the search.
+** plan.h - a history prepared for the linearizability search (check.h).
 **
-** The plan contains everything that does not depend on states and can therefore
-** be computed before the search.
+** The plan contains everything that can be computed before the search, because
+** it does not depend on the states of the objects (components) that the
+** operations act on.
 **
 ** An operation is pending between its call and its return. A search node has
 ** one bit per pending operation, which says whether the operation has taken
 ** effect. The number of that bit is the operation's place. 'places' counts the
-** bits for operations that return; these bits are reused. 'open_places' counts
-** the bits for operations that never return.
+** bits for operations that return; after a return, a later operation reuses the
+** bit. 'open_places' counts the bits for operations that never return.
 **
-** If several equal operations are pending, the search only has to try the
-** operation that returns first. Any order that starts with one of the others
-** stays valid if the two operations are swapped. 'previous_equal' links equal
-** operations in the order of their returns. */
+** If several equal operations (same action, object and arguments) are pending,
+** the search only has to try the operation that returns first. Any order that
+** starts with one of the others stays valid if the two operations are swapped.
+** 'previous_equal' links equal operations in the order of their returns. */
 
 #ifndef RAFT_CHECK_PLAN_H
 #define RAFT_CHECK_PLAN_H
@@ -30,8 +31,9 @@ struct plan_operation {
   /* The previous operation with the same action, object and arguments, in the
   ** order of returns, or CHECK_NONE. */
   uint32_t previous_equal;
-  /* The next two fields are indexes into plan.lists. They let the search skip
-  ** the operations that return before this operation does. */
+  /* The next two fields are indexes into plan.lists. When this operation's
+  ** return is the next event, the search starts there, and so skips operations
+  ** that have already returned. */
   /* where to start in the component's list 'closed' */
   uint32_t oldest;
   /* where to start in the component's list 'reads' */
@@ -51,10 +53,11 @@ struct plan_component {
   ** CHECK_READ, CHECK_DIFFERS and CHECK_SWAP. They are sorted by their returns,
   ** and viewers that never return come last. */
   uint32_t viewers, viewers_end;
-  /* Summarises the component's actions. It is CHECK_WRITE if operations only
-  ** compare or replace the whole state, as in a register. It is CHECK_APPEND if
-  ** there are also appends, or CHECK_INSERT if there are also inserts. Any
-  ** other mix of actions gives CHECK_STEP. */
+  /* Summarises the component's actions, so that visible.c knows how it may
+  ** prune the search. The value is CHECK_WRITE if operations only compare or
+  ** replace the whole state, as in a register. It is CHECK_APPEND if there are
+  ** also appends, or CHECK_INSERT if there are also inserts. Any other mix of
+  ** actions gives CHECK_STEP. */
   enum check_action kind;
   /* CHECK_INSERT or CHECK_ADD if all changes of the state use that action, so
   ** that their order does not matter. CHECK_ACTIONS if no operation changes the

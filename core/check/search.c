@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT
 **
-** search.c - the search for an order that explains a history.
+** search.c - checks linearizability: searches for an order of a history's
+** operations that explains all their results.
 **
 ** The search is depth-first, and its nodes are called configurations. It has a
 ** stack of its own, because recursion would overflow the C stack on long
-** histories. In each configuration, the next event is the return of an
+** histories. The events of a history are calls and returns. An operation is
+** pending between its call and its return, and acts on one object, its
+** component. In each configuration, the next event is the return of an
 ** operation that has not taken effect yet, called the waiting operation. A step
 ** of the search applies either the waiting operation or another pending
 ** operation.
@@ -18,9 +21,10 @@
 **     Others do not affect it, and are tried when their own return is next.
 ** (3) If all changes of a component commute and no read-only operation is
 **     pending, only the waiting operation is tried.
-** (4) Observations take effect at once (configuration.h), equal operations are
-**     tried once (plan.h), and a configuration is skipped if a visited
-**     configuration allows all the same steps (memo.h).
+** (4) Read-only operations take effect as soon as the state matches
+**     (configuration.h). Of several equal pending operations, only one is tried
+**     (plan.h). A configuration is skipped if a visited configuration allows
+**     all the same steps (memo.h).
 ** (5) A configuration is dropped if the next read cannot succeed any more.
 **     States that no later operation can distinguish are merged (visible.h). */
 
@@ -255,8 +259,9 @@ static enum check_verdict out_of_memory (struct check *check) {
 }
 
 /* Records the configuration in check->now as visited, and pushes it onto the
-** search stack unless it was visited before. Returns CHECK_LINEARIZABLE if the
-** configuration has reached the end of the history. */
+** search stack unless it was visited before. The search reached it by applying
+** 'operation' to 'parent'. Returns CHECK_LINEARIZABLE if the configuration has
+** reached the end of the history. */
 static enum check_verdict enter (struct check *check,
                                  const struct memo_entry *parent,
                                  uint32_t operation) {
@@ -401,8 +406,10 @@ void check_get_counts (const struct check *check,
   counts->no_memory = check->no_memory;
 }
 
-/* Repeats one step of the search. Appends 'operation' to 'order', followed by
-** the read-only operations that take effect in the same step. */
+/* Repeats the search step that applied 'operation' to the configuration 'from'.
+** If 'from' is NULL, rebuilds the initial configuration instead. Appends
+** 'operation' to 'order', followed by the read-only operations that take effect
+** in the same step. */
 static void replay_step (struct check *check, const struct memo_entry *from,
                          uint32_t operation, uint32_t *order, uint32_t *count) {
   uint32_t changed = CHECK_NONE;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** states.c - storing states and transitions.
+** states.c - the states of the objects in a linearizability search, and the
+** transitions by which operations change them. See states.h.
 **
 ** Each function reserves all memory before it changes anything. */
 
@@ -108,7 +109,8 @@ int states_store (struct states *states, uint32_t state, uint32_t class,
 
 /* ---- computing transitions --------------------------------------------- */
 
-/* Returns in *next the state 'head' with 'tail' inserted at byte 'at'. */
+/* Inserts the bytes of 'tail' into a copy of 'head' at offset 'at', and sets
+** *next to the number of the resulting state. */
 static int joined (struct states *states, const struct raft_pool_entry *head,
                    const struct raft_pool_entry *tail, size_t at,
                    uint32_t *next) {
@@ -162,8 +164,8 @@ static int drop_front (struct states *states, const struct raft_pool_entry *old,
   return states_number (states, old->data + size, old->size - size, next);
 }
 
-/* Sets *next to the state after an operation that adds or takes something, or
-** to CHECK_NONE if the operation is impossible in 'state'. */
+/* Sets *next to the state after an append, addition, insert or take, or to
+** CHECK_NONE if the operation is impossible in 'state'. */
 static int apply_action (struct states *states,
                          const struct check_operation *operation,
                          uint32_t state, uint32_t *next) {

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
 **
-** states.h - the states of a history, numbered, and the transitions between
-** them.
+** states.h - the states that objects, such as registers, have during the
+** linearizability search, and the transitions between these states.
 **
-** Each state is stored once, so two states are equal if and only if their
-** numbers are. A transition maps a state and a class of equal operations to the
-** next state. */
+** Each state is stored once and identified by a number, so two states are equal
+** if and only if their numbers are. Operations with the same action, object and
+** arguments share a number, their class. A transition maps a state and a class
+** to the next state. */
 
 #ifndef RAFT_CHECK_STATES_H
 #define RAFT_CHECK_STATES_H

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
 **
-** visible.c - prunes the search based on what later operations can observe. */
+** visible.c - prunes the linearizability search based on what later operations
+** can observe. A component is one object that operations act on, and the events
+** are the calls and returns of the history. See visible.h. */
 
 #include "check/visible.h"
 
@@ -20,9 +22,10 @@ static uint32_t until_of (const struct plan_operation *viewer) {
   return viewer->end == CHECK_NONE ? CHECK_NONE : viewer->end + 1;
 }
 
-/* seen_until caches its results in the transition table, whose keys are (state,
-** operation class). Returns the class number for the cached results of one
-** component. No real operation has this number, so the keys cannot collide. */
+/* Returns the class under which seen_until caches its results for a component.
+** The cache is the transition table of states.h, whose keys are a state and a
+** class (normally a number shared by equal operations). No operation has the
+** class returned here, so the keys cannot collide. */
 static uint32_t until_class (const struct plan *plan, uint32_t component) {
   return plan->class_count + component;
 }
@@ -100,7 +103,8 @@ int visible_merge_state (struct configuration *configuration,
 
 /* ---- states after which the next read cannot succeed ------------------- */
 
-/* Returns whether applying the operation can lead to the state 'seen'. */
+/* Returns whether the operation writes a state that equals 'seen', or that
+** later actions of the given kind (appends or inserts) can turn into 'seen'. */
 static bool may_lead_to (const struct configuration *configuration,
                          const struct plan_operation *operation,
                          uint32_t seen, enum check_action kind) {
@@ -113,10 +117,10 @@ static bool may_lead_to (const struct configuration *configuration,
   return states_may_become (configuration->states, made, seen, kind);
 }
 
-/* Returns whether an operation in the list may lead to the state that 'read'
-** returned. Only operations that have not taken effect and are called before
-** 'read' returns are considered. If the list is too long to examine
-** (LOOK_AHEAD), the result is true. */
+/* Returns whether an operation in plan->lists, from index 'at' to before 'end',
+** may lead to the state that 'read' returned. Only operations that have not
+** taken effect and are called before 'read' returns are considered. If
+** LOOK_AHEAD operations were examined without an answer, the result is true. */
 static bool one_may_lead (const struct configuration *configuration,
                           uint32_t at, uint32_t end,
                           const struct plan_operation *read) {
@@ -141,7 +145,8 @@ static bool one_may_lead (const struct configuration *configuration,
 }
 
 /* Of the component's reads that have not taken effect, finds the read that
-** returns first. The result is NULL if there is no such read. */
+** returns first. The search starts at index 'at' of plan->lists. The result is
+** NULL if there is no such read. */
 static const struct plan_operation *next_read (
   const struct configuration *configuration, uint32_t component,
   uint32_t at) {

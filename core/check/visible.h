@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
 **
-** visible.h - prunes the search based on what later operations can observe.
+** visible.h - prunes the linearizability search based on what later operations
+** can observe. A component is one object that operations act on.
 **
 ** Pruning works only for registers, sets and strings that are appended to. For
 ** any other object, such as a queue, the functions of this file prune nothing.
@@ -18,8 +19,9 @@
 
 RAFT_HIDDEN_BEGIN
 
-/* Call this function after plan_finish, and before the functions below. Returns
-** RAFT_OK or RAFT_ENOMEM. */
+/* Records, for the values of registers, until which event an operation can
+** still observe them. Call this function after plan_finish, and before the
+** functions below. Returns RAFT_OK or RAFT_ENOMEM. */
 int visible_begin (struct configuration *configuration);
 
 /* Replaces the component's state by STATES_MERGED if no remaining operation
@@ -31,7 +33,8 @@ int visible_merge_state (struct configuration *configuration,
 /* Returns whether the next read of the component can no longer succeed. This is
 ** the case if no appends or inserts can turn the current state into the value
 ** that was read, and no operation called before the read returns can produce
-** that value. */
+** that value. 'waiting' is the operation whose return is the next event; it
+** must act on 'component'. */
 bool visible_read_is_impossible (const struct configuration *configuration,
                                  uint32_t component, uint32_t waiting);
 

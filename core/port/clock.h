@@ -3,8 +3,8 @@
 ** clock.h - the interface to time and randomness.
 **
 ** The engine and the member have no other source of time or random numbers.
-** They read 'now' once per event; it does not change while an event is handled.
-** This makes every simulated run reproducible. */
+** They read 'now' once per event, and use that value throughout the event. This
+** makes every simulated run reproducible. */
 
 #ifndef RAFT_PORT_CLOCK_H
 #define RAFT_PORT_CLOCK_H

@@ -2,9 +2,10 @@
 **
 ** fs.h - the interface to the disk: one directory of one member.
 **
-** All operations are asynchronous. A runtime performs requests in the order of
-** submission and calls each 'done' exactly once, in that order, on the
-** member's thread, and never from inside submit().
+** All operations are asynchronous. Quoted names such as 'bytes' are fields of
+** struct fs_request. A runtime performs requests in the order of submission and
+** calls each 'done' exactly once, in that order, on the member's thread, and
+** never from inside submit().
 **
 ** After a failed FS_SYNC it is unknown whether the data written before it is
 ** on the disk, and a later successful sync does not prove it either (Rebello
@@ -18,9 +19,10 @@
 #include "base/types.h"
 
 enum fs_operation {
-  /* Lock the directory until this port_fs is closed. RAFT_ELOCKED: another
-  ** process holds the lock; 'size' is its process id, or 0 if unknown.
-  ** RAFT_ENOT_FOUND: the directory does not exist. */
+  /* Lock the directory until this port_fs is closed. Fails with RAFT_ELOCKED if
+  ** another process holds the lock; the request's 'size' is then set to the id
+  ** of that process, or to 0 if it is unknown. Fails with RAFT_ENOT_FOUND if
+  ** the directory does not exist. */
   FS_LOCK,
   /* Create the directory and its parents durably. Succeeds if it exists. */
   FS_MAKE,
@@ -70,8 +72,8 @@ struct port_fs {
   /* Starts a request. 'request' must stay valid until its 'done' callback is
   ** called. This function cannot fail. */
   void (*submit) (struct port_fs *fs, struct fs_request *request);
-  /* The maximum number of bytes that a sequential reader should request before
-  ** it needs them. 0 disables reading ahead. */
+  /* Code that reads a file sequentially may request up to this many bytes in
+  ** advance. 0 disables reading ahead. */
   uint64_t read_ahead_bytes;
 };
 

@@ -5,19 +5,21 @@
 ** 'struct machine' is the state machine itself: a table of synchronous
 ** functions, implemented by a Lua machine or by the null machine of the
 ** benchmarks. 'struct port_machine' is the asynchronous interface that a
-** member uses. The runtime connects the two, with an apply thread or with a
-** simulated delay.
+** member uses. The runtime connects the two: it calls the machine on a separate
+** thread, or after a simulated delay. Quoted names such as 'bytes' are fields
+** of struct machine_request.
 **
 ** All requests are performed in the order of submission. Each 'done' is called
 ** exactly once, on the member's thread, and never from inside submit(). At
 ** most one MACHINE_APPLY is pending at a time. The machine receives log
 ** entries in order and without gaps.
 **
-** The log says which code a machine runs (wire/machine_version.h). An upgrade
-** begins with MACHINE_PREPARE and ends with MACHINE_SWITCH or MACHINE_DISCARD.
-** During an upgrade no snapshot is being taken or restored, and no entry is
-** applied. Until the upgrade ends, queries and digests use the old version's
-** state, unless the conversion had to close that state. */
+** The machine's code is stored in the log (wire/machine_version.h). An upgrade
+** to new code begins with MACHINE_PREPARE, which converts the state, and ends
+** with MACHINE_SWITCH or MACHINE_DISCARD. During an upgrade the member neither
+** takes or restores a snapshot nor applies an entry. Until the upgrade ends,
+** queries and digests use the old version's state, unless MACHINE_PREPARE had
+** to close that state (see 'closes_first'). */
 
 #ifndef RAFT_PORT_MACHINE_H
 #define RAFT_PORT_MACHINE_H
@@ -47,8 +49,8 @@ struct machine_entry {
 #define MACHINE_RESULT_MAX ((size_t)1024 * 1024)
 
 /* The number of bytes left free at the start of a block that holds a large
-** result. The header of the response is written there, so the result need not
-** be copied. */
+** result. The member writes the header of its response to the client there, so
+** that it need not copy the result. */
 #define MACHINE_HEAD_BYTES 16
 
 /* The result of one command. */
@@ -59,8 +61,8 @@ struct machine_result {
   size_t offset; /* offset of the encoded result in the request's 'bytes' */
   size_t size;
   /* APPLY: a copy of a large result in its own block, after MACHINE_HEAD_BYTES
-  ** reserved bytes. The runtime creates it; the caller owns it. NULL for small
-  ** results. */
+  ** reserved bytes. The runtime creates the block, and the submitter of the
+  ** request must release it. NULL for small results. */
   struct raft_block *separate_block;
 };
 
@@ -75,28 +77,30 @@ struct machine_version {
 };
 
 enum machine_operation {
-  /* Close the running machine and any converted copy of its state, and create
-  ** the machine from the code of 'version'. Sets held_index, held_version, hash
-  ** and vm.
+  /* Close the running machine and any state that MACHINE_PREPARE has built, and
+  ** create the machine from the code of 'version'. Sets held_index,
+  ** held_version, hash and vm.
   **
-  ** If no version is given, the local machine file is loaded. If the machine
-  ** supports versions, its code is appended to 'bytes' as a map, so that the
-  ** member can store the code in the log. A second map may follow, with the
-  ** code that a new cluster should use. If the log has no command yet, the
-  ** member stores the second map instead of the first. If there is neither a
-  ** version nor a file, the request sets 'vm' and fails with RAFT_ENOT_FOUND.
-  ** The member then waits until it receives the code from the cluster. */
+  ** If version.number is 0, load the code from the machine file on this host
+  ** instead. A machine that supports versions then appends that code to 'bytes'
+  ** as a MessagePack map, so that the member can store the code in the log. A
+  ** second map may follow, with the code that a new cluster should use. If the
+  ** log has no command yet, the member stores the second map instead of the
+  ** first. If there is neither a version nor a file, the request sets 'vm' and
+  ** fails with RAFT_ENOT_FOUND. The member then waits until it receives the
+  ** code from the cluster. */
   MACHINE_OPEN,
   MACHINE_APPLY,  /* apply 'entries'; sets results and bytes */
   MACHINE_QUERY,  /* answer a query; sets one result and bytes */
   MACHINE_DIGEST, /* compute a hash of the current state */
   /* Freeze the current state so that a snapshot can be read from it while later
-  ** entries are applied. RAFT_ENO_METHOD: the machine does not support
-  ** snapshots. RAFT_EBUSY: see pause_limit_us in port/state.h. */
+  ** entries are applied. Fails with RAFT_ENO_METHOD if the machine does not
+  ** support snapshots, and with RAFT_EBUSY if freezing would delay commands for
+  ** longer than pause_limit_us (port/state.h). */
   MACHINE_SNAPSHOT,
-  /* Append the next piece of the frozen state to 'bytes'. Nothing is appended
-  ** once all pieces have been returned. The frozen state is released at that
-  ** point, or after an error. */
+  /* Append to 'bytes' the next piece of the state that MACHINE_SNAPSHOT has
+  ** frozen. If no piece is left, append nothing and release the frozen state.
+  ** An error releases it too. */
   MACHINE_PULL,
   MACHINE_DROP,    /* release a frozen or partly restored state */
   MACHINE_RESTORE, /* start to restore a state from a snapshot */
@@ -108,21 +112,23 @@ enum machine_operation {
   MACHINE_RESTORED,
   /* Convert the state to the code of 'version', and set 'hash' to a hash of the
   ** state that is equal on all members. entries[0] is the log entry that
-  ** proposed the version, without its payload. Without 'closes_first' the old
-  ** state stays usable, even after an error. Errors: RAFT_EAPPLY_FAILED (the
-  ** code does not load, or raises an error), RAFT_EBUSY (nothing was done: this
-  ** conversion needs 'closes_first'), RAFT_ECANCELLED, and errors local to this
-  ** member: RAFT_ENOMEM, RAFT_ENOT_FOUND (a file is missing), RAFT_EMACHINE. */
+  ** proposed the version, without its payload. Unless 'closes_first' is set,
+  ** the machine keeps the old state usable, even after an error. Errors:
+  ** RAFT_EAPPLY_FAILED (the code does not load, or raises an error), RAFT_EBUSY
+  ** (nothing was done: this conversion needs 'closes_first'), RAFT_ECANCELLED,
+  ** and errors local to this member: RAFT_ENOMEM, RAFT_ENOT_FOUND (a file is
+  ** missing), RAFT_EMACHINE. */
   MACHINE_PREPARE,
   /* Replace the old state by the state that MACHINE_PREPARE converted. Sets
-  ** 'hash' in the same way as MACHINE_OPEN. */
+  ** 'hash' to the hash of the new code, as MACHINE_OPEN does. */
   MACHINE_SWITCH,
   MACHINE_DISCARD, /* release the converted state, if there is one */
   MACHINE_CLOSE,
-  /* Try MACHINE_PREPARE with 'checks_restart' on a copy of the state, while
-  ** other requests continue. The copy is then discarded. The status is
-  ** RAFT_EBUSY while the attempt runs: repeat the request without a 'version'
-  ** to get the result, or with 'is_cancelled' to end the attempt. Errors:
+  /* Test whether an upgrade to 'version' would succeed, while other requests
+  ** continue. The machine runs MACHINE_PREPARE with 'checks_restart' on a copy
+  ** of the state, and discards the copy. The status is RAFT_EBUSY while the
+  ** test runs. The member then repeats the request without a 'version' to get
+  ** the result, or with 'is_cancelled' to end the test. Errors:
   ** RAFT_EAPPLY_FAILED (the new code has failed). Any other error means that
   ** the machine could not try the code in the background. */
   MACHINE_PREFLIGHT
@@ -141,17 +147,19 @@ struct machine_request {
   struct machine_result *results;
   /* The output; its allocator must be raft_memory_plain (malloc). */
   struct raft_buffer bytes;
-  /* OPEN: the last index that the machine's stored state already includes. */
+  /* Set by OPEN: if the machine keeps its state in its own files, the last log
+  ** index that this stored state already includes. */
   raft_index held_index;
-  /* OPEN: the version of the code that wrote the machine's stored state. The
-  ** value 0 is treated as version 1. */
+  /* Set by OPEN: the version of the code that wrote the machine's stored state.
+  ** The value 0 is treated as version 1. */
   uint64_t held_version;
   struct machine_version version; /* OPEN, PREPARE */
   /* PREPARE: allows the machine to close the old state before it builds the new
-  ** state, or to change its own files. To undo such a conversion, the member
-  ** must submit MACHINE_OPEN and restore a snapshot. */
+  ** state, or to change the files in which it keeps its state. To undo such a
+  ** conversion, the member must submit MACHINE_OPEN and restore a snapshot. */
   bool closes_first;
-  /* PREPARE: also check that the new code restores its own snapshots. */
+  /* PREPARE: also check that the new code can take a snapshot and restore it,
+  ** as a restart would require. */
   bool checks_restart;
   /* PREPARE: the member's thread sets this flag to cancel the running request.
   ** The machine then stops soon, even if its code is in an endless loop. */

@@ -32,19 +32,19 @@ enum net_down {
 ** MessagePack-RPC object. */
 struct port_net {
   /* Sends 'message' to another member, or drops it if there is no link. Takes
-  ** ownership of the caller's reference. Cannot fail. */
+  ** over the caller's reference to 'message'. Cannot fail. */
   void (*send) (struct port_net *net, raft_id member, enum net_class class_,
                 struct raft_slice message);
   /* Sends 'message' to a client, or drops it if the connection is closed.
   ** 'connection' is the number that the runtime passed with the client's
-  ** request. Takes ownership of the caller's reference. */
+  ** request. Takes over the caller's reference to 'message'. */
   void (*reply) (struct port_net *net, uint64_t connection,
                  struct raft_slice message);
   /* Closes a client's connection after all pending data is sent. */
   void (*hang_up) (struct port_net *net, uint64_t connection);
   /* Sets the address of a member according to the configuration. The runtime
   ** connects to it, and reconnects until the address changes. An address of
-  ** NULL removes the member. The text is copied. */
+  ** NULL makes the runtime forget the member. The runtime copies 'address'. */
   void (*set_address) (struct port_net *net, raft_id member,
                        const char *address);
 };
@@ -53,12 +53,12 @@ struct port_net {
 ** chooses to identify a connection. */
 struct port_dial {
   /* Connects to 'address' and exchanges greetings. The runtime reports the
-  ** result with client_on_connected or client_on_disconnected. The text is
-  ** copied. */
+  ** result with client_on_connected or client_on_disconnected. It copies
+  ** 'address'. */
   void (*connect) (struct port_dial *dial, unsigned endpoint,
                    const char *address);
-  /* Sends 'message', or drops it if not connected. Takes ownership of the
-  ** caller's reference. */
+  /* Sends 'message', or drops it if not connected. Takes over the caller's
+  ** reference to 'message'. */
   void (*send) (struct port_dial *dial, unsigned endpoint,
                 struct raft_slice message);
   /* Closes the connection. Queued messages are still sent if that is possible

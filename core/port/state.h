@@ -2,7 +2,9 @@
 **
 ** state.h - the fields of a machine request that are used to take snapshots in
 ** the background and to compare the states of members. A machine may ignore
-** these fields. */
+** these fields. SNAPSHOT, PULL and DIGEST are the operations of port/machine.h;
+** 'bytes', 'hash' and 'message' are fields of the request. The last PULL is the
+** one that reaches the end of a snapshot. */
 
 #ifndef RAFT_PORT_STATE_H
 #define RAFT_PORT_STATE_H
@@ -13,7 +15,8 @@
 ** numbers are part of the wire protocol. */
 enum machine_evidence {
   MACHINE_EVIDENCE_NONE, /* there is no hash */
-  /* The states differ, or the machine saves equal states in different ways. */
+  /* Either the states differ, or they are equal but the machine encodes them
+  ** differently in its snapshots. */
   MACHINE_EVIDENCE_WEAK,
   MACHINE_EVIDENCE_STRONG /* the states differ */
 };
@@ -30,11 +33,11 @@ enum machine_progress {
 };
 
 /* Selects what MACHINE_DIGEST returns. Except for MACHINE_VIEW_HASH, the
-** result is appended to 'bytes' as one value. 'message' is then set to the
-** source location of the machine's method that is the likely cause if members
-** return different values. Computing a view never halts the machine. The
-** request fails with RAFT_EAPPLY_FAILED if the machine lacks the view, or
-** reaches a limit while computing it. */
+** result is appended to 'bytes' as one value. The machine then also sets
+** 'message' to the source location of the method to suspect if members return
+** different values. The request fails with RAFT_EAPPLY_FAILED if the machine
+** cannot provide the selected view, or reaches a limit while computing it. The
+** machine keeps running after such a failure. */
 enum machine_view {
   MACHINE_VIEW_HASH,
   /* The result of the machine's digest(), or of snapshot() if there is no
@@ -53,8 +56,8 @@ struct machine_state_request {
   /* SNAPSHOT: this state will be compared with that of other members, so the
   ** last PULL should set 'evidence' and the request's 'hash'. */
   bool is_compared;
-  /* SNAPSHOT: members have seen different hashes, so 'restored_hash' is needed
-  ** even if commands have to wait while it is computed. */
+  /* SNAPSHOT: the state hashes of members have differed before, so the machine
+  ** should compute 'restored_hash' even if commands have to wait meanwhile. */
   bool must_normalise;
   /* Input of SNAPSHOT: if this limit is not 0 and the machine expects to pause
   ** commands for longer, it may decline the snapshot with RAFT_EBUSY. It still
@@ -64,11 +67,10 @@ struct machine_state_request {
   enum machine_view view;         /* input of DIGEST */
   enum machine_progress progress; /* set by PULL */
   enum machine_evidence evidence; /* set by the last PULL */
-  /* The hash of the state after it has been restored from the snapshot,
-  ** provided that a second save and restore leaves this hash unchanged;
-  ** otherwise 0. The last PULL sets this field with MACHINE_EVIDENCE_WEAK, so
-  ** that members can compare states that the machine saves in different
-  ** ways. */
+  /* A hash with which members can compare equal states that the machine encodes
+  ** differently. The last PULL sets it if 'evidence' is MACHINE_EVIDENCE_WEAK.
+  ** It is the hash of the state after a test restore of the snapshot, or 0 if
+  ** saving and restoring a second time changes that hash again. */
   uint64_t restored_hash;
   bool is_forked;                 /* set by SNAPSHOT */
   /* Set by a PULL that failed because the child process that encodes the
